@@ -1,4 +1,7 @@
-"""The testbed's hosts for measurements, and what else these share. As a program, it prints the path of `hosts`."""
+"""Shared helpers for the Python scripts in xtask/: the testbed's virtual hosts, a corosync.conf for them, and waiting.
+
+The class here wraps the testbed's program `hosts`. Run as a script, this file prints that program's path.
+"""
 
 import ctypes
 import functools
@@ -35,7 +38,7 @@ def program():
 
 
 def draw(seed, hosts, count, kinds, within=0, lengths=(0,)):
-    """Returns random faults from the catalogue, as `hosts draw` prints them. They begin `within` so many seconds."""
+    """Returns random faults, as `hosts draw` prints them. All begin in the first `within` seconds."""
     millis = [",".join(str(round(it * 1000)) for it in times) for times in ([within], lengths)]
     words = [program(), "draw", seed, hosts, count, ",".join(kinds), *millis]
     return [json.loads(line) for line in subprocess.check_output(list(map(str, words))).splitlines()]
@@ -46,7 +49,10 @@ def address(host):
 
 
 def conf(names, *totem, node=lambda _: (), more=""):
-    """Returns a corosync.conf for hosts with these names. `totem` are further lines of that section; `node` returns those of a host."""
+    """Returns a corosync.conf for hosts with these names.
+
+    `totem` holds further lines of that section, and the function `node` returns further lines for a host's section.
+    """
 
     def section(name, *lines):
         return "".join(f"{it}\n" for it in (f"{name} {{", *lines, "}"))
@@ -79,8 +85,8 @@ def inside(namespace, kind):
             LIBC.setns(home.fileno(), 0)
 
 
-class Hosts:
-    """Hosts 1 to `count`. The words of `result` and `call` are those of `hosts --help`."""
+class NamespaceHosts:
+    """Hosts 1 to `count` of the testbed. The methods `result` and `call` take the arguments that `hosts --help` lists."""
 
     def __init__(self, name, count):
         self.name = name
@@ -136,7 +142,7 @@ class Hosts:
             (self.dir(host) / "etc/authkey").chmod(0o400)
 
     def holders(self, hosts, ip):
-        """Returns those of these hosts whose kernel has an address."""
+        """Returns the hosts, among the given ones, whose kernel has an address."""
         shown = {it: subprocess.run(["ip", "-n", self.ns(it), "-o", "addr", "show", "to", ip], capture_output=True, check=False)
                  for it in hosts}
         return [host for host, result in shown.items() if result.stdout]

@@ -1,6 +1,7 @@
-//! Membership convergence in virtual time and in bytes, so that `--save-baseline` and `--baseline` show a regression.
+//! Criterion benchmarks of membership convergence in virtual time and in bytes, so that `--save-baseline` and `--baseline` show a
+//! regression.
 //!
-//! Each sample is one seed. Nothing here depends on the speed of the machine, so unchanged code gives unchanged figures.
+//! Each sample is one seed of a simulation. Nothing here depends on the speed of the machine, so unchanged code gives unchanged figures.
 
 use std::cell::LazyCell;
 use std::time::Duration;
@@ -22,7 +23,7 @@ const SCENARIOS: [Scenario; 6] = [
     Scenario::Heal,
 ];
 
-/// A figure that a simulation yields, in place of criterion's clock.
+/// A criterion measurement whose values come from a simulation instead of a clock.
 #[derive(Clone, Copy)]
 struct Simulated {
     /// The unit of the values.

@@ -1,4 +1,6 @@
-//! Packing of messages into packets, and reassembly.
+//! Criterion benchmarks of the path of a group message: packing into packets, reassembly, and delivery.
+//!
+//! They run the code of `ringwright-totem` without a ring or a network.
 
 use bytes::Bytes;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
@@ -8,9 +10,9 @@ use ringwright_totem::wire::service::cpg::{GroupName, Message as Cpg};
 use ringwright_totem::wire::service::{Message, Source};
 use ringwright_totem::{NET_MTU_DEFAULT, NodeId};
 
-/// Payload sizes: many per packet, a few, and several packets each.
+/// Payload sizes in bytes: from many messages per packet to many packets per message.
 const SIZES: [usize; 4] = [64, 320, 1600, 40_000];
-/// Messages queued when the token arrives.
+/// The number of messages that are queued when the token arrives.
 const WAITING: usize = 16;
 
 const ME: NodeId = NodeId(1);
@@ -30,14 +32,16 @@ fn message(payload: Bytes) -> Cpg {
 }
 
 /// Encodes messages, queues them, and takes their packets.
-fn packets(lane: &mut SendQueue, arena: &mut Arena, payload: &Bytes, mut take: impl FnMut(Bytes)) {
+fn packets(queue: &mut SendQueue, arena: &mut Arena, payload: &Bytes, mut take: impl FnMut(Bytes)) {
     for _ in 0..WAITING {
         let (head, tail) = message(payload.clone()).encode_in(arena);
-        lane.push_parts(head, tail).expect("a lane with room");
+        queue
+            .push_parts(head, tail)
+            .expect("the queue has capacity");
     }
-    while let Some(room) = lane.room_for_next() {
-        let mut w = arena.writer(room);
-        lane.write_next(&mut w, usize::MAX);
+    while let Some(capacity) = queue.next_packet_max() {
+        let mut w = arena.writer(capacity);
+        queue.write_next(&mut w, usize::MAX);
         take(arena.finish(w));
     }
 }
@@ -57,10 +61,10 @@ fn at_sizes(c: &mut Criterion, what: &str, mut bench: impl FnMut(&Bytes) -> Box<
 /// The sender's work: encoding, packing, splitting.
 fn pack(c: &mut Criterion) {
     at_sizes(c, "group/pack", |payload| {
-        let (mut lane, mut arena) = (SendQueue::new(NET_MTU_DEFAULT), Arena::default());
+        let (mut queue, mut arena) = (SendQueue::new(NET_MTU_DEFAULT), Arena::default());
         let payload = payload.clone();
         Box::new(move || {
-            packets(&mut lane, &mut arena, &payload, |packet| {
+            packets(&mut queue, &mut arena, &payload, |packet| {
                 std::hint::black_box(packet);
             });
         })
@@ -70,9 +74,9 @@ fn pack(c: &mut Criterion) {
 /// The receiver's work on packets: unpacking and reassembly.
 fn reassemble(c: &mut Criterion) {
     at_sizes(c, "group/reassemble", |payload| {
-        let (mut lane, mut arena) = (SendQueue::new(NET_MTU_DEFAULT), Arena::default());
+        let (mut queue, mut arena) = (SendQueue::new(NET_MTU_DEFAULT), Arena::default());
         let mut sent = Vec::new();
-        packets(&mut lane, &mut arena, payload, |packet| sent.push(packet));
+        packets(&mut queue, &mut arena, payload, |packet| sent.push(packet));
         let mut reassembly = Reassembly::default();
         Box::new(move || {
             let mut whole = 0;

@@ -1,4 +1,6 @@
-//! Encryption of messages for two nodes, and decryption by one.
+//! Criterion benchmarks of the knet transport's CPU cost: encrypting a message for two nodes, and decrypting it on one.
+//!
+//! They cover each cipher suite, without sockets.
 
 use std::hint::black_box;
 use std::net::IpAddr;
@@ -20,7 +22,7 @@ fn suites() -> [(&'static str, Suite); 3] {
     ]
 }
 
-/// Two nodes out of three, with working links.
+/// Returns nodes 1 and 2 of a cluster of three, after their link has come up.
 fn pair(suite: Suite) -> [Knet; 2] {
     let credentials = Credentials {
         suite,
@@ -55,6 +57,7 @@ fn pair(suite: Suite) -> [Knet; 2] {
     nodes
 }
 
+/// Passes a datagram to `node` if it is addressed to it. `from` is the sender's index in the pair.
 fn deliver(node: &mut Knet, from: usize, now: Instant, output: &Output) {
     if let Output::Transmit {
         link, to, bytes, ..

@@ -1,15 +1,16 @@
-//! CPU time of a configuration change, a cleanup and a fail-over.
+//! Criterion benchmarks of the resource manager's CPU time for a configuration change, a cleanup and a fail-over.
 //!
-//! All nodes run on one thread, so separate hosts need about 1/N of the time.
+//! All nodes run on one thread, so each of N separate hosts would need about 1/N of the time.
 
 use std::time::Duration;
 
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use ringwright_benches::managed::Managed;
 
+/// The clusters to measure, as numbers of nodes and resources.
 const SIZES: [(u32, usize); 4] = [(3, 1), (16, 1), (3, 1000), (16, 1000)];
 
-/// For tests.
+/// Smaller clusters for `cargo test`.
 const SHORT: [(u32, usize); 2] = [(3, 1), (16, 20)];
 
 /// From a change at one node until all nodes have stored it and it is acknowledged.

@@ -1,4 +1,6 @@
-//! Reading, placing and writing clusters.
+//! Criterion benchmarks of `ringwright-placement`: parsing a cluster's XML, placing its resources, and writing the XML.
+//!
+//! The clusters come from `ringwright_benches::cluster`.
 
 use std::hint::black_box;
 

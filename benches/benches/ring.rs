@@ -1,4 +1,6 @@
-//! Token rotation and message ordering.
+//! Criterion benchmarks of the Totem ring's CPU cost: rotating the token, and ordering small and large messages.
+//!
+//! All nodes run in memory on one thread, with a perfect network.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use ringwright_benches::Ring;

@@ -1,6 +1,6 @@
-//! Simulated clusters: three nodes for sixty virtual seconds on each engine.
+//! Criterion benchmarks of the simulator's own speed: three nodes for sixty virtual seconds on each engine.
 //!
-//! Throughput is virtual node-seconds: elements per second of one core.
+//! The throughput, in "elements" per second, is the number of virtual node-seconds that one core simulates per second.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use ringwright_node::{Instant, NodeId};
 use ringwright_sims::run::run_until;
 use ringwright_sims::scenario::{self, Engine, Options};
-use ringwright_sims::script::{Store, Verb};
+use ringwright_sims::script::{ScriptCommand, Store};
 use ringwright_sims::{Implementation, Settings, Step, Turmoil, World};
 
 const NODES: u32 = 3;
@@ -19,7 +19,7 @@ fn minute<W: World>() {
     let mut world = W::new(&Settings::new(NODES, 7));
     for node in 1..=NODES {
         let (node, store) = (NodeId(node), Store::Lost);
-        world.apply(&Verb::Start { node, store });
+        world.apply(&ScriptCommand::Start { node, store });
     }
     run_until(&mut world, Instant::ZERO + LENGTH);
     let members = world.status(NodeId(1)).map(|status| status.members.len());

@@ -1,4 +1,4 @@
-//! Encoding and decoding of frames.
+//! Criterion benchmarks of encoding and decoding Totem frames, for each frequent type at small and large sizes.
 
 use std::hint::black_box;
 

@@ -1,4 +1,6 @@
-//! Writes a large cluster: `cluster NODES RESOURCES cold|running|lost`.
+//! Prints the XML of a large generated cluster: `cluster NODES RESOURCES cold|running|lost`.
+//!
+//! It provides the input for comparing the speed of placement with Pacemaker's `crm_simulate`.
 
 use ringwright_benches::cluster::{State, cluster};
 

@@ -15,6 +15,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// The number of heartbeats that a node may miss.
 const MISSED_MAX: u32 = 4;
 
+/// One node of the protocol.
 struct Heartbeats {
     /// This node.
     me: NodeId,

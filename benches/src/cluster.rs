@@ -1,4 +1,6 @@
-//! Clusters of any size for the placement benchmarks, with monitored addresses as resources.
+//! Generates Pacemaker configurations (CIBs) of any size for the placement benchmarks.
+//!
+//! The resources are monitored IP addresses with a mix of constraints, and optionally with an operation history.
 
 use std::sync::Arc;
 
@@ -6,8 +8,9 @@ use ringwright_placement::cib::{
     Cib, Colocation, HistoryEntry, HistoryResource, Location, Order, Primitive, Text,
 };
 
-/// Parameter digests (MD5) in the operation history: without parameters, and for a monitor with the default timeout.
+/// The MD5 digest that the operation history has for an operation without parameters.
 const DIGEST: &str = "f2317cad3d54cec5d7d7aa7d0bf35cf8";
+/// The digest for a monitor with the default timeout.
 const MONITOR_DIGEST: &str = "4811cef7f7f94e3a35a70be7916cb2fd";
 
 /// The state of the resources.

@@ -1,5 +1,7 @@
-//! Subjects of the benchmarks. [`compare`] measures membership protocols against each other. [`Ring`] is a ring in memory, whose
-//! datagrams arrive immediately and in order.
+//! Code for ringwright's benchmarks.
+//!
+//! The module [`compare`] measures ringwright against other membership protocols. The rest are fixtures for the Criterion benchmarks in
+//! `benches/`: [`Ring`] is a Totem ring in memory, [`managed`] adds resource managers, and [`cluster`] generates large configurations.
 
 pub mod cluster;
 pub mod compare;
@@ -18,10 +20,15 @@ const PID: u32 = 1;
 /// Nodes 1 to n with a perfect network between them.
 #[derive(Debug)]
 pub struct Ring {
+    /// The virtual time.
     now: Instant,
+    /// The nodes; node i has the index i − 1.
     engines: Vec<Engine>,
+    /// The datagrams in flight, in order, each with the index of its receiver.
     wire: VecDeque<(usize, Bytes)>,
+    /// The process group that all nodes have joined.
     group: GroupName,
+    /// The number of messages delivered so far, summed over all nodes.
     delivered: u64,
 }
 

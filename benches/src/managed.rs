@@ -1,5 +1,6 @@
-//! Nodes with resource managers in memory, whose agents answer immediately. All nodes run on one thread, measured by its CPU
-//! time; the network has no latency.
+//! A cluster of nodes with resource managers in memory, for the benchmark `manager`.
+//!
+//! Agents answer immediately and the network has no latency. All nodes run on one thread, whose CPU time is what is measured.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -12,16 +13,25 @@ use ringwright_node::{Config, Event, Input, Instant, Node, NodeId, Output, Stabl
 
 /// Nodes 1 to n, and resources that they share.
 pub struct Managed {
+    /// The virtual time.
     now: Instant,
-    /// `None` while the node is dead.
+    /// The nodes, by index; `None` while a node is dead.
     nodes: Vec<Option<Node>>,
+    /// The resources that run on each node.
     held: Vec<BTreeSet<String>>,
+    /// The inputs that wait to be delivered, each with the index of its node.
     wire: VecDeque<(usize, Input)>,
+    /// The number of resources.
     resources: usize,
+    /// The number of changes requested so far, which gives each an id.
     changes: u64,
+    /// The thread's CPU time when the last change was acknowledged.
     answered: Option<Duration>,
+    /// The thread's CPU time when a node last installed a ring.
     ring: Option<Duration>,
+    /// The thread's CPU time when a resource was last started.
     started: Option<Duration>,
+    /// The number of resource starts since the last kill.
     starts: usize,
 }
 
@@ -81,7 +91,10 @@ impl Managed {
     pub fn change(&mut self) -> Duration {
         self.changes += 1;
         let text = configuration(self.resources, self.changes).into();
-        let change = Change::Replace { text, base: None };
+        let change = Change::Replace {
+            text,
+            based_on: None,
+        };
         let id = self.changes;
         self.answered = None;
         let begun = clock();

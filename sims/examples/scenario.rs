@@ -14,7 +14,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let run = case.run_on(engine)?;
     println!("{}: {}\n", scenario.name, scenario.sentence);
     for fault in &run.timeline.faults {
-        println!("{:>11}  {}", seconds(fault.at), fault.verb);
+        println!("{:>11}  {}", seconds(fault.at), fault.command);
     }
     for lane in &run.timeline.lanes {
         show(lane);
@@ -26,6 +26,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
+/// Prints one line for each interval in which a node's state, members and quorum stayed the same.
 fn show(lane: &Lane) {
     println!("\n{} ({})", lane.name, lane.implementation);
     for span in &lane.spans {

@@ -1,4 +1,7 @@
-//! The code run by the fuzzers, as plain functions, so that their findings can become tests.
+//! The bodies of the fuzz targets for the wire format and for a node.
+//!
+//! They are plain functions, so that both the fuzzers in `fuzz/` and ordinary tests can call them. [`corpus`] replays the fuzzers' saved
+//! inputs in a test.
 
 pub mod corpus;
 
@@ -12,8 +15,8 @@ use ringwright_node::{
 use ringwright_totem::wire::packet::Packet;
 use ringwright_totem::wire::service::Message;
 use ringwright_totem::wire::{
-    Commit, CommitEntry, Extension, Floor, Frame, Header, HoldCancel, Join, Mcast, MergeDetect,
-    Observations, RetransmitRequest, Token,
+    Commit, CommitEntry, Extension, Frame, Header, HoldCancel, Join, Mcast, MergeDetect,
+    Observations, RetransmitRequest, SenderLease, Token,
 };
 
 /// Decodes `data` as a frame, and its contents as far as possible. Decoded data must survive a round trip.
@@ -37,6 +40,7 @@ pub fn decode(data: &[u8]) {
         "a frame is encoded differently than received"
     );
     let Frame::Mcast(mcast) = frame else { return };
+    // During recovery, the payload is itself a frame of the old ring.
     decode(&mcast.payload);
     let Ok(packet) = Packet::decode(&mcast.payload) else {
         return;
@@ -62,7 +66,7 @@ pub fn decode(data: &[u8]) {
 /// # Panics
 /// Panics if the node does, or if one of its invariants is violated.
 pub fn node(data: &[u8]) {
-    let mut source = Script(data);
+    let mut source = FuzzInput(data);
     let me = 1 + u32::from(source.u8() % 3);
     let mut world = SingleNode {
         now: Instant::ZERO,
@@ -70,16 +74,16 @@ pub fn node(data: &[u8]) {
             .expect("a valid configuration"),
         sent: VecDeque::new(),
     };
-    world.carry_out();
+    world.drain_outputs();
     while !source.0.is_empty() {
         world.step(&mut source);
     }
 }
 
-/// A source of decisions from bytes; zeros when they run out.
-struct Script<'a>(&'a [u8]);
+/// The fuzzer's remaining input, from which all decisions are read. Reads return zeros once it is used up.
+struct FuzzInput<'a>(&'a [u8]);
 
-impl Script<'_> {
+impl FuzzInput<'_> {
     fn u8(&mut self) -> u8 {
         let Some((&first, rest)) = self.0.split_first() else {
             return 0;
@@ -118,16 +122,19 @@ impl Script<'_> {
     }
 }
 
-/// A single node, whose peers are simulated by the script.
+/// The node under test. The fuzzer's input plays its peers.
 struct SingleNode {
+    /// The virtual time.
     now: Instant,
+    /// The node.
     node: Node,
     /// Recently sent datagrams, for replays and mutations.
     sent: VecDeque<Bytes>,
 }
 
 impl SingleNode {
-    fn step(&mut self, script: &mut Script<'_>) {
+    /// Reads one input from the fuzzer's bytes, gives it to the node, and checks the node's invariants.
+    fn step(&mut self, script: &mut FuzzInput<'_>) {
         let input = match script.u8() % 10 {
             0 => {
                 self.now = self.now + Duration::from_millis(u64::from(script.u16() % 5000));
@@ -143,13 +150,14 @@ impl SingleNode {
             }),
             _ => Input::Datagram(self.frame(script).encode()),
         };
-        // A refusal is a valid answer; it must change nothing and not panic.
+        // The node may reject the input. It only must not panic or break an invariant.
         let _ = self.node.handle_input(self.now, input);
-        self.carry_out();
+        self.drain_outputs();
         self.node.engine().check();
     }
 
-    fn carry_out(&mut self) {
+    /// Drains the node's outputs, and remembers the last 16 datagrams.
+    fn drain_outputs(&mut self) {
         while let Some(output) = self.node.poll_output() {
             if let Output::Transmit { bytes, .. } = output {
                 self.sent.push_back(bytes);
@@ -161,7 +169,7 @@ impl SingleNode {
     }
 
     /// Returns a datagram that this node sent, as if from a peer, with one byte changed.
-    fn mutated(&self, script: &mut Script<'_>) -> Bytes {
+    fn mutated(&self, script: &mut FuzzInput<'_>) -> Bytes {
         let Some(sent) = self
             .sent
             .get(usize::from(script.u8()) % self.sent.len().max(1))
@@ -180,7 +188,8 @@ impl SingleNode {
         bytes.into()
     }
 
-    fn command(&self, script: &mut Script<'_>) -> Input {
+    /// Returns a request of a local client or an operator: a reload, a change of groups, or a multicast.
+    fn command(&self, script: &mut FuzzInput<'_>) -> Input {
         let group = GroupName::new(&[b'a' + script.u8() % 3]).expect("the name is short");
         let pid = u32::from(script.u8() % 3);
         match script.u8() {
@@ -203,7 +212,8 @@ impl SingleNode {
         }
     }
 
-    fn ring(&self, script: &mut Script<'_>) -> RingId {
+    /// Returns a ring id: the node's current one in half of the cases, and otherwise a plausible other one.
+    fn ring(&self, script: &mut FuzzInput<'_>) -> RingId {
         let now = self.node.ring_id();
         match script.u8() % 4 {
             0 => RingId::new(
@@ -215,16 +225,17 @@ impl SingleNode {
         }
     }
 
-    fn frame(&self, script: &mut Script<'_>) -> Frame {
+    /// Returns a well-formed frame whose sequence numbers are often close to the node's own, so that it isn't simply dropped.
+    fn frame(&self, script: &mut FuzzInput<'_>) -> Frame {
         let sender = script.node();
         let header = Header::new(sender);
         let ring_id = self.ring(script);
         let stats = self.node.engine().ring().stats();
         let [seq, tokens] =
             [stats.mcast_tx, stats.orf_token_rx].map(|count| u32::try_from(count).unwrap_or(0));
-        let floor = |script: &mut Script<'_>| {
+        let lease = |script: &mut FuzzInput<'_>| {
             let serial = script.u8();
-            (!serial.is_multiple_of(4)).then(|| Floor {
+            (!serial.is_multiple_of(4)).then(|| SenderLease {
                 serial: (serial / 4).into(),
                 holder: script.node(),
             })
@@ -246,7 +257,7 @@ impl SingleNode {
                         seq: script.number(seq),
                     })
                     .collect(),
-                floor: floor(script),
+                sender_lease: lease(script),
             }),
             1 => {
                 let (kind, seq) = (1 + script.u8() % 2, script.number(seq));
@@ -267,7 +278,7 @@ impl SingleNode {
                 ring_seq: ring_id.seq,
                 proc_list: script.nodes(),
                 failed_list: script.nodes(),
-                observations: floor(script).map(|it| Observations {
+                observations: lease(script).map(|it| Observations {
                     has_majority: it.serial & 1 == 0,
                     was_away: it.serial & 2 == 0,
                     broken_paths: u16::from(it.serial & 4 == 0),
@@ -278,17 +289,17 @@ impl SingleNode {
             _ => Frame::HoldCancel(HoldCancel {
                 header,
                 ring_id,
-                extension: floor(script).map_or(Extension::None, |floor| match floor.holder {
-                    NodeId(0) if floor.serial % 2 == 0 => Extension::FloorRequest,
-                    NodeId(0) if floor.serial % 4 == 1 => Extension::TokenOverdue,
+                extension: lease(script).map_or(Extension::None, |lease| match lease.holder {
+                    NodeId(0) if lease.serial % 2 == 0 => Extension::LeaseRequest,
+                    NodeId(0) if lease.serial % 4 == 1 => Extension::TokenOverdue,
                     NodeId(0) => Extension::Isolated,
-                    _ => Extension::FloorGrant(floor, script.number(seq)),
+                    _ => Extension::LeaseGrant(lease, script.number(seq)),
                 }),
             }),
         }
     }
 
-    fn commit(&self, script: &mut Script<'_>, header: Header, ring_id: RingId) -> Commit {
+    fn commit(&self, script: &mut FuzzInput<'_>, header: Header, ring_id: RingId) -> Commit {
         let mut nodes = script.nodes();
         nodes.sort_unstable();
         nodes.dedup();

@@ -1,4 +1,7 @@
-//! Records everything that happens in a run, as input for the checkers.
+//! The record of everything that happens in a run.
+//!
+//! Both engines append to a [`History`]. The checkers in [`check`](crate::check) read it, and so do [`narrate`](crate::narrate) and
+//! [`timeline`](crate::timeline), which present it to people.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
@@ -12,14 +15,14 @@ use ringwright_node::{Event, GroupName, Instant, NodeId, RingId};
 
 use crate::digest::Digest;
 use crate::host::{Exit, Held};
-use crate::script::{Store, Verb};
+use crate::script::{ScriptCommand, Store};
 
-/// One run of a node, from its start to its end.
+/// One run of a node's process, from its start to its end. It is printed as `n2`, with one `'` for each restart.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Incarnation {
     /// The node.
     pub node: NodeId,
-    /// 0 at the first start.
+    /// The number of earlier starts of this node: 0 at the first start.
     pub number: u32,
 }
 
@@ -43,9 +46,9 @@ pub struct MessageId(pub u32);
 /// A message that a node accepted for sending.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sent {
-    /// The node whose process sent it.
-    pub life: Incarnation,
-    /// The process.
+    /// The incarnation of the node on which the message was sent.
+    pub incarnation: Incarnation,
+    /// The id of the client process that sent the message.
     pub pid: u32,
     /// The destination group.
     pub group: GroupName,
@@ -53,19 +56,21 @@ pub struct Sent {
     pub len: usize,
 }
 
-/// An event in the life of a node.
+/// Something that happened on one node.
+///
+/// The `Debug` text of a value feeds the [`Digest`], so renaming a variant or a field changes all recorded digests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordKind {
-    /// The node started.
+    /// The node started, with or without its stored ring sequence.
     Started(Store),
-    /// The node is waiting for its address.
+    /// The node is waiting for its IP address to appear on the machine.
     Waits,
     /// The socket is bound to this address.
     Bound(IpAddr),
     /// The socket is closed because its address is gone.
     Unbound,
-    /// The node receives nothing, not even from itself, and its view is frozen; bound to this address.
-    Deaf(IpAddr),
+    /// The node is bound to this address but receives nothing, not even its own datagrams, so its view of the membership is frozen.
+    SendOnly(IpAddr),
     /// The node exited by itself.
     Ended(Exit),
     /// The node was killed.
@@ -87,7 +92,7 @@ pub enum RecordKind {
         /// The group, according to the node.
         group: GroupName,
     },
-    /// It notified its processes of a group's membership.
+    /// The node told its client processes the new membership of a group.
     Membership {
         /// The group.
         group: GroupName,
@@ -98,40 +103,39 @@ pub enum RecordKind {
         /// The processes that left.
         left: Vec<(Process, Reason)>,
     },
-    /// It emitted an event.
+    /// The node's protocol stack emitted an event, such as a new ring or a change of quorum.
     Event(Event),
     /// The resource manager emitted an event.
     Resource(manager::Event),
-    /// The machine holds a resource until this time, if the lease isn't renewed; `None` if it has no lease. Instances of clones
-    /// aren't recorded.
+    /// The machine has started to hold a resource, or has renewed its lease on it. Instances of clones aren't recorded.
     Holds {
         /// The resource.
         resource: String,
-        /// The end of the lease, in true time.
+        /// The end of the lease in true time; `None` if the resource has no lease, and is held until it is stopped.
         until: Option<Instant>,
     },
     /// The machine has lost or released a resource before the end of its lease.
     Loses(String),
 }
 
-/// An action applied to the cluster.
+/// A script command that was applied to the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AppliedVerb {
-    /// The time.
+pub struct AppliedCommand {
+    /// The virtual time at which it was applied.
     pub at: Instant,
-    /// The action.
-    pub verb: Verb,
-    /// The action had no effect: it started a daemon that was running, or killed one that wasn't.
+    /// The command.
+    pub command: ScriptCommand,
+    /// True if the command had no effect, for example because it started a daemon that was running, or killed one that wasn't.
     pub no_effect: bool,
 }
 
 /// An event with its time and node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// The time.
+    /// The virtual time of the event.
     pub at: Instant,
-    /// The run of the node.
-    pub life: Incarnation,
+    /// The node, and which of its runs.
+    pub incarnation: Incarnation,
     /// The event.
     pub kind: RecordKind,
 }
@@ -143,14 +147,14 @@ pub struct History {
     pub records: Vec<Record>,
     /// Every accepted message, indexed by [`MessageId`].
     pub sent: Vec<Sent>,
-    /// The actions applied to the cluster, in order.
-    pub applied: Vec<AppliedVerb>,
-    /// The digest of all of the above, and of every datagram and store.
+    /// The script commands that were applied to the cluster, in order.
+    pub applied: Vec<AppliedCommand>,
+    /// The hash of all records, of every datagram, and of every stored ring sequence.
     pub digest: Digest,
-    /// Time that the world has skipped: it is added to the time of each event.
+    /// The idle time that the engine has skipped instead of simulating it. It is added to the time of each new record.
     pub(crate) skipped: Duration,
-    /// The times at which nodes started without the ring sequence of an earlier life.
-    losses: BTreeMap<NodeId, Vec<Instant>>,
+    /// For each node, the times at which it restarted after losing its stored ring sequence.
+    ring_seq_losses: BTreeMap<NodeId, Vec<Instant>>,
 }
 
 /// The shortest payload that can identify a message, in bytes.
@@ -171,13 +175,13 @@ pub fn payload(id: MessageId, len: usize) -> Bytes {
     bytes.into()
 }
 
-/// Returns eight bytes of a payload, which differ between messages and between places.
+/// Returns the eight bytes at word offset `place` of a payload. They differ between messages and between offsets.
 fn filler(id: MessageId, place: u64) -> [u8; 8] {
     let word = (u64::from(id.0) << 32 | place).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     word.to_le_bytes()
 }
 
-/// Returns true if these bytes, which begin with the number `id`, go on as its payload does.
+/// Returns true if the bytes after the message number are exactly those of the payload of message `id`.
 fn is_payload(id: MessageId, bytes: &[u8]) -> bool {
     let (words, end) = bytes.get(PAYLOAD_MIN..).unwrap_or_default().as_chunks();
     let mut places = (0..).zip(words);
@@ -186,11 +190,12 @@ fn is_payload(id: MessageId, bytes: &[u8]) -> bool {
 }
 
 impl History {
-    pub(crate) fn record(&mut self, at: Instant, life: Incarnation, kind: RecordKind) {
+    /// Appends a record, and adds it to the digest.
+    pub(crate) fn record(&mut self, at: Instant, incarnation: Incarnation, kind: RecordKind) {
         let at = at + self.skipped;
         self.digest.number(at.as_nanos());
         self.digest
-            .number(u64::from(life.node.0) << 32 | u64::from(life.number));
+            .number(u64::from(incarnation.node.0) << 32 | u64::from(incarnation.number));
         match &kind {
             // Most records are deliveries, and formatting them would take longer than the nodes do.
             RecordKind::Delivered {
@@ -199,17 +204,25 @@ impl History {
             RecordKind::Sent(id) => self.digest.number(!u64::from(id.0)),
             _ => write!(self.digest, "{kind:?}").expect("writing to a digest never fails"),
         }
-        if life.number > 0 && kind == RecordKind::Started(Store::Lost) {
-            self.losses.entry(life.node).or_default().push(at);
+        if incarnation.number > 0 && kind == RecordKind::Started(Store::Lost) {
+            self.ring_seq_losses
+                .entry(incarnation.node)
+                .or_default()
+                .push(at);
         }
-        self.records.push(Record { at, life, kind });
+        self.records.push(Record {
+            at,
+            incarnation,
+            kind,
+        });
     }
 
-    /// Records the resources that a machine's kernel has gained and lost. `true_time` converts from its clock.
+    /// Records the resources that a machine has gained or lost between `before` and `after`. `true_time` converts a time on the machine's
+    /// clock to true time.
     pub(crate) fn record_holdings(
         &mut self,
         at: Instant,
-        life: Incarnation,
+        incarnation: Incarnation,
         [before, after]: [&BTreeMap<String, Held>; 2],
         true_time: impl Fn(Instant) -> Instant,
     ) {
@@ -221,7 +234,7 @@ impl History {
         });
         let lost = before.keys().filter(|it| !after.contains_key(*it));
         for kind in taken.chain(lost.cloned().map(RecordKind::Loses)) {
-            self.record(at, life, kind);
+            self.record(at, incarnation, kind);
         }
     }
 
@@ -259,21 +272,30 @@ impl History {
         let id = MessageId(u32::from_le_bytes(number));
         let sent = self.sent.get(usize::try_from(id.0).ok()?)?;
         let is_it = sent.pid == from.pid
-            && sent.life.node == from.node
+            && sent.incarnation.node == from.node
             && sent.group == *group
             && sent.len == bytes.len()
             && is_payload(id, bytes);
         is_it.then_some(id)
     }
 
-    /// Returns the events of each life, in order.
+    /// Returns the records grouped by incarnation, each group in chronological order.
     #[must_use]
-    pub fn lives(&self) -> Vec<(Incarnation, Vec<(Instant, &RecordKind)>)> {
+    pub fn by_incarnation(&self) -> Vec<(Incarnation, Vec<(Instant, &RecordKind)>)> {
         let mut lives: Vec<(Incarnation, Vec<(Instant, &RecordKind)>)> = Vec::new();
-        for Record { at, life, kind } in &self.records {
-            match lives.iter_mut().rev().find(|(known, _)| known == life) {
+        for Record {
+            at,
+            incarnation,
+            kind,
+        } in &self.records
+        {
+            match lives
+                .iter_mut()
+                .rev()
+                .find(|(known, _)| known == incarnation)
+            {
                 Some((_, entries)) => entries.push((*at, kind)),
-                None => lives.push((*life, vec![(*at, kind)])),
+                None => lives.push((*incarnation, vec![(*at, kind)])),
             }
         }
         lives
@@ -283,7 +305,7 @@ impl History {
     /// how often the representative had lost the sequence by then.
     #[must_use]
     pub fn ring_key(&self, ring_id: RingId, at: Instant) -> (RingId, usize) {
-        let losses = self.losses.get(&ring_id.rep);
+        let losses = self.ring_seq_losses.get(&ring_id.rep);
         let by_then = losses.map_or(0, |times| times.partition_point(|&time| time <= at));
         (ring_id, by_then)
     }

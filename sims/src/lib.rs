@@ -1,7 +1,11 @@
 //! **Internal to ringwright: any release may change it.** To test a program that embeds a node, use `ringwright-turmoil`.
 //!
-//! This crate simulates whole clusters in virtual time, for ringwright's own tests and for `ringwright sim`. A [`Cluster`] is scripted on one
-//! of two engines, [`Step`] and [`Turmoil`]. Schedules draw its faults from a seed, and checkers judge its history.
+//! This crate simulates whole clusters deterministically in virtual time, for ringwright's own tests and for `ringwright sim`.
+//!
+//! A simulation runs on one of two engines, which both implement [`World`]: [`Step`] drives the sans-IO state machines from an event queue
+//! and is fast, and [`Turmoil`] runs the production event loop on a simulated network. A test injects faults by hand through a
+//! [`ScriptedCluster`], or lets [`schedule`] generate a [`script`] of faults from a seed. The engine records a [`History`], and the
+//! functions in [`check`] verify properties of that history.
 
 pub mod check;
 mod cluster;
@@ -28,10 +32,10 @@ pub mod turmoil;
 mod violation;
 mod world;
 
-pub use cluster::Cluster;
+pub use cluster::ScriptedCluster;
 pub use digest::Digest;
 pub use history::{
-    AppliedVerb, History, Incarnation, MessageId, PAYLOAD_MIN, Record, RecordKind, Sent, payload,
+    AppliedCommand, History, Incarnation, MessageId, PAYLOAD_MIN, Record, RecordKind, Sent, payload,
 };
 pub use implementation::{Implementation, UnknownImplementation};
 pub use ringwright_faults::Rng;

@@ -1,4 +1,7 @@
-//! Assigns a cluster's files to its machines.
+//! Builds a simulated cluster from the corosync.conf files that a user supplies.
+//!
+//! `ringwright sim` and `ringwright explain` accept one file for all nodes, or one file per node. [`Setup::from_files`] works out which
+//! file belongs to which machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -16,7 +19,7 @@ pub struct File {
     pub name: String,
     /// The file's content.
     pub text: String,
-    /// A checksum of the key next to it, if known.
+    /// A checksum of the authentication key that was found next to the file, if any.
     pub key: Option<u64>,
 }
 
@@ -24,7 +27,7 @@ pub struct File {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FilesError {
     /// No file was given.
-    #[error("no file")]
+    #[error("no corosync.conf was given")]
     None,
     /// The files don't describe any machines.
     #[error("{0}")]
@@ -94,7 +97,8 @@ impl Setup {
         Ok(setup)
     }
 
-    /// Adds machines whose address has a typo in the longest list. Another file may have it right, or the digits are enough.
+    /// Adds the machines that were left out because their address has a typo in the longest nodelist. The address comes from another file
+    /// that spells it correctly, or from dropping stray letters before its digits.
     fn add_mistyped(&mut self, configs: &[Config], text: &str, implementation: Implementation) {
         for node in configs.iter().flat_map(|config| &config.nodes) {
             let Some(id) = node.id.filter(|id| !self.machines.contains_key(id)) else {
@@ -127,14 +131,16 @@ impl Setup {
     }
 }
 
+/// Returns true if a node has an id but no valid address.
 fn has_typo(node: &ringwright_config::Node) -> bool {
     node.id.is_some() && node.address.is_none()
 }
 
-/// Returns true if a file shows that it belongs to this node.
+/// A test of whether the file with the given index belongs to the given node and machine.
 type Hint<'a> = dyn Fn(NodeId, &Machine, usize) -> bool + 'a;
 
-/// Returns the file of each node.
+/// Assigns files to nodes, and returns pairs of a node and the index of its file. The `bindnetaddr` decides first, then the file's path.
+/// The remaining files go to the remaining nodes in order.
 fn owners(setup: &Setup, files: &[File], configs: &[Config]) -> Vec<(NodeId, usize)> {
     let mut owners: Vec<(NodeId, usize)> = Vec::new();
     let signs: [&Hint<'_>; 2] = [
@@ -151,7 +157,7 @@ fn owners(setup: &Setup, files: &[File], configs: &[Config]) -> Vec<(NodeId, usi
                 || names.any(|name| is_part(&name, &files[file].name))
         },
     ];
-    // A hint that is the same in all files is useless.
+    // A hint only counts if it matches exactly one file, and neither that file nor the node is assigned yet.
     for sign in signs {
         for (&node, machine) in &setup.machines {
             let hits: Vec<usize> = (0..files.len())

@@ -1,11 +1,13 @@
-//! Prints a run as a story, one line per event.
+//! Formats a [`History`] as text, with one line for each event.
+//!
+//! The `replay` program prints this text, and a failing test includes it in its panic message.
 
 use std::fmt::Write;
 
 use ringwright_node::Event;
 
-use crate::history::{AppliedVerb, History, Record, RecordKind};
-use crate::script::Verb;
+use crate::history::{AppliedCommand, History, Record, RecordKind};
+use crate::script::ScriptCommand;
 
 /// The level of detail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,36 +26,38 @@ pub fn story(history: &History, detail: Detail) -> String {
     let mut story = String::new();
     let mut applied = history.applied.iter().peekable();
     for record in &history.records {
-        while let Some(verb) = applied.next_if(|applied| applied.at <= record.at) {
-            write_verb(&mut story, verb, detail);
+        while let Some(command) = applied.next_if(|applied| applied.at <= record.at) {
+            write_command(&mut story, command, detail);
         }
         if let Some(text) = text(record, detail) {
             let _ = writeln!(
                 story,
                 "{:>14}  {:<5} {text}",
                 record.at.to_string(),
-                record.life.to_string()
+                record.incarnation.to_string()
             );
         }
     }
-    for verb in applied {
-        write_verb(&mut story, verb, detail);
+    for command in applied {
+        write_command(&mut story, command, detail);
     }
     story
 }
 
-fn write_verb(story: &mut String, applied: &AppliedVerb, detail: Detail) {
-    let AppliedVerb {
+/// Appends the line for a script command. Commands that send a message only appear at the highest level of detail.
+fn write_command(story: &mut String, applied: &AppliedCommand, detail: Detail) {
+    let AppliedCommand {
         at,
-        verb,
+        command,
         no_effect,
     } = applied;
-    if detail == Detail::Messages || !matches!(verb, Verb::Send { .. }) {
+    if detail == Detail::Messages || !matches!(command, ScriptCommand::Send { .. }) {
         let no_effect = if *no_effect { " (no effect)" } else { "" };
-        let _ = writeln!(story, "{:>14}  ----- {verb}{no_effect}", at.to_string());
+        let _ = writeln!(story, "{:>14}  ----- {command}{no_effect}", at.to_string());
     }
 }
 
+/// Returns the text of a record, or `None` if it needs a higher level of detail.
 fn text(record: &Record, detail: Detail) -> Option<String> {
     let (needs, text) = match &record.kind {
         RecordKind::Event(event @ (Event::Regular(_) | Event::Quorum { .. })) => {
@@ -68,7 +72,7 @@ fn text(record: &Record, detail: Detail) -> Option<String> {
         RecordKind::Loses(resource) => (Detail::Phases, format!("no longer holds {resource}")),
         RecordKind::Waits => (Detail::Rings, "waits for its address".into()),
         RecordKind::Bound(address) => (Detail::Phases, format!("is bound to {address}")),
-        RecordKind::Deaf(address) => (
+        RecordKind::SendOnly(address) => (
             Detail::Rings,
             format!("receives nothing, bound to {address}"),
         ),

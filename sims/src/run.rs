@@ -1,4 +1,6 @@
-//! Runs a plan and checks it. A failure includes the command to replay it.
+//! Runs a generated [`Plan`] of faults on an engine, waits for the cluster to recover, and checks the history.
+//!
+//! The random tests and the `replay` program call [`seed`]. A failure includes the command line that reproduces it.
 
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -15,11 +17,11 @@ use crate::script::Script;
 use crate::step::Step;
 use crate::world::World;
 
-/// Polling interval of a world that has to settle.
+/// The virtual time between two checks of whether the cluster has settled.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The maximum number of steps in a run of up to eight nodes, several times what any seed needs. It grows with the third power of
-/// more: they have more paths, and longer timers.
+/// The maximum number of engine steps in a run of up to eight nodes, which is several times what any seed needs. For larger clusters the
+/// limit grows with the cube of their size, because they have more paths and longer timeouts.
 const STEPS_MAX: u64 = 3_000_000;
 
 /// The time that a new cluster runs before the first fault, in which its members measure their paths and disks.
@@ -32,7 +34,7 @@ pub struct Passed {
     pub digest: Digest,
     /// Time from the last fault until all nodes are in one ring with the right quorum verdict.
     pub together_after: Duration,
-    /// The round of the protocol's own timers in which that happened, as counted by [`rounds`].
+    /// `together_after` expressed in membership rounds (token timeout plus consensus timeout); see [`rounds`].
     pub rounds: u32,
     /// Time from the last fault until all nodes are in one ring and everything is delivered.
     pub settled_after: Duration,
@@ -76,8 +78,8 @@ pub fn time_limit(plan: &Plan) -> Duration {
     8 * (timing.token() + timing.consensus()) + Duration::from_secs(10)
 }
 
-/// The maximum number of rounds until all nodes of a random schedule are in one ring. One round is usually enough after the last fault, but groups whose
-/// joins cross on a slow network may need more: docs/internals/testing.md has the figures.
+/// The maximum number of membership [`rounds`] after the last fault of a random schedule until all nodes are in one ring. One round is
+/// usually enough, but partitions whose JOIN messages cross on a slow network may need more.
 pub const ROUNDS_MAX: u32 = 3;
 
 /// Returns the number of rounds of the protocol's own timers, including partial ones, by which `time` exceeds 2 s.
@@ -113,7 +115,7 @@ pub fn run<W: World>(world: &mut W, plan: &Plan) -> Result<Passed, Violation> {
         return run_script(world, plan, budget);
     };
     play(world, &service.boot, budget)?;
-    provide(world, plan, service, true, budget)?;
+    wait_for_resources(world, plan, service, true, budget)?;
     run_within(world, world.now() + WARM_UP, budget)?;
     let start = world.now();
     let plan = plan.delayed(start.since(Instant::ZERO));
@@ -121,21 +123,22 @@ pub fn run<W: World>(world: &mut W, plan: &Plan) -> Result<Passed, Violation> {
     if let Some(healthy) = &service.healthy {
         healthy.check(world.history(), &(start..plan.faults_end))?;
     }
-    provide(world, &plan, service, false, budget)?;
+    wait_for_resources(world, &plan, service, false, budget)?;
     check::one_holder::check(world.history(), &plan.settings)?;
     Ok(passed)
 }
 
+/// Applies each command of a script at its time. `budget` is the number of engine steps that are left.
 fn play<W: World>(world: &mut W, script: &Script, budget: &mut u64) -> Result<(), Violation> {
-    for (at, verb) in script {
+    for (at, command) in script {
         run_within(world, *at, budget)?;
-        world.apply(verb);
+        world.apply(command);
     }
     Ok(())
 }
 
-/// Waits until all nodes are together and the resources run. A cluster that `is_new` gets its configuration first.
-fn provide<W: World>(
+/// Waits until all nodes are in one ring and the service's resources run. If `is_new`, it first submits their configuration.
+fn wait_for_resources<W: World>(
     world: &mut W,
     plan: &Plan,
     service: &Service,
@@ -144,7 +147,10 @@ fn provide<W: World>(
 ) -> Result<(), Violation> {
     let (limit, mut asks_at) = (world.now() + time_limit(plan), world.now());
     loop {
-        let (now, together) = (world.now(), check::settled::together(world, &plan.settings));
+        let (now, together) = (
+            world.now(),
+            check::settled::in_one_ring(world, &plan.settings),
+        );
         if together.is_ok() && check::healthy::are_held(world.history(), &service.resources, now) {
             return Ok(());
         } else if now >= limit {
@@ -162,9 +168,11 @@ fn provide<W: World>(
     }
 }
 
+/// Plays the plan's faults, waits for the cluster to settle, and checks the safety properties.
 fn run_script<W: World>(world: &mut W, plan: &Plan, budget: &mut u64) -> Result<Passed, Violation> {
     play(world, &plan.script, budget)?;
     let settled = settle(world, plan, budget);
+    // A safety violation is reported first, because it may be the reason why the cluster didn't settle.
     check::safety(world.history(), &plan.settings)?;
     let (together_after, settled_after) = settled?;
     Ok(Passed {
@@ -181,7 +189,7 @@ pub fn run_until<W: World>(world: &mut W, at: Instant) {
     while world.step(at) {}
 }
 
-/// Like [`run_until`], but a storm of datagrams is a violation too.
+/// Like [`run_until`], but fails if the run uses up its `budget` of engine steps, which indicates a storm of datagrams.
 fn run_within<W: World>(world: &mut W, at: Instant, budget: &mut u64) -> Result<(), Violation> {
     while world.step(at) {
         *budget -= 1;
@@ -198,13 +206,13 @@ fn run_within<W: World>(world: &mut W, at: Instant, budget: &mut u64) -> Result<
     Ok(())
 }
 
-/// Waits until all nodes are in one ring, then until its messages are delivered.
+/// Waits until all nodes are in one ring, and then until all messages are delivered. Returns both times, counted from the last fault.
 fn settle<W: World>(
     world: &mut W,
     plan: &Plan,
     budget: &mut u64,
 ) -> Result<(Duration, Duration), Violation> {
-    while let Err(violation) = check::settled::together(world, &plan.settings) {
+    while let Err(violation) = check::settled::in_one_ring(world, &plan.settings) {
         let limit = plan.faults_end + time_limit(plan);
         if world.now() >= limit {
             return Err(violation);
@@ -227,8 +235,8 @@ fn settle<W: World>(
     loop {
         match check::settled::check(world, &plan.settings) {
             Ok(()) => return Ok((together_after, world.now().since(plan.faults_end))),
-            // On a slow network a long queue is fine as long as it shrinks. Only deliveries show that: other records, such as the
-            // renewals of a lease, go on for ever.
+            // On a slow network, a long send queue is acceptable as long as it shrinks, so the limit is extended. Only deliveries count as
+            // progress, because other records, such as lease renewals, never stop.
             Err(violation)
                 if violation.property == check::self_delivery::PROPERTY
                     && world.now() >= limit
@@ -261,8 +269,8 @@ mod tests {
     fn the_replay_line_names_all_that_is_not_the_default() {
         let line = replay_line::<Step>(Schedule::Random, 0x5eed, None);
         assert!(line.ends_with("--bin replay -- --seed 0x5eed"), "{line}");
-        let line = replay_line::<Turmoil>(Schedule::Harsh, 1, Some(5));
-        let end = "--seed 0x1 --nodes 5 --schedule harsh --engine turmoil";
+        let line = replay_line::<Turmoil>(Schedule::Swarm, 1, Some(5));
+        let end = "--seed 0x1 --nodes 5 --schedule swarm --engine turmoil";
         assert!(line.ends_with(end), "{line}");
     }
 }

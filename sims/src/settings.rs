@@ -1,4 +1,7 @@
-//! The settings of a simulated cluster, and the start of its daemons.
+//! The [`Settings`] from which an engine creates a cluster: its size, seed, timeouts and machines.
+//!
+//! Most tests use default machines, whose daemon configuration is built here. Machines with their own corosync.conf come from
+//! [`setup`](crate::setup).
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -7,7 +10,7 @@ use std::time::Duration;
 use ringwright_node::ring::timing::Timing;
 use ringwright_node::{NodeEntry, NodeId, quorum};
 
-use crate::host::{Bound, Interface, Network, Seal, Socket};
+use crate::host::{Bound, Encryption, Interface, Network, Socket};
 use crate::implementation::Implementation;
 use crate::setup::{Machine, Setup};
 use crate::start::{Boot, Start, normal_boot, start_on};
@@ -28,9 +31,10 @@ pub struct Settings {
     pub setup: Option<Setup>,
     /// The nodes with a resource manager, by default none. The others only vote.
     pub managers: BTreeSet<NodeId>,
-    /// The largest error of a machine's clock in parts per million. Each machine's is drawn from the seed.
+    /// The largest error in the rate of a machine's clock, in parts per million. Each machine's actual error is drawn from the seed.
     pub clock_error: u32,
-    /// The longest time that a disk takes to store a ring sequence while its node runs; at least half of it. Default: none.
+    /// The longest time that a disk takes to store a ring sequence while its node runs. Each write takes between half of this and all of
+    /// it. Default: zero.
     pub sync_time: Duration,
 }
 
@@ -60,7 +64,8 @@ impl Settings {
     /// Creates settings for the machines of a setup.
     ///
     /// # Panics
-    /// Panics if there are more machines than numbers.
+    ///
+    /// Panics if the number of machines doesn't fit a `u32`.
     #[must_use]
     pub fn from_setup(setup: Setup, seed: u64) -> Self {
         let nodes = u32::try_from(setup.machines.len()).expect("few machines");
@@ -112,7 +117,7 @@ impl Settings {
     pub(crate) fn network(&self, seed: u64) -> Network {
         let addresses = |node: NodeId| match &self.setup {
             Some(setup) => setup.machines[&node].addresses.clone(),
-            None => vec![plain_address(node)],
+            None => vec![default_address(node)],
         };
         Network::new(
             self.ids().into_iter().map(|node| (node, addresses(node))),
@@ -121,27 +126,27 @@ impl Settings {
     }
 }
 
-/// Creates a default daemon on a default machine: ringwright, with the settings' quorum and timing.
-fn plain(settings: &Settings, me: NodeId) -> Boot {
+/// Returns the startup parameters of a default machine: it runs ringwright without knet, with the quorum options and timing of `settings`.
+fn default_boot(settings: &Settings, me: NodeId) -> Boot {
     let entry = |id: u32| NodeEntry {
         name: format!("node{id}"),
-        address: plain_address(NodeId(id)).to_string(),
+        address: default_address(NodeId(id)).to_string(),
         ..id.into()
     };
     let config = ringwright_node::Config::new(me.0, (1..=settings.nodes).map(entry))
         .with_quorum(Some(settings.quorum.clone()))
         .with_timing(settings.timing.clone());
     let peers = settings.ids().into_iter();
-    let peers = peers.map(|node| (node, plain_address(node)));
+    let peers = peers.map(|node| (node, default_address(node)));
     let socket = Socket {
         link: None,
         me,
-        address: plain_address(me),
+        address: default_address(me),
         port: 5405,
         peers: peers.filter(|(node, _)| *node != me).collect(),
         group: None,
         block_unlisted: true,
-        seal: Seal::Plain,
+        encryption: Encryption::Plain,
         bound: Bound::Address,
     };
     Boot {
@@ -152,13 +157,13 @@ fn plain(settings: &Settings, me: NodeId) -> Boot {
     }
 }
 
-/// Returns the address of a default machine: 192.168.56.2 for the first, as in the report.
-fn plain_address(node: NodeId) -> IpAddr {
+/// Returns the address of a default machine. Node 1 has 192.168.56.2, as in the bug report of the `master1` scenario.
+fn default_address(node: NodeId) -> IpAddr {
     let [_, _, high, low] = (node.0 + 1).to_be_bytes();
     Ipv4Addr::new(192, 168, 56_u8.wrapping_add(high), low).into()
 }
 
-/// Starts a daemon that now looks for its address. Without `machine`, the defaults apply.
+/// Decides what happens when a daemon starts and looks for its own address. Without `machine`, it is a default machine.
 pub(crate) fn start(
     settings: &Settings,
     id: NodeId,
@@ -168,7 +173,7 @@ pub(crate) fn start(
     if let Some(machine) = machine {
         return start_on(machine, interface);
     }
-    let boot = Box::new(plain(settings, id));
+    let boot = Box::new(default_boot(settings, id));
     if interface.is_usable(boot.address()) {
         Start::Runs(boot)
     } else {

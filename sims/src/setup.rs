@@ -1,4 +1,7 @@
-//! The machines of a cluster, each with its corosync.conf, its addresses, its key and its implementation.
+//! The machines of a cluster, each with its own corosync.conf, addresses, key and cluster software.
+//!
+//! A [`Setup`] is part of the [`Settings`](crate::Settings). Scenarios use it to simulate clusters whose files differ, or that run the
+//! model of corosync.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -9,19 +12,22 @@ use ringwright_config::{Config, CorosyncVersion, IpVersion, Node, Parsed, Transp
 use ringwright_node::NodeId;
 
 use crate::implementation::Implementation;
-use crate::script::Verb;
+use crate::script::ScriptCommand;
 
 /// The number of parsed files that a thread caches.
 const FILES_MAX: usize = 16;
 
-/// A parsed file, and the configuration if a daemon of this version accepts it.
+/// An entry in the cache of parsed files.
 struct CachedFile {
+    /// The text of the file.
     conf: Arc<str>,
+    /// The version of corosync for which the file was validated; `None` for ringwright.
     version: Option<CorosyncVersion>,
-    read: (Config, Option<Config>),
+    /// The parsed file, and the same again if the daemon accepts it.
+    parsed: (Config, Option<Config>),
 }
 
-/// A machine.
+/// The static description of one simulated machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Machine {
     /// The corosync.conf.
@@ -32,16 +38,16 @@ pub struct Machine {
     pub addresses: Vec<IpAddr>,
     /// Addresses of other interfaces that don't reach the other machines, such as 10.0.2.15 behind NAT.
     pub other_addresses: Vec<IpAddr>,
-    /// The addresses to which it resolves names.
+    /// The machine's name resolution, like `/etc/hosts`: the addresses for each host name.
     pub hosts: BTreeMap<String, Vec<IpAddr>>,
-    /// The key file; equal numbers are equal keys.
+    /// Identifies the machine's authentication key: equal numbers are equal keys. `None` if it has no key file.
     pub key: Option<u32>,
     /// The implementation that it runs.
     pub implementation: Implementation,
 }
 
 impl Machine {
-    /// Returns true if its file has a quorum device that asks a server.
+    /// Returns true if the machine's corosync.conf configures a quorum device of the model `net`.
     pub(crate) fn has_quorum_device(&self) -> bool {
         // Parsing is too slow for every run of a sweep, and most files have no device.
         self.conf.contains("device")
@@ -68,7 +74,7 @@ impl Machine {
         CACHE.with_borrow_mut(|known| {
             let is_it = |known: &&CachedFile| known.version == version && known.conf == self.conf;
             if let Some(known) = known.iter().find(is_it) {
-                return known.read.clone();
+                return known.parsed.clone();
             }
             let parsed = ringwright_config::parse("corosync.conf", &*self.conf);
             let config = parsed.config.clone();
@@ -81,21 +87,22 @@ impl Machine {
             known.push_front(CachedFile {
                 conf: Arc::clone(&self.conf),
                 version,
-                read: read.clone(),
+                parsed: read.clone(),
             });
             read
         })
     }
 
-    /// Applies a verb's effect on its files.
+    /// Applies a command that replaces the machine's key, software or corosync.conf. Other commands are ignored.
     ///
     /// # Panics
-    /// Panics if the setup has no file with that name.
-    pub(crate) fn change(&mut self, verb: &Verb, setup: Option<&Setup>) {
-        match verb {
-            Verb::Key { key, .. } => self.key = Some(*key),
-            Verb::Install { implementation, .. } => self.implementation = *implementation,
-            Verb::File { name, .. } => {
+    ///
+    /// Panics if the command names a file that the setup doesn't have.
+    pub(crate) fn change(&mut self, command: &ScriptCommand, setup: Option<&Setup>) {
+        match command {
+            ScriptCommand::Key { key, .. } => self.key = Some(*key),
+            ScriptCommand::Install { implementation, .. } => self.implementation = *implementation,
+            ScriptCommand::File { name, .. } => {
                 let file = setup.and_then(|setup| setup.files.get(name));
                 let file = file.unwrap_or_else(|| panic!("the setup has no file {name}"));
                 self.conf = Arc::clone(file);
@@ -239,8 +246,8 @@ fn resolved(text: &str, hosts: &mut BTreeMap<String, Vec<IpAddr>>) -> Config {
     config
 }
 
-/// Gives unknown names an address by their position, from the networks for benchmarks: `2001:2::/48` if the other addresses are
-/// IPv6 or `ip_version` requests it, else 198.18.0.0/15.
+/// Makes up an address for each unknown host name, from the node's position in the nodelist. The addresses are in the ranges reserved for
+/// benchmarks: `2001:2::/48` if the other addresses are IPv6 or `ip_version` requests it, else 198.18.0.0/15.
 fn invent_addresses(config: &Config, hosts: &mut BTreeMap<String, Vec<IpAddr>>) {
     let written = config.nodes.iter().filter_map(|node| node.address);
     let v6 = match written.map(|address| address.is_ipv6()).next() {

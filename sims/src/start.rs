@@ -1,4 +1,6 @@
-//! Decides what happens when a daemon is started on a machine with its file.
+//! Decides what happens when a daemon is started on a machine: whether it runs, waits for its address, or exits.
+//!
+//! The outcome depends on the machine's corosync.conf, its interface and its [`Implementation`]. Both engines call this at each start.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -6,18 +8,20 @@ use ringwright::{Network, from_conf};
 use ringwright_config::{Config, Knet, Transport};
 use ringwright_node::NodeId;
 
-use crate::host::{Bound, Exit, Interface, Seal, Socket};
+use crate::host::{Bound, Encryption, Exit, Interface, Socket};
 use crate::implementation::Implementation;
 use crate::setup::{Machine, Setup};
 
 /// The parameters with which a daemon starts.
 #[derive(Clone, Debug)]
 pub(crate) struct Boot {
+    /// The configuration of the sans-IO node.
     pub(crate) config: ringwright_node::Config,
     /// The sockets, bound to their addresses: one, or one for each link of knet.
     pub(crate) sockets: Vec<Socket>,
     /// The settings of knet, if the daemon uses it.
     pub(crate) knet: Option<Knet>,
+    /// The software that the daemon models.
     pub(crate) implementation: Implementation,
 }
 
@@ -31,18 +35,20 @@ impl Boot {
 /// The result of a start.
 #[derive(Clone, Debug)]
 pub(crate) enum Start {
-    /// It runs.
+    /// The daemon runs normally.
     Runs(Box<Boot>),
-    /// It is bound to 127.0.0.1 and receives nothing until it finds its interface.
-    Deaf(Box<Boot>),
-    /// It waits for its address.
+    /// The daemon is bound to 127.0.0.1 and receives nothing until it finds its interface. Only corosync 2.x does this.
+    RunsOnLoopback(Box<Boot>),
+    /// The daemon waits for its address to appear.
     Waits,
-    /// It exits at once.
+    /// The daemon exits at once.
     Ends(Exit),
 }
 
+/// Returns the outcome of starting the machine's daemon while its interface is in the given state.
 pub(crate) fn start_on(machine: &Machine, interface: &Interface) -> Start {
     let implementation = machine.implementation;
+    // Status 8 is how corosync exits if it rejects its configuration.
     let refused = Start::Ends(Exit::Status(8));
     let Some(mut config) = machine.accepted() else {
         return refused;
@@ -73,7 +79,7 @@ pub(crate) fn start_on(machine: &Machine, interface: &Interface) -> Start {
         _ if usable => Start::Runs(boot),
         Implementation::Ringwright => Start::Waits,
         Implementation::Corosync3_1_7 => Start::Ends(Exit::Status(15)),
-        _ => Start::Deaf(boot),
+        _ => Start::RunsOnLoopback(boot),
     }
 }
 
@@ -95,12 +101,13 @@ fn present(machine: &Machine, interface: &Interface) -> Vec<IpAddr> {
         .collect()
 }
 
+/// Returns true if the interface with this address is up. Interfaces outside the cluster's network are always up.
 fn is_up(machine: &Machine, interface: &Interface, address: IpAddr) -> bool {
     interface.is_up() || machine.other_addresses.contains(&address)
 }
 
-/// Returns this machine's node in the nodelist. corosync takes the entry whose address is currently on the machine; ringwright
-/// also knows the machine's name, and the address that it is waiting for. With knet, corosync knows the name, too.
+/// Returns the id of this machine's entry in the nodelist. corosync picks the entry whose address is currently on the machine; with knet,
+/// it also matches the host name. ringwright matches the host name too, and an address that hasn't appeared yet.
 fn own_entry(machine: &Machine, config: &Config, assigned: &[IpAddr]) -> Option<NodeId> {
     let by_address = |addresses: &[IpAddr]| {
         let is_here = |address: &IpAddr| addresses.contains(address);
@@ -124,6 +131,7 @@ fn own_entry(machine: &Machine, config: &Config, assigned: &[IpAddr]) -> Option<
     }
 }
 
+/// Builds the startup parameters of node `me` from its configuration. Returns `None` if the daemon would refuse to start.
 fn boot(machine: &Machine, mut config: Config, me: NodeId) -> Option<Boot> {
     let implementation = machine.implementation;
     let keys = implementation.timing_keys(&config.totem.timing_keys);
@@ -133,7 +141,7 @@ fn boot(machine: &Machine, mut config: Config, me: NodeId) -> Option<Boot> {
         config.totem.timing = config.totem.timing.as_corosync();
     }
     config.totem.block_unlisted_ips &= implementation.blocks_unlisted();
-    let seal = seal(machine, &config)?;
+    let encryption = encryption(machine, &config)?;
     let is_ours = implementation == Implementation::Ringwright;
     if is_ours && !from_conf::unsupported(&config).is_empty() {
         return None;
@@ -149,7 +157,7 @@ fn boot(machine: &Machine, mut config: Config, me: NodeId) -> Option<Boot> {
     };
     let (node, sockets) = match &knet {
         Some(knet) => (from_conf::node(&config, me).ok()?, links(&config, knet, me)),
-        None => alone(&config, me)?,
+        None => without_knet(&config, me)?,
     };
     if sockets.is_empty() {
         return None;
@@ -159,19 +167,22 @@ fn boot(machine: &Machine, mut config: Config, me: NodeId) -> Option<Boot> {
         options.two_node_semantics = implementation.two_node(options.two_node_semantics);
         options
     });
-    let sealed = |socket| Socket { seal, ..socket };
+    let encrypted = |socket| Socket {
+        encryption,
+        ..socket
+    };
     Some(Boot {
         config: node.with_quorum(quorum),
-        sockets: sockets.into_iter().map(sealed).collect(),
+        sockets: sockets.into_iter().map(encrypted).collect(),
         knet,
         implementation,
     })
 }
 
 /// Returns the node and the only socket of a daemon without knet.
-fn alone(config: &Config, me: NodeId) -> Option<(ringwright_node::Config, Vec<Socket>)> {
+fn without_knet(config: &Config, me: NodeId) -> Option<(ringwright_node::Config, Vec<Socket>)> {
     let mut heard = config.clone();
-    // 2.x ignores the entries that it can't resolve.
+    // corosync 2.x ignores the entries that it can't resolve.
     heard.nodes.retain(|node| node.address.is_some());
     let settings = from_conf::settings(&heard, me).ok()?;
     let Network::Udp(transport) = settings.transport else {
@@ -186,7 +197,7 @@ fn alone(config: &Config, me: NodeId) -> Option<(ringwright_node::Config, Vec<So
         peers: peers.collect(),
         group: transport.group.map(|group| group.address),
         block_unlisted: transport.block_unlisted,
-        seal: Seal::Plain,
+        encryption: Encryption::Plain,
         bound: Bound::Address,
     };
     Some((settings.node, vec![socket]))
@@ -208,7 +219,7 @@ fn links(config: &Config, knet: &Knet, me: NodeId) -> Vec<Socket> {
                 .collect(),
             group: None,
             block_unlisted: config.totem.block_unlisted_ips,
-            seal: Seal::Plain,
+            encryption: Encryption::Plain,
             bound: Bound::Address,
         }
     };
@@ -216,30 +227,31 @@ fn links(config: &Config, knet: &Knet, me: NodeId) -> Vec<Socket> {
 }
 
 impl Setup {
-    /// Returns true if any daemon seals its datagrams, so that keys matter.
+    /// Returns true if any daemon encrypts or signs its datagrams, so that differing keys matter.
     #[must_use]
-    pub fn is_sealed(&self) -> bool {
-        self.machines.values().any(seals)
+    pub fn is_encrypted(&self) -> bool {
+        self.machines.values().any(encrypts)
     }
 }
 
-/// Returns true if a daemon on this machine seals its datagrams.
-fn seals(machine: &Machine) -> bool {
-    normal_boot(machine).is_some_and(|boot| boot.sockets[0].seal != Seal::Plain)
+/// Returns true if a daemon on this machine encrypts or signs its datagrams.
+fn encrypts(machine: &Machine) -> bool {
+    normal_boot(machine).is_some_and(|boot| boot.sockets[0].encryption != Encryption::Plain)
 }
 
-/// Returns `None` if the daemon needs a key and has none.
-fn seal(machine: &Machine, config: &Config) -> Option<Seal> {
+/// Returns how the machine's daemon protects its datagrams. Returns `None` if the daemon needs a key and has none.
+fn encryption(machine: &Machine, config: &Config) -> Option<Encryption> {
     let off = |key: &str, value: &str| config.cmap.text(&format!("totem.{key}")) == Some(value);
-    let sealed = match machine.implementation {
+    let encrypted = match machine.implementation {
         Implementation::Ringwright | Implementation::Corosync3_1_7 => {
             config.totem.crypto.is_some() && config.totem.transport == Transport::Knet
         }
+        // corosync 2.x encrypts unless the file switches it off.
         _ => !(off("secauth", "off") || off("crypto_cipher", "none") && off("crypto_hash", "none")),
     };
-    match (sealed, machine.key) {
-        (false, _) => Some(Seal::Plain),
-        (true, Some(key)) => Some(Seal::Key(key)),
+    match (encrypted, machine.key) {
+        (false, _) => Some(Encryption::Plain),
+        (true, Some(key)) => Some(Encryption::Key(key)),
         (true, None) => None,
     }
 }

@@ -1,4 +1,6 @@
-//! Runs many seeds of one scenario and counts the outcomes, without keeping any history.
+//! Runs many seeds of one [`scenario`](crate::scenario), and counts how often each outcome occurs.
+//!
+//! `ringwright sim sweep` and the scenario tests use it. No history is kept, so the number of seeds isn't limited by memory.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,18 +16,19 @@ use crate::world::Unsupported;
 pub struct Summary {
     /// The number of runs.
     pub runs: u64,
-    /// The [observed](Run::seen) outcomes.
+    /// How often each [observed](Run::seen) outcome occurred.
     pub outcomes: BTreeMap<Outcome, Tally>,
-    /// Unmet expectations and violated properties, without the times.
+    /// How often each expectation was unmet or each property violated. The keys omit the times, so that equal failures are counted
+    /// together.
     pub failures: BTreeMap<String, Tally>,
 }
 
-/// A count, and the lowest seed that belongs to it.
+/// How many runs had one result, and a seed that reproduces it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tally {
-    /// The count.
+    /// The number of runs.
     pub count: u64,
-    /// The lowest seed.
+    /// The lowest seed among these runs.
     pub seed: u64,
 }
 
@@ -75,6 +78,7 @@ fn ratio(part: u64, whole: u64) -> f64 {
     part as f64 / whole.max(1) as f64
 }
 
+/// Adds `more` to the tally for `key`.
 fn tally<K: Ord>(tallies: &mut BTreeMap<K, Tally>, key: K, more: Tally) {
     let known = tallies.entry(key).or_insert(Tally { count: 0, ..more });
     known.count += more.count;

@@ -1,4 +1,5 @@
-//! Checkers, and the violations that they find.
+//! The signature of a checker, and the [`Violation`] that it returns. The checkers themselves are in [`check`](crate::check), which
+//! re-exports both.
 
 use std::fmt;
 
@@ -10,7 +11,7 @@ use crate::settings::Settings;
 /// A property that did not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The property: the checker's name.
+    /// The name of the property, such as `agreed_order`.
     pub property: &'static str,
     /// The time of the violation.
     pub at: Instant,

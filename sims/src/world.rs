@@ -1,16 +1,17 @@
-//! The interface of a simulation engine for schedules, scenarios and checkers.
-
-use std::fmt;
+//! The [`World`] trait, which both simulation engines implement.
+//!
+//! Schedules, scenarios and checkers only use this interface, so they run unchanged on [`Step`](crate::Step) and on
+//! [`Turmoil`](crate::Turmoil).
 
 use ringwright_node::ring::PhaseName;
 use ringwright_node::{Instant, Node, NodeId, RingId};
 
 use crate::history::History;
 use crate::host::Losses;
-use crate::script::{Script, Verb};
+use crate::script::{Script, ScriptCommand};
 use crate::settings::Settings;
 
-/// A simulated cluster in virtual time. Two worlds with the same settings, given the same verbs at the same times, have
+/// A simulated cluster in virtual time. Two worlds with the same settings, given the same commands at the same times, have
 /// the same [`History::digest`].
 pub trait World {
     /// The engine's name on command lines.
@@ -22,12 +23,12 @@ pub trait World {
     /// Returns the virtual time.
     fn now(&self) -> Instant;
 
-    /// Applies a verb to the cluster now. A verb that makes no sense at the moment, such as a crash of a node that isn't running,
+    /// Applies a command to the cluster now. A command that makes no sense at the moment, such as a crash of a node that isn't running,
     /// does nothing.
-    fn apply(&mut self, verb: &Verb);
+    fn apply(&mut self, command: &ScriptCommand);
 
-    /// Asks a node's resource manager to replace the whole configuration with this XML. Nothing happens if it can't, as without a
-    /// quorum.
+    /// Asks a node's resource manager to replace the whole configuration with this XML. Nothing happens if the manager refuses, for example
+    /// because it has no quorum.
     fn configure(&mut self, node: NodeId, cib: &str);
 
     /// Advances to the next event, but no further than `limit`. Returns false once `limit` is reached.
@@ -47,34 +48,25 @@ pub trait World {
 }
 
 /// A feature that an engine doesn't support.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unsupported {
-    /// A quorum device: only the other engine models its server.
+    /// The cluster has a quorum device, whose server only the engine `step` models.
+    #[error("a quorum device: only the engine `step` models its server")]
     QuorumDevice,
 }
-
-impl fmt::Display for Unsupported {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::QuorumDevice => "a quorum device: only the engine `step` models its server",
-        })
-    }
-}
-
-impl std::error::Error for Unsupported {}
 
 /// The status of a running node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// The ring protocol's phase.
     pub phase: PhaseName,
-    /// The installed ring, or the one being formed.
+    /// The id of the installed ring, or of the ring that is being formed.
     pub ring_id: RingId,
     /// The members of the installed ring, ascending.
     pub members: Vec<NodeId>,
-    /// True if services are synchronised.
+    /// True once the services (process groups, quorum) have exchanged their state in the installed ring.
     pub synchronised: bool,
-    /// The verdict of votequorum.
+    /// True if the node considers itself quorate.
     pub quorate: bool,
 }
 

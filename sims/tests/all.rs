@@ -1,4 +1,4 @@
-//! All tests of simulated clusters.
+//! The root of the test binary `simulations`. All tests of simulated clusters are its modules, so that they are linked only once.
 
 mod bad_input;
 mod checkers;
@@ -9,9 +9,7 @@ mod distributions;
 mod earlier_life;
 mod embedded_search;
 mod embedding;
-mod floor;
 mod fuzz_corpus;
-mod harsh;
 mod large;
 mod links;
 mod master1;
@@ -26,6 +24,8 @@ mod reload;
 mod replicas;
 mod resources;
 mod scenarios;
+mod sender_lease;
 mod sick;
 mod slow;
 mod stalls;
+mod swarm;

@@ -5,20 +5,20 @@ use std::time::Duration;
 use bytes::Bytes;
 use ringwright_node::{NodeId, RingId};
 use ringwright_sims::script::Store;
-use ringwright_sims::{Cluster, Rng};
+use ringwright_sims::{Rng, ScriptedCluster};
 use ringwright_totem::ring::RING_SEQ_MAX;
 use ringwright_totem::wire::{
-    Commit, CommitEntry, Floor, Frame, Header, Join, MAGIC, Mcast, MergeDetect, NORMAL, Token,
+    Commit, CommitEntry, Frame, Header, Join, MAGIC, Mcast, MergeDetect, NORMAL, SenderLease, Token,
 };
 
-fn ring_of_three() -> Cluster {
-    let mut c = Cluster::new(3);
+fn ring_of_three() -> ScriptedCluster {
+    let mut c = ScriptedCluster::new(3);
     c.until_one_ring();
     c.pass(Duration::from_secs(1));
     c
 }
 
-fn dropped(c: &Cluster, node: u32) -> u64 {
+fn dropped(c: &ScriptedCluster, node: u32) -> u64 {
     c.node(node).engine().ring().stats().rx_msg_dropped()
 }
 
@@ -99,24 +99,24 @@ fn malformed_datagrams_are_counted_and_break_nothing() {
 fn senders_outside_the_nodelist_are_dropped() {
     let mut c = ring_of_three();
     let rings = c.rings(2).len();
-    let stranger = NodeId(77);
-    let ring_id = RingId::new(stranger, 400);
-    let header = Header::new(stranger);
+    let unlisted = NodeId(77);
+    let ring_id = RingId::new(unlisted, 400);
+    let header = Header::new(unlisted);
     let join = Join {
         header,
-        system_from: stranger,
+        system_from: unlisted,
         ring_seq: 400,
-        proc_list: vec![stranger, NodeId(2)],
+        proc_list: vec![unlisted, NodeId(2)],
         failed_list: vec![NodeId(1)],
         observations: None,
     };
     let merge = MergeDetect {
         header,
-        system_from: stranger,
+        system_from: unlisted,
         ring_id,
     };
     let mcast = Mcast::new(
-        stranger,
+        unlisted,
         NORMAL,
         1,
         0,
@@ -151,7 +151,7 @@ fn sequence_numbers_outside_the_window_are_dropped() {
             seq,
             token_seq: 1_000_000,
             ring_id,
-            floor: Some(Floor {
+            sender_lease: Some(SenderLease {
                 serial: 1000,
                 holder: NodeId(0),
             }),

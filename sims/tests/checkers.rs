@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use ringwright_sims::check::{self, Violation};
 use ringwright_sims::script::Store;
-use ringwright_sims::{Cluster, History, RecordKind, Settings, Step, World};
+use ringwright_sims::{History, RecordKind, ScriptedCluster, Settings, Step, World};
 
 /// Returns the history of a run with messages from all nodes and a crash, without violations.
 fn sound() -> (History, Settings) {
     let settings = Settings::new(3, 7);
-    let mut c = Cluster::<Step>::not_started(settings.clone());
+    let mut c = ScriptedCluster::<Step>::not_started(settings.clone());
     c.start(1, Store::Lost).start(2, Store::Lost);
     c.until_ring_of(&[1, 2]);
     // The processes of nodes 1 and 2 are in their group for the whole lifetime of the ring of three.
@@ -30,7 +30,7 @@ fn deliveries(history: &History) -> Vec<usize> {
     let records = history.records.iter().enumerate();
     records
         .filter(|(_, record)| {
-            record.life.node.0 == 1 && matches!(record.kind, RecordKind::Delivered { .. })
+            record.incarnation.node.0 == 1 && matches!(record.kind, RecordKind::Delivered { .. })
         })
         .map(|(place, _)| place)
         .collect()

@@ -9,8 +9,8 @@ use ringwright_node::NodeId;
 use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_node::ring::{self, FailureDetection, GatherReason};
 use ringwright_node::{Event, ring::PhaseName};
-use ringwright_sims::script::{Link, Store, Verb};
-use ringwright_sims::{Cluster, Implementation, Rng, Settings, Setup, Step};
+use ringwright_sims::script::{Link, ScriptCommand, Store};
+use ringwright_sims::{Implementation, Rng, ScriptedCluster, Settings, Setup, Step};
 
 /// Maximum detection time of a killed process: twice the hold time of an idle token, a JOIN, and a margin for forming the ring.
 const KILLED: Duration = Duration::from_millis(350);
@@ -41,9 +41,9 @@ fn settings_with(keys: &TimingKeys, nodes: u32, seed: u64) -> Settings {
     }
 }
 
-fn started(settings: Settings) -> Cluster {
+fn started(settings: Settings) -> ScriptedCluster {
     let nodes = settings.nodes;
-    let mut c = Cluster::<Step>::not_started(settings);
+    let mut c = ScriptedCluster::<Step>::not_started(settings);
     for node in 1..=nodes {
         c.start(node, Store::Lost);
     }
@@ -80,7 +80,7 @@ fn skipped_idle_time_delays_no_detection() {
 #[test]
 fn no_time_is_skipped_with_a_duplicate_address() {
     let mut c = started(settings(3, 5));
-    let twin = |on| Verb::Twin { of: NodeId(2), on };
+    let twin = |on| ScriptCommand::Twin { of: NodeId(2), on };
     c.apply(&twin(true)).pass(Duration::from_mins(1));
     let datagrams = c.world().traffic().all().datagrams;
     c.pass(Duration::from_mins(1));
@@ -161,7 +161,7 @@ fn each_detection_key_can_be_disabled() {
         detect_unplugged: Some(false),
         ..keys()
     });
-    c.apply(&Verb::Down(NodeId(2)))
+    c.apply(&ScriptCommand::Down(NodeId(2)))
         .pass(Duration::from_millis(700));
     assert!(!c.emitted(2, gathered(GatherReason::Unplugged)));
 }
@@ -169,16 +169,16 @@ fn each_detection_key_can_be_disabled() {
 #[test]
 fn a_node_without_an_address_is_alone_at_once() {
     let mut c = started(settings(8, 3));
-    c.apply(&Verb::Down(NodeId(3)));
+    c.apply(&ScriptCommand::Down(NodeId(3)));
     let took = c.until_ring_of(&[3]);
     assert!(took < Duration::from_millis(700), "{took:?}");
     assert!(!c.is_quorate(3));
-    c.apply(&Verb::Up(NodeId(3)));
+    c.apply(&ScriptCommand::Up(NodeId(3)));
     c.until_settled();
 }
 
 /// Returns the number of rings that a node installed while a disturbance was repeated for ten minutes.
-fn changes(c: &mut Cluster, mut disturb: impl FnMut(&mut Cluster)) -> usize {
+fn changes(c: &mut ScriptedCluster, mut disturb: impl FnMut(&mut ScriptedCluster)) -> usize {
     let before = c.rings(1).len();
     let end = c.now() + Duration::from_mins(10);
     while c.now() < end {
@@ -209,7 +209,7 @@ fn a_ring_of_three_survives_10_percent_loss() {
         let changes = changes_under_loss(3, 100, seed, &keys());
         assert_eq!(changes, 0, "seed {seed}");
     }
-    // The pulse compensates for the losses.
+    // The limit on the token's hold time compensates for the losses.
     let slow = TimingKeys {
         detect_pulse: Some(0),
         ..keys()
@@ -283,7 +283,7 @@ fn a_rejecting_packet_filter_causes_no_busy_loop() {
     };
     c.link(&[1], &[2], filter);
     c.pass(Duration::from_mins(1));
-    let gathered = |c: &Cluster, node| c.node(node).engine().ring().stats().gather_entered;
+    let gathered = |c: &ScriptedCluster, node| c.node(node).engine().ring().stats().gather_entered;
     let times = [1, 2, 3].map(|node| gathered(&c, node));
     // No more often than when the path is silently cut.
     let mut silent = started(settings(3, 3));
@@ -302,7 +302,7 @@ fn a_rejecting_packet_filter_causes_no_busy_loop() {
 #[test]
 fn a_refusal_before_a_nodes_start_doesnt_exclude_it() {
     for late in [1, 5, 20, 60] {
-        let mut c = Cluster::<Step>::not_started(settings(3, 9));
+        let mut c = ScriptedCluster::<Step>::not_started(settings(3, 9));
         c.start(1, Store::Lost).start(2, Store::Lost);
         c.pass(Duration::from_millis(late)).start(3, Store::Lost);
         c.until_one_ring();
@@ -321,7 +321,7 @@ const MIXED: &str = "totem {\n version: 2\n transport: udpu\n token: 1000\n fail
     node {\n ring0_addr: 10.0.0.3\n nodeid: 3\n}\n\
     node {\n ring0_addr: 10.0.0.4\n nodeid: 4\n}\n}\n";
 
-/// If the operator insists on speed beside corosync, that node follows the others' early detection.
+/// If the operator sets `failure_detection: fast` in a ring with corosync, the corosync node adopts the others' early verdict.
 #[test]
 fn a_corosync_member_follows_early_detection() {
     for corosync in 1..=4 {
@@ -330,7 +330,8 @@ fn a_corosync_member_follows_early_detection() {
                 .expect("it describes machines");
             setup.machine(NodeId(corosync)).implementation = Implementation::Corosync3_1_7;
             let mut c = started(Settings::from_setup(setup, 11));
-            let gathered = |c: &Cluster| c.node(corosync).engine().ring().stats().gather_entered;
+            let gathered =
+                |c: &ScriptedCluster| c.node(corosync).engine().ring().stats().gather_entered;
             let before = gathered(&c);
             c.crash(dead);
             let took = c.until_ring_of(&but(4, dead));
@@ -360,8 +361,8 @@ fn a_crash_while_forming_a_ring_is_detected_early() {
         for dead in [1, 2, 3] {
             let mut c = started(settings(4, 13));
             let node = NodeId(dead);
-            let then = Box::new(Verb::Crash(node));
-            c.apply(&Verb::When { node, phase, then });
+            let then = Box::new(ScriptCommand::Crash(node));
+            c.apply(&ScriptCommand::When { node, phase, then });
             c.crash(4);
             let took = c.until_ring_of(&but(3, dead));
             assert!(took < KILLED * 2, "{dead} in {phase}: {took:?}");
@@ -370,7 +371,7 @@ fn a_crash_while_forming_a_ring_is_detected_early() {
 }
 
 /// Returns true if most nodes order messages on a quorate ring.
-fn is_served(c: &Cluster, nodes: u32) -> bool {
+fn is_served(c: &ScriptedCluster, nodes: u32) -> bool {
     let serves = |&node: &u32| {
         let ring = c.node(node).engine().ring();
         ring.phase() == PhaseName::Operational && c.is_quorate(node)
@@ -419,8 +420,8 @@ fn a_broken_path_causes_only_short_outages() {
     }
 }
 
-/// On a busy machine, now this process waits for the processor, now that one. Members that were late for two rings in a row were once
-/// ignored for a token and a consensus timeout, 22 s with 16 nodes.
+/// On a busy machine, the processes take turns waiting for the processor. Members that were late for two rings in a row were once ignored
+/// for a token and a consensus timeout, 22 s with 16 nodes.
 #[test]
 fn a_busy_machine_does_not_split_the_ring() {
     for (seed, dead) in [(4, 5), (6, 7), (16, 1), (46, 15), (57, 10)] {

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use ringwright_node::ring::PhaseName;
 use ringwright_node::{Event, NodeId};
-use ringwright_sims::Cluster;
-use ringwright_sims::script::{Link, Store, Verb};
+use ringwright_sims::ScriptedCluster;
+use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_totem::wire::{Header, Join, Observations};
 
 use crate::large::{assert_together, idle, without};
@@ -19,12 +19,12 @@ const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-fn ring_of(nodes: u32, totem: &str) -> Cluster {
+fn ring_of(nodes: u32, totem: &str) -> ScriptedCluster {
     idle(settings(&conf(nodes, totem), &[], 1))
 }
 
 /// Asserts that no ring has lacked a node since there was a ring of all.
-fn assert_none_excluded(c: &Cluster, nodes: u32) {
+fn assert_none_excluded(c: &ScriptedCluster, nodes: u32) {
     assert_together(c, nodes, &[], 1);
 }
 
@@ -40,7 +40,7 @@ fn an_excluded_node_loses_its_quorum_at_once() {
     }
 }
 
-/// Node 5 was away, so it ranks after node 2, whose exclusion it only repeats.
+/// Node 5 was away, so it has a worse rank than node 2, whose exclusion it only repeats.
 #[test]
 fn an_excluded_node_does_not_wait_for_a_member_with_a_worse_rank() {
     for totem in [FAST, PATIENT] {
@@ -51,7 +51,7 @@ fn an_excluded_node_does_not_wait_for_a_member_with_a_worse_rank() {
     }
 }
 
-/// The answer of the distant host arrives in time, but its watcher is paused by then, and handles its timers first.
+/// The ping reply of the distant host arrives in time, but the node that watches it is paused by then, and handles its timers first.
 #[test]
 fn a_pause_of_the_watcher_does_not_count_against_a_host() {
     for phase in (0..300).step_by(7) {
@@ -66,7 +66,7 @@ fn a_pause_of_the_watcher_does_not_count_against_a_host() {
     }
 }
 
-/// The node that has to go has the lowest id, which would decide in its favour.
+/// The newcomer has the lowest id, so a decision by id alone would keep it and exclude a member.
 #[test]
 fn a_newcomer_gives_way_to_a_member() {
     let mut c = ring_of(5, FAST);
@@ -92,7 +92,7 @@ fn the_member_with_more_broken_paths_goes() {
 fn a_minority_that_misses_most_members_waits_longer() {
     let mut c = ring_of(5, FAST);
     for node in 3..=5 {
-        c.apply(&Verb::Stall(NodeId(node)));
+        c.apply(&ScriptCommand::Stall(NodeId(node)));
     }
     c.pass(ms(1000))
         .resume(3)
@@ -102,7 +102,7 @@ fn a_minority_that_misses_most_members_waits_longer() {
     assert_none_excluded(&c, 5);
 }
 
-/// Node 3 takes the paused node's host for dead, as a new filter drops its pings.
+/// Node 3 believes that the paused node's host is dead, because a new packet filter drops its pings.
 #[test]
 fn an_exclusion_is_not_adopted_against_a_host_that_answers() {
     let mut c = ring_of(5, FAST);
@@ -128,11 +128,11 @@ fn a_node_whose_outage_ends_gives_the_others_their_whole_time() {
         );
         c.link(&all, &all, filter).pass(ms(3000));
         c.freeze(2)
-            .apply(&Verb::Down(NodeId(3)))
+            .apply(&ScriptCommand::Down(NodeId(3)))
             .pass(ms(1))
             .freeze(3)
             .pass(ms(outage));
-        c.apply(&Verb::Up(NodeId(3)))
+        c.apply(&ScriptCommand::Up(NodeId(3)))
             .resume(3)
             .pass(ms(150))
             .resume(2)
@@ -142,9 +142,9 @@ fn a_node_whose_outage_ends_gives_the_others_their_whole_time() {
 }
 
 /// Returns a JOIN in which one member of a ring of three excludes another member, although it claims to hear all.
-fn exclusion(c: &Cluster, by: u32, of: u32) -> Join {
+fn exclusion(c: &ScriptedCluster, by: u32, of: u32) -> Join {
     Join {
-        // The stance of a ringwright node that needs no patience.
+        // This value advertises a ringwright node that doesn't need conservative timeouts.
         header: Header {
             encapsulated: 0x80,
             ..Header::new(NodeId(by))
@@ -169,7 +169,7 @@ fn an_exclusion_without_warning_is_not_adopted() {
     assert_none_excluded(&c, 3);
 }
 
-/// A faulty node 3 hears all and is heard by all, but wants to do without node 2.
+/// A faulty node 3 hears all nodes and is heard by all, but insists on excluding node 2.
 #[test]
 fn a_node_that_answers_but_never_agrees_is_given_up() {
     let mut c = ring_of(3, PATIENT);
@@ -212,7 +212,8 @@ fn false_refusals_change_the_ring_once_in_each_token_timeout() {
 #[test]
 fn nodes_that_start_one_after_the_other_wait_for_no_token_timeout() {
     for gap in [3, 7, 11, 23] {
-        let mut c: Cluster = Cluster::not_started(settings(&conf(8, FAST), &[], gap));
+        let mut c: ScriptedCluster =
+            ScriptedCluster::not_started(settings(&conf(8, FAST), &[], gap));
         let all = without(8, &[]);
         c.link(&all, &all, distant(ms(2)));
         for &node in &all {
@@ -223,7 +224,8 @@ fn nodes_that_start_one_after_the_other_wait_for_no_token_timeout() {
     }
 }
 
-/// Members that have installed the ring and members that haven't would report each other as lost.
+/// If the newcomer's JOIN were accepted at once, the members that have installed the ring and those that haven't would report each other as
+/// lost.
 #[test]
 fn a_newcomer_waits_until_all_members_have_installed_a_ring() {
     for node in 1..=4 {
@@ -233,11 +235,11 @@ fn a_newcomer_waits_until_all_members_have_installed_a_ring() {
             .crash(5)
             .until_ring_of(&without(6, &[5]));
         c.pass(ms(5000)).leave(6).pass(ms(50));
-        let then = Box::new(Verb::Start {
+        let then = Box::new(ScriptCommand::Start {
             node: NodeId(5),
             store: Store::Lost,
         });
-        c.apply(&Verb::When {
+        c.apply(&ScriptCommand::When {
             node: NodeId(node),
             phase: PhaseName::Operational,
             then,

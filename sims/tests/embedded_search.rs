@@ -17,12 +17,14 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::util::SubscriberInitExt;
 use turmoil::Sim;
 
-/// The longest time without progress on a healthy host, and what a slow world adds: two new rings and terms.
+/// The longest time without progress on a healthy host, if the network and the disks are fast.
 const STANDSTILL_MAX: Duration = Duration::from_secs(12);
+/// The token rotations that are added to that limit, enough for two new rings and terms.
 const ROTATIONS: u32 = 40;
+/// The disk syncs that are added to that limit.
 const SYNCS: u32 = 20;
 
-/// A counter, and a load that makes its snapshots take their time.
+/// A replicated counter, with some padding that makes its snapshots slow to transfer.
 #[derive(Serialize, Deserialize)]
 struct Ledger {
     count: u64,
@@ -39,14 +41,16 @@ impl State for Ledger {
     }
 }
 
+/// What the applications have observed, for the checks.
 #[derive(Debug, Default)]
-struct Notes {
+struct Observations {
     /// Each acknowledged command: its number, its host, and the time from its call to its reply.
     issued: Vec<(u64, String, Range<Duration>)>,
     /// The moments at which a host has found that it leads.
     led: Vec<(Duration, String)>,
-    /// For the leadership and each shard: its last token, its host, and when that last found its term valid.
+    /// For the leadership (`None`) and each shard: its latest fencing token, its host, and when that host last found its lease valid.
     terms: BTreeMap<Option<u8>, (u64, String, Duration)>,
+    /// The first violation that was found.
     mistake: Option<String>,
     /// The number of processes that were started.
     processes: u64,
@@ -73,7 +77,7 @@ struct Program {
     has_lone_founder: bool,
     /// True if the program gives up calls after a while, and node 1 drops its candidacies for good.
     drops_futures: bool,
-    notes: Rc<RefCell<Notes>>,
+    notes: Rc<RefCell<Observations>>,
 }
 
 impl Program {
@@ -194,7 +198,7 @@ impl Program {
         self.notes.borrow_mut().processes += 1;
         let process = format!("process {} on {}", self.notes.borrow().processes, self.name);
         loop {
-            if let Some(term) = candidacy.term() {
+            if let Some(term) = candidacy.guard() {
                 let mut notes = self.notes.borrow_mut();
                 notes.led.push((now(), self.name.clone()));
                 notes.on_term(None, term.token(), &process);
@@ -204,7 +208,7 @@ impl Program {
                     .borrow_mut()
                     .on_term(Some(shard), term.token(), &process);
             }
-            // All hosts look at the same moments.
+            // All hosts check their leases at the same instants, so that an overlap is seen.
             sleep(Duration::from_millis(
                 (20 - now().subsec_millis() % 20).into(),
             ))
@@ -229,7 +233,7 @@ fn standstill(
     None
 }
 
-impl Notes {
+impl Observations {
     /// A counter is linearizable if its numbers differ, and none is lower than one that was returned before its call.
     fn check_safety(&self) -> Result<(), String> {
         let mut by_number = BTreeMap::new();
@@ -247,7 +251,8 @@ impl Notes {
         self.mistake.clone().map_or(Ok(()), Err)
     }
 
-    /// A host finds its term valid. Each term of an item must begin after the last one has ended, and have a higher token.
+    /// Records that a host has found its lease on an item valid. Each term of an item must begin after the previous one has ended, and have
+    /// a higher token.
     fn on_term(&mut self, item: Option<u8>, token: u64, host: &str) {
         if let Some((last, other, at)) = self.terms.insert(item, (token, host.into(), now()))
             && (token < last || other != host && (token == last || at == now()))
@@ -260,7 +265,7 @@ impl Notes {
         }
     }
 
-    /// These hosts serve during this time, and one of all leads.
+    /// Checks that each of these hosts makes progress throughout this time, and that some host leads.
     fn check_service(
         &self,
         hosts: &[String],
@@ -283,7 +288,10 @@ impl Notes {
 }
 
 fn trial(trial: &mut Trial) -> turmoil::Result {
-    let (mut sim, notes) = (trial.builder().build(), Rc::<RefCell<Notes>>::default());
+    let (mut sim, notes) = (
+        trial.builder().build(),
+        Rc::<RefCell<Observations>>::default(),
+    );
     // With a seed, `RUST_LOG=info` shows the nodes' logs.
     let _log = EnvFilter::try_from_default_env().ok().map(|filter| {
         let time: fn(&mut Writer<'_>) -> fmt::Result = |out| {
@@ -323,20 +331,23 @@ fn trial(trial: &mut Trial) -> turmoil::Result {
     notes
         .borrow()
         .check_service(trial.spared(), &(start..sim.elapsed()), limit)?;
-    // A stranger is ignored, until an operator deletes its files.
-    let is_stranger = |host: &String| {
+    // A host with the disk of another cluster is ignored, until an operator deletes its files.
+    let has_foreign_disk = |host: &String| {
         trial
             .faults()
             .iter()
             .any(|it| it.kind == FaultKind::ForeignDisk && it.hosts[0] == *host)
     };
-    // While the cluster has shrunk, strangers may be half of its voters. The rest then have to wait.
+    // While the cluster has shrunk, such hosts may be half of its voters. The rest then have to wait.
     let kept = &names[..=names.len() / 2];
     let shrinks = trial.faults().iter().any(|it| it.kind == FaultKind::Resize);
-    if shrinks && kept.iter().filter(|it| is_stranger(it)).count() * 2 >= kept.len() {
+    if shrinks && kept.iter().filter(|it| has_foreign_disk(it)).count() * 2 >= kept.len() {
         return Ok(());
     }
-    let others: Vec<_> = names.into_iter().filter(|it| !is_stranger(it)).collect();
+    let others: Vec<_> = names
+        .into_iter()
+        .filter(|it| !has_foreign_disk(it))
+        .collect();
     until_all_serve(&mut sim, &notes, &others, limit)?;
     Ok(notes.borrow().check_safety()?)
 }
@@ -344,7 +355,7 @@ fn trial(trial: &mut Trial) -> turmoil::Result {
 /// Runs until the replicas of this many hosts all vote.
 fn until_all_vote(
     sim: &mut Sim<'_>,
-    notes: &RefCell<Notes>,
+    notes: &RefCell<Observations>,
     hosts: u32,
     limit: Duration,
 ) -> turmoil::Result {
@@ -368,7 +379,7 @@ fn until_all_vote(
 /// Runs until each of these hosts has issued another number, and one leads.
 fn until_all_serve(
     sim: &mut Sim<'_>,
-    notes: &RefCell<Notes>,
+    notes: &RefCell<Observations>,
     hosts: &[String],
     limit: Duration,
 ) -> turmoil::Result {

@@ -1,11 +1,12 @@
-//! Failures of a program that simulates itself.
+//! Tests of how a failing simulation is reported: it prints the command that replays its seed, and a panic of the application fails the
+//! test.
 
 use std::env;
 use std::process::Command;
 use std::time::Duration;
 
 use ringwright_sims::script::Store;
-use ringwright_sims::{Cluster, Settings, Turmoil, seeds};
+use ringwright_sims::{ScriptedCluster, Settings, Turmoil, seeds};
 
 /// Set in the process that is meant to fail.
 const FAILS: &str = "RINGWRIGHT_TEST_FAILS";
@@ -14,7 +15,7 @@ const FAILS: &str = "RINGWRIGHT_TEST_FAILS";
 fn a_failure_prints_the_line_that_replays_it() {
     if env::var_os(FAILS).is_some() {
         return seeds(0..5, |seed| {
-            let mut cluster = Cluster::started(Settings::new(1, seed));
+            let mut cluster = ScriptedCluster::started(Settings::new(1, seed));
             println!("tries {seed}");
             cluster.until("a seed other than 2", |_| seed != 2);
         });
@@ -53,6 +54,6 @@ fn a_panic_of_the_application_fails_the_test() {
     let world = Turmoil::with_application(&settings, |_, _| async {
         panic!("the application's mistake");
     });
-    let mut cluster = Cluster::over(world, settings);
+    let mut cluster = ScriptedCluster::over(world, settings);
     cluster.start(1, Store::Lost).pass(Duration::from_secs(1));
 }

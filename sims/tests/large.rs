@@ -1,16 +1,17 @@
-//! Rings of more than 16 and more than 32 nodes, which repeat less and watch fewer hosts.
+//! Rings of more than 16 and more than 32 nodes. To limit their traffic, the nodes repeat JOINs less often, and each watches only a few
+//! other hosts.
 
 use std::time::Duration;
 
 use ringwright_sims::script::Link;
-use ringwright_sims::{Cluster, Rng, Settings};
+use ringwright_sims::{Rng, ScriptedCluster, Settings};
 use ringwright_totem::wire::Kind;
 
 use crate::links::conf_for;
 use crate::patience::{conf, settings};
 
-pub(crate) fn idle(settings: Settings) -> Cluster {
-    let mut c = Cluster::started(settings);
+pub(crate) fn idle(settings: Settings) -> ScriptedCluster {
+    let mut c = ScriptedCluster::started(settings);
     c.until_one_ring();
     c.pass(Duration::from_secs(3));
     c
@@ -21,7 +22,7 @@ pub(crate) fn without(nodes: u32, lost: &[u32]) -> Vec<u32> {
 }
 
 /// Returns a ring of 20 on a lossy network. Half of its processes have been paused, so their deadlines differ widely.
-fn uneven(totem: &str, seed: u64) -> Cluster {
+fn uneven(totem: &str, seed: u64) -> ScriptedCluster {
     let mut c = idle(settings(&conf(20, totem), &[], seed));
     let (mut rng, all) = (Rng::new(seed), without(20, &[]));
     let longest = Duration::from_millis(1500);
@@ -39,7 +40,7 @@ fn uneven(totem: &str, seed: u64) -> Cluster {
 }
 
 /// Asserts that all rings of the nodes that weren't `lost` have had all of them, since they had all `nodes`.
-pub(crate) fn assert_together(c: &Cluster, nodes: u32, lost: &[u32], seed: u64) {
+pub(crate) fn assert_together(c: &ScriptedCluster, nodes: u32, lost: &[u32], seed: u64) {
     let healthy = without(nodes, lost);
     for &node in &healthy {
         let rings = c.rings(node);
@@ -53,7 +54,7 @@ pub(crate) fn assert_together(c: &Cluster, nodes: u32, lost: &[u32], seed: u64) 
     }
 }
 
-/// The other members go on advertising routes to them for many seconds.
+/// The other members go on advertising relay routes to the lost hosts for many seconds.
 #[test]
 fn stale_routes_keep_no_lost_host_in_a_forming_ring() {
     for (nodes, lost) in [(8, &[3, 4, 5][..]), (20, &[3, 19]), (20, &[3, 1])] {
@@ -69,7 +70,7 @@ fn stale_routes_keep_no_lost_host_in_a_forming_ring() {
     }
 }
 
-/// The later hosts have answered pings and JOINs, and may have agreed. Node 1 is the representative.
+/// The hosts that are lost later have already answered pings and JOINs, and may have agreed on the new ring. Node 1 is the representative.
 #[test]
 fn hosts_that_are_lost_while_the_ring_changes_cost_no_consensus_timeout() {
     for (nodes, lost) in [(8, &[3, 4, 5][..]), (20, &[3, 19]), (20, &[3, 1])] {
@@ -85,18 +86,20 @@ fn hosts_that_are_lost_while_the_ring_changes_cost_no_consensus_timeout() {
     }
 }
 
-/// It agrees with all, and then swallows the commit token. The nodes before it are silent meanwhile.
+/// The send-only member agrees with all others, and then never receives the commit token. The nodes before it in the ring are silent while
+/// they wait.
 #[test]
-fn a_deaf_member_gets_no_healthy_one_excluded() {
-    for (deaf, seed) in [(3, 1), (7, 2), (15, 3)] {
+fn a_send_only_member_gets_no_healthy_one_excluded() {
+    for (send_only, seed) in [(3, 1), (7, 2), (15, 3)] {
         let mut c = uneven("", seed);
-        let healthy = without(20, &[deaf]);
-        c.cut_one_way(&healthy, &[deaf]).until_ring_of(&healthy);
-        assert_together(&c, 20, &[deaf], seed);
+        let healthy = without(20, &[send_only]);
+        c.cut_one_way(&healthy, &[send_only])
+            .until_ring_of(&healthy);
+        assert_together(&c, 20, &[send_only], seed);
     }
 }
 
-/// The members exclude and readmit them at very different times.
+/// The members exclude and readmit the returning hosts at very different times.
 #[test]
 fn hosts_that_return_while_the_ring_changes_do_not_split_it() {
     let lost = [3, 4, 5, 6, 7];
@@ -138,7 +141,7 @@ fn a_host_that_is_cut_off_is_noticed_by_the_few_that_watch_it() {
     assert!(joins <= 3 * 34 * 34, "{joins}");
 }
 
-/// Otherwise slow processors never get to the commit token.
+/// If they repeated their JOINs to all, slow processors would never get to handle the commit token.
 #[test]
 fn nodes_that_only_wait_for_the_commit_token_seldom_repeat_their_joins_to_all() {
     let mut c = idle(Settings::new(34, 1));
@@ -150,7 +153,7 @@ fn nodes_that_only_wait_for_the_commit_token_seldom_repeat_their_joins_to_all() 
     assert!((34..=4 * 34 * 34).contains(&joins), "{joins}");
 }
 
-/// No node watches both, and `consensus` is half a minute.
+/// No node watches both hosts, and `consensus` is half a minute.
 #[test]
 fn two_distant_hosts_that_are_cut_off_are_noticed_by_their_silence() {
     let mut c = idle(Settings::new(34, 1));

@@ -1,11 +1,12 @@
-//! The split that this project began with: the report's corosync.conf under turmoil. `docs/diagnosing/master1.md` tells the story.
+//! Reproduces the bug report in which master1 formed a ring of its own, with the report's corosync.conf on the turmoil engine.
+//! `docs/diagnosing/master1.md` tells the story.
 //!
-//! Nodes 1 to 3 are master1 to master3.
+//! Nodes 1 to 3 are master1 to master3. A "day" is one seed.
 
 use std::time::Duration;
 
 use ringwright_node::{Instant, NodeId};
-use ringwright_sims::host::Cause;
+use ringwright_sims::host::LossCause;
 use ringwright_sims::run::run_until;
 use ringwright_sims::scenario::master1::{
     MASTER1, REPORTED, REPORTED_DAY, SPLIT_BRAIN_DAY, remedies,
@@ -68,7 +69,7 @@ fn on_the_reported_day_only_the_path_from_master2_to_master1_is_broken() {
     let [.., (_, ours)] = remedies(REPORTED_DAY, &Options::new(REPORTED));
     for run in [day(REPORTED_DAY), run(&ours)] {
         let losses = run.timeline.losses.iter();
-        let misdirected = losses.filter(|loss| loss.cause == Cause::WrongOwner);
+        let misdirected = losses.filter(|loss| loss.cause == LossCause::WrongOwner);
         let mut paths: Vec<_> = misdirected
             .map(|loss| (loss.sender, loss.receiver))
             .collect();
@@ -83,8 +84,8 @@ fn on_the_reported_day_ringwright_serves_the_address_without_a_break() {
     let case = MASTER1.case(REPORTED_DAY, &Options::new(Implementation::Ringwright));
     let settings = case.settings.with_resources();
     let mut world = Turmoil::new(&settings);
-    for (_, verb) in &case.script {
-        world.apply(verb);
+    for (_, command) in &case.script {
+        world.apply(command);
     }
     let after = |seconds| Instant::ZERO + Duration::from_secs(seconds);
     // master3 is in the majority, whichever of the others it pairs with.

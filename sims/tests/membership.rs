@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use ringwright_node::ring::{self, GatherReason, PhaseName};
 use ringwright_node::{Event, Instant, NodeId};
-use ringwright_sims::script::{Link, Store, Verb};
-use ringwright_sims::{Cluster, Settings, Step, World};
+use ringwright_sims::script::{Link, ScriptCommand, Store};
+use ringwright_sims::{ScriptedCluster, Settings, Step, World};
 use ringwright_totem::wire::Kind;
 
 const TOKEN: Duration = Duration::from_millis(3650);
@@ -19,17 +19,17 @@ const MERGE: Duration = Duration::from_millis(200);
 /// Maximum time for commit, recovery and synchronisation on an idle network.
 const FORMING: Duration = Duration::from_millis(50);
 
-fn ring_of_three() -> Cluster {
-    let mut c = Cluster::new(3);
+fn ring_of_three() -> ScriptedCluster {
+    let mut c = ScriptedCluster::new(3);
     c.until_one_ring();
     c
 }
 
 /// Returns a ring with corosync's timers; `detection.rs` tests early detection.
-fn ring_of_three_without_detection() -> Cluster {
+fn ring_of_three_without_detection() -> ScriptedCluster {
     let mut settings = Settings::new(3, 7);
     settings.timing = settings.timing.as_corosync();
-    let mut c = Cluster::<Step>::not_started(settings);
+    let mut c = ScriptedCluster::<Step>::not_started(settings);
     for node in 1..=3 {
         c.start(node, Store::Lost);
     }
@@ -43,7 +43,7 @@ fn gathered(reason: GatherReason) -> impl Fn(&Event) -> bool {
 
 #[test]
 fn a_lone_node_forms_a_ring_at_once() {
-    let mut c = Cluster::<Step>::not_started(Settings::new(3, 1));
+    let mut c = ScriptedCluster::<Step>::not_started(Settings::new(3, 1));
     c.start(2, Store::Lost);
     assert!(c.until_ring_of(&[2]) < FORMING);
     assert_eq!(c.rings(2)[0].ring_id.to_string(), "2.5");
@@ -54,10 +54,10 @@ fn a_lone_node_forms_a_ring_at_once() {
 /// rings a second.
 #[test]
 fn nodes_that_declared_each_other_failed_merge() {
-    let mut c = Cluster::new(2);
+    let mut c = ScriptedCluster::new(2);
     c.until_one_ring();
-    let pause = Box::new(Verb::Pause(NodeId(1)));
-    c.apply(&Verb::When {
+    let pause = Box::new(ScriptCommand::Pause(NodeId(1)));
+    c.apply(&ScriptCommand::When {
         node: NodeId(1),
         phase: PhaseName::Gather,
         then: pause,
@@ -66,14 +66,14 @@ fn nodes_that_declared_each_other_failed_merge() {
     c.until_ring_of(&[2]);
     c.heal().pass(CONSENSUS);
     let before = c.rings(2).len();
-    c.apply(&Verb::Resume(NodeId(1)));
+    c.apply(&ScriptCommand::Resume(NodeId(1)));
     c.until_one_ring();
     assert!(c.rings(2).len() - before < 5, "{:?}", c.rings(2));
 }
 
 #[test]
 fn a_late_node_joins_within_milliseconds() {
-    let mut c = Cluster::<Step>::not_started(Settings::new(3, 1));
+    let mut c = ScriptedCluster::<Step>::not_started(Settings::new(3, 1));
     c.start(1, Store::Lost).start(2, Store::Lost);
     c.until_ring_of(&[1, 2]);
     assert!(c.is_quorate(1) && c.is_quorate(2));
@@ -145,7 +145,7 @@ fn a_mute_node_is_excluded_and_rejoins() {
 }
 
 #[test]
-fn a_deaf_node_is_excluded_and_rejoins() {
+fn a_send_only_node_is_excluded_and_rejoins() {
     let mut c = ring_of_three();
     c.cut_one_way(&[1, 2], &[3]);
     c.until_ring_of(&[1, 2]);
@@ -186,9 +186,9 @@ fn a_kept_ring_sequence_prevents_reused_ids() {
 #[test]
 fn a_crash_while_storing_wastes_only_a_ring_id() {
     for durable in [true, false] {
-        let mut c = Cluster::new(3);
+        let mut c = ScriptedCluster::new(3);
         let node = NodeId(1);
-        c.apply(&Verb::CrashAtStore { node, durable });
+        c.apply(&ScriptCommand::CrashAtStore { node, durable });
         c.pass(Duration::from_millis(1)).start(1, Store::Kept);
         c.until_settled();
     }
@@ -238,7 +238,7 @@ fn a_loaded_ring_survives_10_percent_loss() {
 #[test]
 fn merging_pairs_stop_answering_joins() {
     // Four nodes in two pairs, each of which has declared a node of the other pair failed before they meet.
-    let mut c = Cluster::<Step>::not_started(Settings::new(4, 3));
+    let mut c = ScriptedCluster::<Step>::not_started(Settings::new(4, 3));
     for node in 1..=4 {
         c.start(node, Store::Lost);
     }
@@ -253,7 +253,7 @@ fn merging_pairs_stop_answering_joins() {
 #[test]
 fn a_scenario_is_reproducible() {
     let digest = |seed| {
-        let mut c = Cluster::<Step>::not_started(Settings::new(3, seed));
+        let mut c = ScriptedCluster::<Step>::not_started(Settings::new(3, seed));
         for node in 1..=3 {
             c.start(node, Store::Lost);
         }

@@ -5,12 +5,12 @@ use std::time::Duration;
 use ringwright_node::ring;
 use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_node::{Event, NodeId, PAYLOAD_MAX};
-use ringwright_sims::script::{Link, Store, Verb};
-use ringwright_sims::{Cluster, MessageId, Settings, Step, World};
+use ringwright_sims::script::{Link, ScriptCommand, Store};
+use ringwright_sims::{MessageId, ScriptedCluster, Settings, Step, World};
 use ringwright_totem::wire::Kind;
 
-fn ring_of(nodes: u32) -> Cluster {
-    let mut c = Cluster::new(nodes);
+fn ring_of(nodes: u32) -> ScriptedCluster {
+    let mut c = ScriptedCluster::new(nodes);
     c.until_one_ring();
     c.pass(Duration::from_secs(1));
     c
@@ -85,7 +85,7 @@ fn recovery_delivers_a_dead_members_messages() {
     c.until("the others have them", |world| {
         let messages = &world.history().records;
         messages.iter().any(|record| {
-            record.life.node == NodeId(1)
+            record.incarnation.node == NodeId(1)
                 && matches!(&record.kind, ringwright_sims::RecordKind::Delivered { message, .. } if *message == Some(sent[1]))
         })
     });
@@ -164,7 +164,7 @@ fn a_node_that_loses_large_datagrams_leaves_the_ring() {
         ..TimingKeys::default()
     };
     settings.timing = Timing::resolve(&keys, 3).unwrap();
-    let mut c = Cluster::<Step>::not_started(settings);
+    let mut c = ScriptedCluster::<Step>::not_started(settings);
     for node in 1..=3 {
         c.start(node, Store::Lost);
     }
@@ -189,7 +189,7 @@ fn a_node_that_loses_large_datagrams_leaves_the_ring() {
 #[test]
 fn groups_follow_partitions_and_merges() {
     let mut c = ring_of(3);
-    c.apply(&Verb::Join {
+    c.apply(&ScriptCommand::Join {
         node: NodeId(2),
         pid: 9,
         group: "other".into(),
@@ -197,7 +197,7 @@ fn groups_follow_partitions_and_merges() {
     c.cut(&[1, 2], &[3]);
     c.until_ring_of(&[3]);
     c.until_ring_of(&[1, 2]);
-    let count = |c: &Cluster, node| {
+    let count = |c: &ScriptedCluster, node| {
         let groups = c.node(node).engine().groups();
         groups
             .all()

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::{Node, State};
-use ringwright_turmoil::{FaultKind, Hosts, Search, Trial};
+use ringwright_turmoil::{FaultKind, Search, SimHosts, Trial};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
@@ -120,7 +120,10 @@ fn no_number_is_issued_twice_and_a_seed_gives_one_run() {
 
 #[test]
 fn turmoils_partitions_and_a_pause_reach_the_ring() {
-    let (mut sim, hosts) = (turmoil::Builder::new().rng_seed(1).build(), Hosts::new(1));
+    let (mut sim, hosts) = (
+        turmoil::Builder::new().rng_seed(1).build(),
+        SimHosts::new(1),
+    );
     let members = Rc::new(RefCell::new(0));
     for me in 1..=3 {
         let members = members.clone();

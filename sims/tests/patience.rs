@@ -1,17 +1,18 @@
-//! A patient ring loses no node that corosync keeps, and reports no loss earlier.
+//! Compares `patient` failure detection with the model of corosync. Under the same fault, a patient ring must not lose a node that corosync
+//! keeps, or report a loss earlier.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
-use ringwright_faults::{Fault, FaultKind, Storm};
+use ringwright_faults::{Fault, FaultGenerator, FaultKind};
 use ringwright_node::ring::GatherReason::JoinInRecovery;
 use ringwright_node::ring::{self, Cause, Mode, PhaseName};
 use ringwright_node::{Event, Instant, NodeId};
 use ringwright_sims::schedule::script_of;
 use ringwright_sims::script::{Link, Store};
 use ringwright_sims::{
-    Cluster, Implementation, Record, RecordKind, Rng, Settings, Setup, Step, World,
+    Implementation, Record, RecordKind, Rng, ScriptedCluster, Settings, Setup, Step, World,
 };
 
 /// Returns corosync.conf for nodes 1 to `nodes`, with these lines in its section `totem`.
@@ -36,8 +37,8 @@ pub(crate) fn settings(conf: &str, corosync: &[u32], seed: u64) -> Settings {
     Settings::from_setup(setup, seed)
 }
 
-fn idle(settings: Settings) -> Cluster {
-    let mut c = Cluster::started(settings);
+fn idle(settings: Settings) -> ScriptedCluster {
+    let mut c = ScriptedCluster::started(settings);
     c.until_one_ring();
     // libknet is slow to notice anything in its first seconds.
     c.pass(Duration::from_secs(20));
@@ -46,11 +47,20 @@ fn idle(settings: Settings) -> Cluster {
 
 /// The faults that `cargo xtask patience` also causes on real hosts.
 const FAULTS: [FaultKind; 8] = {
-    use FaultKind::{Cut, Deaf, Delay, Kill, Mute, Pause, Stall, Unplug};
-    [Pause, Stall, Cut, Deaf, Mute, Unplug, Delay, Kill]
+    use FaultKind::{Cut, Delay, Kill, Pause, ReceiveOnly, SendOnly, Stall, Unplug};
+    [
+        Pause,
+        Stall,
+        Cut,
+        SendOnly,
+        ReceiveOnly,
+        Unplug,
+        Delay,
+        Kill,
+    ]
 };
 
-/// A fault counts against ringwright if it costs corosync less in each of this many runs.
+/// A fault only counts against ringwright if corosync does better in each of this many runs.
 const COROSYNC_RUNS: u32 = 24;
 
 /// The time from a fault to the first report of a loss, and whether nodes without a fault lost each other.
@@ -93,10 +103,10 @@ impl Case {
         let first = *rng.pick(&all);
         let mixed = all.iter().filter(|&&it| it == first || rng.chance(200));
         let mixed = mixed.copied().collect();
-        let storm = Storm {
+        let storm = FaultGenerator {
             // Each rotation is delayed twice.
             delay_max: timing.token(),
-            ..Storm::new(
+            ..FaultGenerator::new(
                 nodes,
                 &FAULTS,
                 Duration::ZERO..timing.hold(),
@@ -120,8 +130,8 @@ impl Case {
         }
     }
 
-    /// Returns what a fault of this length costs; `None` if no node reports the loss of another. A delay can keep corosync from
-    /// forming any ring while it lasts. That keeps no node, and counts as the loss of the slow one after `token` and `consensus`.
+    /// Returns the first loss that a fault of this length causes; `None` if no node reports the loss of another. A delay can keep corosync
+    /// from forming any ring while it lasts. That counts as the loss of the slow node after `token` and `consensus`.
     fn loss(&self, corosync: &[u32], length: Duration) -> Option<Loss> {
         let settings = settings(&self.conf, corosync, self.seed);
         let outage = settings.timing.token() + settings.timing.consensus();
@@ -162,14 +172,14 @@ impl Case {
         })
     }
 
-    /// Returns each report of a loss. corosync gives up a new ring that another corosync has just installed and left again for an
-    /// outsider's JOIN. The healthy nodes then lose each other, whoever else is on the ring, so that doesn't count in a mixed one.
+    /// Returns each report of a loss. One case is left out in a mixed ring: a corosync node abandons a new ring that another corosync node
+    /// has just installed and left again for an excluded node's JOIN. The healthy nodes then lose each other whoever else is in the ring.
     fn losses(&self, records: &[Record], began: Instant, corosync: &[u32]) -> Vec<Loss> {
         let is_healthy = |node: &NodeId| node.0 != self.victim;
         let is_mixed = corosync.len() < self.nodes as usize;
         let (mut losses, mut first_to_give_up) = (Vec::new(), None);
         for record in records {
-            let node = record.life.node;
+            let node = record.incarnation.node;
             match &record.kind {
                 RecordKind::Event(Event::Ring(ring::Event::Gather(JoinInRecovery))) => {
                     first_to_give_up = first_to_give_up.or(Some(node).filter(is_healthy));
@@ -188,7 +198,7 @@ impl Case {
         losses
     }
 
-    /// Returns what the fault costs rings of corosync: first if it is longer by the spread, then at other moments and with other
+    /// Returns the losses in rings of corosync alone: first with the fault longer by [`Self::spread`], then at other moments and with other
     /// lengths within the spread.
     fn corosync(&self) -> impl Iterator<Item = Loss> {
         let all: Vec<u32> = (1..=self.nodes).collect();
@@ -206,7 +216,7 @@ impl Case {
         })
     }
 
-    /// Describes each of the two rings, of ringwright alone and mixed, that the fault costs more than a ring of corosync.
+    /// Compares a ring of ringwright and a mixed ring with a ring of corosync. Returns a description of each that does worse.
     fn comparisons_lost(&self) -> Vec<String> {
         let compare = |corosync: &[u32]| {
             let ours = self.loss(corosync, self.length)?;
@@ -228,7 +238,8 @@ impl Case {
             .collect()
     }
 
-    /// corosync's verdict on the same fault varies with the place of its idle token, its repetitions of it, and its pings on knet.
+    /// Returns by how much the length of a fault that corosync survives can vary. It depends on where the idle token is, on its
+    /// retransmissions, and on knet's pings.
     fn spread(&self) -> Duration {
         let timing = settings(&self.conf, &[], 0).timing;
         match self.fault {
@@ -288,18 +299,24 @@ fn assert_no_split(
     }
 }
 
-/// libknet uses a link again long after ringwright does, so the node that returns hears all members but corosync.
+/// libknet resumes using a link much later than ringwright does, so the returning node hears all members except corosync.
 #[test]
 fn a_node_that_returns_gives_way_to_a_corosync_that_it_does_not_hear_yet() {
     let totem = "token: 1000\ntoken_coefficient: 0";
     assert_no_split(4, totem, &[2], (FaultKind::Cut, 1), 900..1500);
-    assert_no_split(5, totem, &[4, 5], (FaultKind::Mute, 3), 900..1500);
+    assert_no_split(5, totem, &[4, 5], (FaultKind::ReceiveOnly, 3), 900..1500);
 }
 
-/// corosync would adopt the node's exclusion of the other member, whose link isn't up yet.
+/// Without the wait, corosync would adopt the node's exclusion of the other member, whose link isn't up yet.
 #[test]
 fn a_node_whose_outage_ends_late_waits_for_its_links() {
-    assert_no_split(3, "token: 1000", &[1], (FaultKind::Mute, 2), 3200..3700);
+    assert_no_split(
+        3,
+        "token: 1000",
+        &[1],
+        (FaultKind::ReceiveOnly, 2),
+        3200..3700,
+    );
     assert_no_split(
         3,
         "token: 1000\ntoken_coefficient: 0",
@@ -309,7 +326,7 @@ fn a_node_whose_outage_ends_late_waits_for_its_links() {
     );
 }
 
-/// It excludes a healthy member that it doesn't hear yet.
+/// The late corosync excludes a healthy member that it doesn't hear yet, and must be the one to go.
 #[test]
 fn a_corosync_that_answers_late_gives_way() {
     assert_no_split(
@@ -328,7 +345,7 @@ fn a_corosync_that_answers_late_gives_way() {
     );
 }
 
-/// The slow node's call reaches some members just after they have installed a ring, and the others just before.
+/// The slow node's JOIN reaches some members just after they have installed a ring, and the others just before.
 #[test]
 fn a_join_that_overtakes_the_last_token_of_recovery_waits_for_it() {
     assert_no_split(
@@ -340,19 +357,19 @@ fn a_join_that_overtakes_the_last_token_of_recovery_waits_for_it() {
     );
 }
 
-/// The deaf corosync has swallowed the commit token, and hears again just before it gives up on the other corosync.
+/// The corosync node that can't receive has missed the commit token. It receives again just before it gives up on the other corosync node.
 #[test]
 fn a_corosync_that_has_passed_on_the_commit_token_is_not_taken_for_dead() {
     assert_no_split(
         3,
         "transport: udpu\ntoken: 1000",
         &[2, 3],
-        (FaultKind::Deaf, 3),
+        (FaultKind::SendOnly, 3),
         3200..3700,
     );
 }
 
-fn modes(c: &Cluster, nodes: &[u32]) -> Vec<Mode> {
+fn modes(c: &ScriptedCluster, nodes: &[u32]) -> Vec<Mode> {
     let mode = |&node: &u32| c.node(node).engine().ring().mode();
     nodes.iter().map(mode).collect()
 }
@@ -364,7 +381,7 @@ fn the_ring_is_patient_while_a_member_runs_corosync() {
     assert_eq!(modes(&c, &[1, 2, 4]), [patient; 3]);
     c.leave(3).until_ring_of(&[1, 2, 4]);
     assert_eq!(modes(&c, &[1, 2, 4]), [Mode::Fast; 3]);
-    // Another node is cut off just as corosync calls again.
+    // Another node is cut off just as corosync sends its first JOIN after its restart.
     let rings = c.rings(1).len();
     c.start(3, Store::Kept);
     let is_called = |c: &Step| c.node(NodeId(1)).unwrap().engine().ring().mode() == patient;
@@ -379,7 +396,7 @@ fn the_ring_is_patient_while_a_member_runs_corosync() {
 }
 
 #[test]
-fn a_follower_on_one_member_makes_all_patient_until_it_has_gone() {
+fn a_subscriber_on_one_member_makes_all_patient_until_it_has_gone() {
     let mut c = idle(settings(&conf(3, "transport: knet"), &[], 1));
     let rings = c.rings(1).len();
     c.set_followed(2, true).pass(Duration::from_millis(5));

@@ -7,8 +7,8 @@ use ringwright_node::manager::Change;
 use ringwright_node::{Instant, NodeId};
 use ringwright_sims::run::{self, run_until};
 use ringwright_sims::schedule::Schedule;
-use ringwright_sims::script::{Link, Store, Verb};
-use ringwright_sims::{Cluster, Digest, Settings, Turmoil, World, check};
+use ringwright_sims::script::{Link, ScriptCommand, Store};
+use ringwright_sims::{Digest, ScriptedCluster, Settings, Turmoil, World, check};
 use tokio::time::{sleep, timeout};
 
 const GROUP: &str = "all";
@@ -23,10 +23,10 @@ fn world(settings: &Settings) -> Turmoil {
 
 fn start(world: &mut impl World, node: NodeId) {
     let store = Store::Kept;
-    world.apply(&Verb::Start { node, store });
+    world.apply(&ScriptCommand::Start { node, store });
     pass(world, 20);
     let (pid, group) = (1, GROUP.to_owned());
-    world.apply(&Verb::Join { node, pid, group });
+    world.apply(&ScriptCommand::Join { node, pid, group });
 }
 
 fn pass(world: &mut impl World, millis: u64) {
@@ -50,7 +50,7 @@ fn until_settled(world: &mut impl World, settings: &Settings) {
 
 fn send(world: &mut impl World, node: u32, len: usize) {
     let (node, pid, group) = (NodeId(node), 1, GROUP.to_owned());
-    world.apply(&Verb::Send {
+    world.apply(&ScriptCommand::Send {
         node,
         pid,
         group,
@@ -66,7 +66,7 @@ fn story(seed: u64) -> (Digest, Instant) {
         send(&mut world, 1, len.max(4));
         send(&mut world, 2, len.max(4));
     }
-    world.apply(&Verb::Crash(NodeId(3)));
+    world.apply(&ScriptCommand::Crash(NodeId(3)));
     pass(&mut world, 10_000);
     until_settled(&mut world, &settings);
     start(&mut world, NodeId(3));
@@ -77,7 +77,7 @@ fn story(seed: u64) -> (Digest, Instant) {
             cut: true,
             ..Link::default()
         };
-        world.apply(&Verb::Link { from, to, link });
+        world.apply(&ScriptCommand::Link { from, to, link });
     }
     pass(&mut world, 10_000);
     let quorate = |node| world.status(NodeId(node)).map(|status| status.quorate);
@@ -85,9 +85,9 @@ fn story(seed: u64) -> (Digest, Instant) {
         [1, 2, 3].map(quorate),
         [Some(false), Some(true), Some(true)]
     );
-    world.apply(&Verb::Heal);
+    world.apply(&ScriptCommand::Heal);
     until_settled(&mut world, &settings);
-    world.apply(&Verb::Leave(NodeId(2)));
+    world.apply(&ScriptCommand::Leave(NodeId(2)));
     pass(&mut world, 100);
     until_settled(&mut world, &settings);
     for judge in check::SAFETY {
@@ -118,8 +118,8 @@ fn random_schedules_hold_and_are_reproducible() {
 fn with_application<A: Future<Output = ()> + Send + 'static>(
     settings: Settings,
     application: impl Fn(NodeId, ringwright::Node) -> A + Send + Sync + 'static,
-) -> Cluster<Turmoil> {
-    let mut c = Cluster::over(Turmoil::with_application(&settings, application), settings);
+) -> ScriptedCluster<Turmoil> {
+    let mut c = ScriptedCluster::over(Turmoil::with_application(&settings, application), settings);
     for node in 1..=3 {
         c.start(node, Store::Lost);
     }
@@ -137,7 +137,12 @@ fn an_address_moves_between_modelled_kernels() {
         let (text, base) = (CIB.into(), None);
         if me == NodeId(1) {
             sleep(Duration::from_secs(2)).await;
-            node.change(Change::Replace { text, base }).await.unwrap();
+            node.change(Change::Replace {
+                text,
+                based_on: base,
+            })
+            .await
+            .unwrap();
         }
     });
     let is_on = |node| move |c: &Turmoil| c.holders("ip") == [node];

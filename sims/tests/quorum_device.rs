@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ringwright_node::NodeId;
-use ringwright_sims::{Cluster, Implementation, Settings, Setup, World as _};
+use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, World as _};
 
-fn start(nodes: u32, algorithm: &str) -> Cluster {
+fn start(nodes: u32, algorithm: &str) -> ScriptedCluster {
     let node = |n| format!("  node {{\n    ring0_addr: 10.0.0.{n}\n    nodeid: {n}\n  }}\n");
     let listed: String = (1..=nodes).map(node).collect();
     let votes = if algorithm == "ffsplit" {
@@ -22,13 +22,13 @@ fn start(nodes: u32, algorithm: &str) -> Cluster {
          device {{\n    model: net\n    {votes}\n    net {{\n      host: 10.9.9.9\n      algorithm: {algorithm}\n    }}\n  }}\n}}\n"
     );
     let setup = Setup::from_conf(&conf, Implementation::Corosync3_1_7, &BTreeMap::new());
-    let mut c = Cluster::started(Settings::from_setup(setup.expect("a cluster"), 7));
+    let mut c = ScriptedCluster::started(Settings::from_setup(setup.expect("a cluster"), 7));
     c.pass(Duration::from_secs(15));
     c
 }
 
 /// Returns the nodes with quorum.
-fn quorate(c: &Cluster, nodes: u32) -> Vec<u32> {
+fn quorate(c: &ScriptedCluster, nodes: u32) -> Vec<u32> {
     let has_quorum = |&node: &u32| {
         let status = c.world().status(NodeId(node));
         status.is_some_and(|status| status.quorate)

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ringwright_node::{Event, NodeId, ring};
-use ringwright_sims::script::{Store, Verb};
-use ringwright_sims::{Cluster, Implementation, Settings, Setup, Step, World, turmoil::Turmoil};
+use ringwright_sims::script::{ScriptCommand, Store};
+use ringwright_sims::{
+    Implementation, ScriptedCluster, Settings, Setup, Step, World, turmoil::Turmoil,
+};
 
 /// Longer than any ring takes to form.
 const QUIET: Duration = Duration::from_secs(30);
@@ -23,7 +25,7 @@ fn conf(nodes: u32, totem: &str) -> String {
 }
 
 /// Creates machines 1 to 4; only the first three run, with files that list these three.
-fn three_of_four<W: World>(implementations: [Implementation; 4]) -> Cluster<W> {
+fn three_of_four<W: World>(implementations: [Implementation; 4]) -> ScriptedCluster<W> {
     let mut setup = Setup::from_conf(&conf(4, ""), OURS, &BTreeMap::new()).unwrap();
     for (machine, implementation) in setup.machines.values_mut().zip(implementations) {
         machine.implementation = implementation;
@@ -39,7 +41,7 @@ fn three_of_four<W: World>(implementations: [Implementation; 4]) -> Cluster<W> {
     for node in 1..=3 {
         setup = setup.with_conf(NodeId(node), &conf(3, ""));
     }
-    let mut c = Cluster::not_started(Settings::from_setup(setup, 7));
+    let mut c = ScriptedCluster::not_started(Settings::from_setup(setup, 7));
     for node in 1..=3 {
         c.start(node, Store::Lost);
     }
@@ -48,15 +50,15 @@ fn three_of_four<W: World>(implementations: [Implementation; 4]) -> Cluster<W> {
 }
 
 /// Replaces the file of all machines, and reloads it from one node.
-fn reload<W: World>(c: &mut Cluster<W>, file: &str, by: u32) {
+fn reload<W: World>(c: &mut ScriptedCluster<W>, file: &str, by: u32) {
     for node in (1..=4).map(NodeId) {
         let name = file.into();
-        c.apply(&Verb::File { node, name });
+        c.apply(&ScriptCommand::File { node, name });
     }
-    c.apply(&Verb::Reload(NodeId(by)));
+    c.apply(&ScriptCommand::Reload(NodeId(by)));
 }
 
-fn rings<W: World>(c: &Cluster<W>) -> [usize; 3] {
+fn rings<W: World>(c: &ScriptedCluster<W>) -> [usize; 3] {
     [1, 2, 3].map(|node| c.rings(node).len())
 }
 
@@ -121,8 +123,8 @@ fn a_node_in_only_one_file_breaks_no_ring() {
     let mut c = three_of_four::<Step>([OURS; 4]);
     let name = "four".to_owned();
     let node = NodeId(1);
-    c.apply(&Verb::File { node, name });
-    c.apply(&Verb::Reload(node));
+    c.apply(&ScriptCommand::File { node, name });
+    c.apply(&ScriptCommand::Reload(node));
     let before = rings(&c);
     c.start(4, Store::Lost);
     c.pass(QUIET);
@@ -143,7 +145,7 @@ fn a_removed_node_stays_outside_the_ring() {
         for node in [1, 2] {
             setup = setup.with_conf(NodeId(node), &conf(3));
         }
-        let mut c = Cluster::<Step>::not_started(Settings::from_setup(setup, 7));
+        let mut c = ScriptedCluster::<Step>::not_started(Settings::from_setup(setup, 7));
         for node in 1..=4 {
             c.start(node, Store::Lost);
         }
@@ -160,7 +162,7 @@ fn a_removed_node_stays_outside_the_ring() {
 fn joins_and_leaves_under_load_lose_no_message() {
     let mut c = three_of_four::<Step>([CORO, OURS, OURS, OURS]);
     let mut sent = Vec::new();
-    let load = |c: &mut Cluster, sent: &mut Vec<_>| {
+    let load = |c: &mut ScriptedCluster, sent: &mut Vec<_>| {
         for round in 0..20 {
             for node in 1..=3 {
                 sent.push(c.multicast(node, 100 + 900 * round));
@@ -171,7 +173,7 @@ fn joins_and_leaves_under_load_lose_no_message() {
     };
     // corosync accepts no process before it has bound its address, so the join at its start was refused.
     let (node, pid, group) = (NodeId(1), 1, "all".to_owned());
-    c.apply(&Verb::Join { node, pid, group });
+    c.apply(&ScriptCommand::Join { node, pid, group });
     c.pass(Duration::from_millis(50));
     load(&mut c, &mut sent);
     reload(&mut c, "four", 3);

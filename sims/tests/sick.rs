@@ -1,10 +1,11 @@
-//! Members that are still heard, but hear nothing, hear only some, or hear late.
+//! Members with partial network faults: the others still receive from them, but they receive nothing, receive only from some nodes, or
+//! receive late.
 
 use std::time::Duration;
 
 use ringwright_node::{Event, NodeId, ring};
 use ringwright_sims::script::{End, Link, Store};
-use ringwright_sims::{Cluster, Rng};
+use ringwright_sims::{Rng, ScriptedCluster};
 use ringwright_totem::wire::Kind;
 
 use crate::large::{assert_together, idle, without};
@@ -15,22 +16,22 @@ const PATIENT: &str = "transport: udpu\ntoken: 1000";
 
 /// Node 1 is the representative.
 #[test]
-fn a_deaf_member_costs_no_consensus_timeout() {
-    for (nodes, deaf) in [(8, &[4][..]), (8, &[1]), (8, &[2, 5, 8]), (20, &[9])] {
+fn a_send_only_member_costs_no_consensus_timeout() {
+    for (nodes, send_only) in [(8, &[4][..]), (8, &[1]), (8, &[2, 5, 8]), (20, &[9])] {
         let mut c = idle(settings(&conf(nodes, FAST), &[], 1));
-        let (all, healthy) = (without(nodes, &[]), without(nodes, deaf));
+        let (all, healthy) = (without(nodes, &[]), without(nodes, send_only));
         let no_pings = Link {
             ping_loss: 1000,
             ..Link::default()
         };
         c.link(&all, &all, no_pings).pass(Duration::from_secs(3));
-        let took = c.cut_one_way(&all, deaf).until_ring_of(&healthy);
-        assert!(took < Duration::from_secs(5), "{deaf:?}: {took:?}");
+        let took = c.cut_one_way(&all, send_only).until_ring_of(&healthy);
+        assert!(took < Duration::from_secs(5), "{send_only:?}: {took:?}");
     }
 }
 
 #[test]
-fn a_deaf_node_that_is_alone_leaves_the_ring_in_peace_and_is_reported() {
+fn a_lone_send_only_node_does_not_disturb_the_ring_and_is_reported() {
     for (totem, corosync) in [(FAST, &[][..]), (PATIENT, &[]), (PATIENT, &[2])] {
         let mut c = idle(settings(&conf(3, totem), corosync, 1));
         c.cut_one_way(&[1, 2], &[3]).until_ring_of(&[1, 2]);
@@ -38,7 +39,7 @@ fn a_deaf_node_that_is_alone_leaves_the_ring_in_peace_and_is_reported() {
         c.multicast(3, 20);
         c.pass(Duration::from_secs(15));
         assert_eq!(c.rings(1).len(), rings, "{totem}, {corosync:?}");
-        let apart = Event::Ring(ring::Event::Apart(NodeId(3)));
+        let apart = Event::Ring(ring::Event::CannotJoin(NodeId(3)));
         assert!(c.emitted(1, |event| *event == apart));
         assert!(c.heal().until_one_ring() < Duration::from_secs(1));
     }
@@ -115,7 +116,7 @@ fn downlink_fails(seed: u64) {
             c.pass(millis(4000));
         }
         // A patient ring may still be gathering, and then goes straight on to its commit token.
-        let phases = |c: &Cluster| {
+        let phases = |c: &ScriptedCluster| {
             let stats = c.node(healthy[0]).engine().ring().stats();
             stats.gather_entered + stats.commit_entered
         };
@@ -169,7 +170,7 @@ fn a_late_message_is_not_resent_at_every_visit() {
     assert!(sent < 2000, "{sent}");
 }
 
-/// Hardly any copy of it arrives with all of its fragments.
+/// Hardly any copy of the long message arrives with all of its fragments.
 #[test]
 fn a_long_message_over_lossy_paths_does_not_hold_up_the_ring() {
     for (from, to) in [
@@ -250,7 +251,8 @@ fn long_messages_pass_a_short_queue() {
     }
 }
 
-/// In 12, node 2 doesn't hear node 1. Each case leaves a majority whose nodes all hear each other.
+/// A cut is written as two digits: `12` means that node 2 doesn't receive from node 1. Each case leaves a majority whose nodes all hear
+/// each other.
 #[test]
 fn small_rings_give_way_to_a_majority_that_is_connected() {
     for (nodes, totem, gap, cuts) in [
@@ -272,7 +274,7 @@ fn small_rings_give_way_to_a_majority_that_is_connected() {
 }
 
 /// Lets each node send once a second for a minute. Returns the seconds in which no quorate majority delivered anything.
-fn seconds_without_service(c: &mut Cluster, nodes: u32) -> usize {
+fn seconds_without_service(c: &mut ScriptedCluster, nodes: u32) -> usize {
     let is_lost = |_: &u32| {
         let before: Vec<_> = (1..=nodes).map(|it| (it, c.delivered(it).len())).collect();
         for node in 1..=nodes {
@@ -287,7 +289,8 @@ fn seconds_without_service(c: &mut Cluster, nodes: u32) -> usize {
     (0..60).filter(is_lost).count()
 }
 
-/// The outsider is unheard, deaf to a member, or both. In the last case, two outsiders keep changing their minds.
+/// The excluded node isn't heard by a member, doesn't hear a member, or both. In the last case, two excluded nodes keep changing their
+/// lists.
 #[test]
 fn attempts_to_join_over_a_broken_path_hardly_hold_up_a_patient_ring() {
     for (nodes, cuts, most) in [
@@ -308,7 +311,7 @@ fn attempts_to_join_over_a_broken_path_hardly_hold_up_a_patient_ring() {
     }
 }
 
-/// With all of its requests, the token would be as late as the messages.
+/// If the token carried all its retransmission requests, it would be long enough to be delayed like the messages.
 #[test]
 fn a_token_with_many_requests_passes_a_path_that_holds_up_long_datagrams() {
     for (totem, late_len, victim) in [
@@ -367,7 +370,7 @@ fn keeps_members_behind_queue(
 
 /// A deep queue holds up the answers to pings. Behind a short one, a message needs dozens of copies.
 #[test]
-fn a_fast_ring_keeps_its_members_while_messages_trickle() {
+fn a_fast_ring_keeps_its_members_during_slow_reassembly() {
     for (nodes, shared, queue, bursts_before, phase) in [
         (8, End::Sender, 400, 0, 0),
         (8, End::Receiver, 400, 4, 0),
@@ -431,7 +434,7 @@ fn a_member_behind_a_queue_is_kept_by_a_watcher_that_expects_the_token_sooner() 
     assert_eq!(lost, []);
 }
 
-/// Under steady load no rotation is empty, so none shows the new distance alone.
+/// Under steady load every rotation carries messages, so no rotation shows the new latency by itself.
 #[test]
 fn a_busy_ring_keeps_up_when_the_distance_grows() {
     for (nodes, totem, delay) in [
@@ -486,7 +489,7 @@ fn a_far_member_that_loses_a_few_datagrams_does_not_throttle_the_ring() {
     }
 }
 
-/// Its calls reach the members at different moments. They once took turns at accepting them, and delivered nothing.
+/// The representative's JOINs reach the members at different moments. The members once took turns at accepting them, and delivered nothing.
 #[test]
 #[ignore = "takes a minute"]
 fn long_a_representative_that_becomes_distant_leaves_a_slow_ring_in_peace() {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ringwright_node::NodeId;
 use ringwright_sims::script::{Link, Store};
-use ringwright_sims::{Cluster, Rng, Settings};
+use ringwright_sims::{Rng, ScriptedCluster, Settings};
 
 use crate::patience::{conf, settings};
 
@@ -21,15 +21,15 @@ pub(crate) fn distant(one_way: Duration) -> Link {
     }
 }
 
-fn idle(settings: Settings) -> Cluster {
-    let mut c = Cluster::started(settings);
+fn idle(settings: Settings) -> ScriptedCluster {
+    let mut c = ScriptedCluster::started(settings);
     c.until_one_ring();
     c.pass(Duration::from_secs(5));
     c
 }
 
 /// Asserts that each ring of node 1 since the first `rings` has these many members at least.
-fn assert_kept(c: &Cluster, rings: usize, members: usize) {
+fn assert_kept(c: &ScriptedCluster, rings: usize, members: usize) {
     let sizes: Vec<_> = c.rings(1)[rings..]
         .iter()
         .map(|it| it.members.len())
@@ -42,7 +42,7 @@ fn a_ring_forms_and_stays_however_long_a_rotation_takes() {
     for transport in ["udpu", "knet"] {
         for (nodes, one_way, token) in [(3, 150, 3000), (8, 130, 1000), (16, 150, 1000)] {
             let totem = format!("transport: {transport}\ntoken: {token}\nfailure_detection: fast");
-            let mut c = Cluster::not_started(settings(&conf(nodes, &totem), &[], 3));
+            let mut c = ScriptedCluster::not_started(settings(&conf(nodes, &totem), &[], 3));
             let all: Vec<u32> = (1..=nodes).collect();
             c.link(&all, &all, distant(ms(one_way)));
             for &node in &all {
@@ -66,14 +66,14 @@ fn no_ring_waits_for_slow_disks() {
         ..Settings::new(8, 1)
     });
     let rings = c.rings(1).len();
-    // More rings than one reservation holds.
+    // This forms more rings than one block of preallocated ring sequences covers.
     for _ in 0..80 {
         assert!(c.isolate(&[8]).until_ring_of(&[1, 2, 3, 4, 5, 6, 7]) < ms(500));
         c.until_ring_of(&[8]);
         assert!(c.heal().until_one_ring() < ms(500));
         c.pass(Duration::from_mins(2));
     }
-    // A restarted node is beyond what the others have stored. They go on until they have caught up.
+    // A restarted node's ring sequence is beyond what the others have stored. They keep their old ring until their disks have caught up.
     c.crash(8).until_ring_of(&[1, 2, 3, 4, 5, 6, 7]);
     c.start(8, Store::Kept).pass(sync_time / 3);
     let message = c.multicast(1, 100);
@@ -147,8 +147,8 @@ fn a_busy_machine_loses_only_the_killed_node() {
     }
 }
 
-/// The late member hears one node before the others, and gives up on them. Or it replies to an accusation that has long been taken
-/// back, by a node that is silent by now, as it waits for its commit token.
+/// The delayed member hears one node before the others, and gives up on those. Or it replies to a suspicion that was withdrawn long ago, by
+/// a node that is now silent because it waits for its commit token.
 #[test]
 fn a_member_behind_a_queue_gets_no_healthy_one_excluded() {
     for seed in 1..=12 {

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use ringwright_node::{Event, NodeId, ring};
-use ringwright_sims::script::{Link, Verb};
-use ringwright_sims::{Cluster, Rng};
+use ringwright_sims::script::{Link, ScriptCommand};
+use ringwright_sims::{Rng, ScriptedCluster};
 
 use crate::large::{assert_together, idle, without};
 use crate::patience::{conf, settings};
@@ -17,8 +17,8 @@ const CLUSTERS: [(u32, &str); 4] = [
 ];
 
 /// Stops a whole host. Its packets wait, and are all delivered afterwards.
-fn stall(c: &mut Cluster, node: u32, length: Duration) -> &mut Cluster {
-    c.apply(&Verb::Stall(NodeId(node)))
+fn stall(c: &mut ScriptedCluster, node: u32, length: Duration) -> &mut ScriptedCluster {
+    c.apply(&ScriptCommand::Stall(NodeId(node)))
         .pass(length)
         .resume(node)
 }
@@ -97,7 +97,7 @@ fn a_stall_only_delays_the_detection_of_that_host_and_is_forgotten() {
 
 /// Source: five real daemons, which once kept a node out for 11 s after its packets were held for 1.3 s.
 #[test]
-fn a_stalled_host_is_back_at_once_and_no_path_is_blamed() {
+fn a_stalled_host_is_back_at_once_and_no_path_is_suspected() {
     for (nodes, totem) in CLUSTERS {
         for (turn, millis) in (0..).zip((300..=2000).step_by(100)) {
             let (mut c, length) = (
@@ -132,7 +132,7 @@ fn a_stalled_host_is_back_at_once_and_no_path_is_blamed() {
             );
             assert_eq!(c.pass(Duration::from_secs(5)).rings(victim).len(), rings);
             assert_together(&c, nodes, &[victim], millis);
-            let is_apart = |event: &Event| matches!(event, Event::Ring(ring::Event::Apart(_)));
+            let is_apart = |event: &Event| matches!(event, Event::Ring(ring::Event::CannotJoin(_)));
             assert!((1..=nodes).all(|node| !c.emitted(node, is_apart)));
         }
     }

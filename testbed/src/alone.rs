@@ -1,4 +1,7 @@
-//! A test that is a host itself: it runs again in namespaces of its own, and makes its neighbours there. Needs root, `unshare` and `ip`.
+//! Runs a test in network namespaces of its own, so that it can change addresses and routes without affecting the machine.
+//!
+//! The test starts itself again through [`inside`], and can then create other hosts and a switch around itself. This needs root, `unshare`
+//! and `ip`.
 #![expect(clippy::new_without_default, reason = "each starts a process")]
 
 use std::cell::Cell;
@@ -40,7 +43,8 @@ fn run_again(mut again: Command, test: &str) -> bool {
     false
 }
 
-/// Becomes the systemd of new namespaces. It only knows the units in its own `/run`, and can change nothing else on this machine.
+/// A script that starts systemd as the first process of new namespaces. That systemd only knows the units in its own `/run`, and can't
+/// change anything else on this machine.
 const SYSTEMD: &str = r"
 mount --bind -o ro /proc/sys /proc/sys
 umount -R /sys/fs/cgroup
@@ -65,7 +69,7 @@ pub fn under_systemd(test: &str) -> bool {
     if std::env::var_os(INSIDE).is_some() {
         return true;
     }
-    // systemd takes all control groups below its own.
+    // systemd takes over all control groups below its own, so it gets a new one.
     let script = r#"
         group=$(findmnt -n -o TARGET -t cgroup2 | head -n 1)$(sed -n 's/^0:://p' /proc/self/cgroup)/ringwright-$$
         mkdir "$group"
@@ -92,14 +96,16 @@ pub fn ip(arguments: &str) {
 /// A switch that connects this host and others.
 #[derive(Debug)]
 pub struct Lan {
-    switch: Host,
+    /// The namespace that holds the bridge.
+    switch: PeerHost,
+    /// The number of ports so far.
     ports: Cell<u32>,
 }
 
 impl Lan {
-    /// Creates one without any ports.
+    /// Creates a switch without any ports.
     pub fn new() -> Self {
-        let switch = Host::new();
+        let switch = PeerHost::new();
         switch.ip("link add lan type bridge mcast_snooping 0");
         switch.ip("link set lan up");
         Self {
@@ -109,7 +115,7 @@ impl Lan {
     }
 
     /// Connects an interface of `host`, or of this host, with its address.
-    pub fn plug(&self, host: Option<&Host>, link: &str, address: &str) {
+    pub fn plug(&self, host: Option<&PeerHost>, link: &str, address: &str) {
         let port = format!("port{}", self.ports.replace(self.ports.get() + 1));
         let there = |arguments: &str| match host {
             Some(host) => host.ip(arguments),
@@ -127,11 +133,12 @@ impl Lan {
 
 /// Another host, in its own network namespace.
 #[derive(Debug)]
-pub struct Host {
+pub struct PeerHost {
+    /// An idle process that keeps the namespace alive.
     process: Child,
 }
 
-impl Host {
+impl PeerHost {
     /// Creates a host with no interface but `lo`.
     pub fn new() -> Self {
         let mut there = Command::new("unshare");
@@ -166,7 +173,7 @@ impl Host {
         host
     }
 
-    /// The process by which `ip` knows that host's namespace.
+    /// Returns the id of the process by which `ip` can name this host's namespace.
     pub fn id(&self) -> u32 {
         self.process.id()
     }
@@ -186,7 +193,7 @@ impl Host {
     }
 }
 
-impl Drop for Host {
+impl Drop for PeerHost {
     fn drop(&mut self) {
         self.process.kill().unwrap();
         self.process.wait().unwrap();

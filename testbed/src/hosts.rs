@@ -1,4 +1,7 @@
-//! Hosts on this machine, on which cluster software runs unmodified.
+//! Virtual hosts on this machine, on which cluster software runs unmodified.
+//!
+//! Each host is a set of Linux namespaces, and all are connected to a bridge in a further namespace, the hub. This module creates them,
+//! runs commands on them, and injects network faults. `Lab`, the benchmarks and the program `hosts` build on it.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
@@ -14,7 +17,7 @@ use nix::unistd::Pid;
 
 use crate::programs::search_path;
 
-/// The number of the switch. It has the bridge `br0`, and only a network of its own.
+/// The host number of the hub, which acts as the switch. It has the bridge `br0`, and only a network namespace of its own.
 pub const HUB: usize = 0;
 
 /// A host's first process. It mounts the host's directories where cluster software expects them, and then reaps orphans. It stays in the
@@ -39,8 +42,10 @@ exec sh -c 'while :; do sleep 1000000; done' >/dev/null 2>&1
 /// Sets are isolated from each other, and may use the same addresses. All their state is in the kernel and in files, so several processes
 /// can work on one set. It needs root and iproute2, and iptables to drop packets.
 #[derive(Debug)]
-pub struct Hosts {
+pub struct NamespaceHosts {
+    /// The set's name, which is the prefix of its namespaces' names.
     name: String,
+    /// The directory with a subdirectory for each host.
     directory: PathBuf,
 }
 
@@ -58,7 +63,7 @@ pub fn address(host: usize) -> String {
     format!("192.168.56.{}", host + 1)
 }
 
-impl Hosts {
+impl NamespaceHosts {
     /// Returns the set with this name, whether it is up or not. Its files are in `LAB_DIR`, or else in the temporary directory.
     pub fn named(name: &str) -> Self {
         let parent = env::var_os("LAB_DIR").map_or_else(env::temp_dir, PathBuf::from);
@@ -252,6 +257,7 @@ impl Hosts {
         File::create(self.dir(host).join(format!("{name}.log"))).unwrap()
     }
 
+    /// Records a process's id under a name, and reaps the process when it ends.
     fn remember(&self, host: usize, name: &str, mut child: Child) {
         fs::write(
             self.dir(host).join(format!("{name}.pid")),
@@ -270,7 +276,7 @@ impl Hosts {
     /// Returns the id that the command with this name has on this machine; `None` once it has ended.
     pub fn process(&self, host: usize, name: &str) -> Option<Pid> {
         let id = fs::read_to_string(self.dir(host).join(format!("{name}.pid"))).ok()?;
-        // Ids are used again, but not in this set's networks. A process that has ended has no network.
+        // Process ids are reused, so check that the process is in one of this set's networks. A process that has ended has no network.
         let network = |path: String| {
             fs::metadata(path)
                 .ok()
@@ -296,7 +302,7 @@ impl Hosts {
             .into()
     }
 
-    /// Sends a signal such as `STOP` to the command with this name. Returns false if that has ended.
+    /// Sends a signal such as `STOP` to the command with this name. Returns false if the command has ended.
     pub fn send(&self, host: usize, name: &str, signal: &str) -> bool {
         let signal: Signal = format!("SIG{signal}").parse().unwrap();
         self.process(host, name)
@@ -368,7 +374,7 @@ impl Hosts {
         self.ip(HUB, &format!("link set p{host} down"));
     }
 
-    /// Undoes [`Hosts::cut`].
+    /// Undoes [`NamespaceHosts::cut`].
     pub fn heal(&self, host: usize) {
         self.ip(HUB, &format!("link set p{host} up"));
     }
@@ -381,7 +387,7 @@ impl Hosts {
         );
     }
 
-    /// Undoes [`Hosts::block`].
+    /// Undoes [`NamespaceHosts::block`].
     pub fn unblock(&self, from: usize, to: usize) {
         self.shell(
             to,
@@ -427,7 +433,7 @@ fn must(program: &str, arguments: &[&str]) -> String {
     let output = Command::new(program)
         .args(arguments)
         .stdin(Stdio::null())
-        // In a group of its own, a second Ctrl-C doesn't keep it from removing a host.
+        // With its own process group, the command isn't killed by a second Ctrl-C while it removes a host.
         .process_group(0)
         .output();
     let output = output.unwrap_or_else(|e| panic!("{program}: {e}"));

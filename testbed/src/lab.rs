@@ -1,10 +1,13 @@
-//! A cluster on hosts, each with ringwright or corosync.
+//! A test cluster of real daemons, in which each host runs either ringwright or corosync.
+//!
+//! It adds a corosync.conf, the daemons, and waits for rings and quorum to the hosts of the module `hosts`. The interoperability tests in
+//! `tests/lab` use it.
 
 use std::fmt::Write as _;
 use std::ops::{Deref, RangeInclusive};
 use std::time::{Duration, Instant};
 
-use crate::hosts::{HUB, Hosts, address};
+use crate::hosts::{HUB, NamespaceHosts, address};
 use crate::programs::program;
 use crate::view::View;
 
@@ -31,10 +34,12 @@ impl Kind {
     }
 }
 
-/// A lab of hosts 1 to n; host i has nodeid i and the address 192.168.56.(i + 1). It has the methods of its [`Hosts`] too.
+/// A lab of hosts 1 to n; host i has nodeid i and the address 192.168.56.(i + 1). It has the methods of its [`NamespaceHosts`] too.
 #[derive(Debug)]
 pub struct Lab {
-    hosts: Hosts,
+    /// The hosts.
+    hosts: NamespaceHosts,
+    /// The daemon of each host, beginning with host 1.
     kinds: Vec<Kind>,
 }
 
@@ -42,7 +47,7 @@ impl Lab {
     /// Creates hosts with these daemons (`"CCR"`), configured but not started. No other test may use the same name.
     pub fn up(name: &str, kinds: &str) -> Self {
         let lab = Self {
-            hosts: Hosts::named(&format!("rw{name}")),
+            hosts: NamespaceHosts::named(&format!("rw{name}")),
             kinds: kinds.chars().map(Kind::from_letter).collect(),
         };
         program("ringwrightd");
@@ -235,9 +240,9 @@ impl Lab {
 }
 
 impl Deref for Lab {
-    type Target = Hosts;
+    type Target = NamespaceHosts;
 
-    fn deref(&self) -> &Hosts {
+    fn deref(&self) -> &NamespaceHosts {
         &self.hosts
     }
 }
@@ -248,9 +253,9 @@ impl Drop for Lab {
     }
 }
 
-/// No options except the provider.
+/// The extra lines of a `quorum` section that has no options except the provider.
 pub const QUORUM_PLAIN: &str = "";
-/// The command on a host. Elsewhere, use [`program`].
+/// The name of ringwright's command on a host, where it is in `PATH`. Elsewhere, use [`program`].
 pub const RINGWRIGHT: &str = "ringwright";
 
 /// Returns the command of ringwright's daemon, with corosync's configuration and state.

@@ -5,7 +5,7 @@
 //! | to test | use | root |
 //! |---|---|---|
 //! | a cluster of ringwright and corosync under faults | [`Lab`] | yes |
-//! | other programs on several hosts | [`Hosts`], or the program `hosts` from a script | yes |
+//! | other programs on several hosts | [`NamespaceHosts`], or the program `hosts` from a script | yes |
 //! | code that changes the kernel's addresses and routes | [`alone`] | yes |
 //! | the daemon and its commands | [`Loopback`] | no |
 #![expect(clippy::missing_panics_doc, reason = "every failure is a panic")]
@@ -19,7 +19,7 @@ mod machine;
 mod programs;
 mod view;
 
-pub use hosts::{HUB, Hosts, Sent, address};
+pub use hosts::{HUB, NamespaceHosts, Sent, address};
 pub use lab::{Kind, Lab, QUORUM_PLAIN, RINGWRIGHT, TIME_LIMIT, ringwright_node};
 pub use loopback::{Daemon, Loopback};
 pub use machine::{check_machine, stop_on_interrupt};

@@ -1,4 +1,6 @@
-//! Daemons on loopback addresses, without root.
+//! Runs real ringwright daemons on loopback addresses, for tests that don't have root.
+//!
+//! The daemons share the machine's network, so no network faults are possible. Tests of the daemon and its commands use it.
 
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Write};
@@ -15,9 +17,11 @@ use tempfile::TempDir;
 
 use crate::programs::program;
 
-/// A cluster's directory, and addresses that no other test uses. Node N has `stateN` and `runN` there, and all log to `log`.
+/// A test cluster's directory, and addresses that no other test uses. In the directory, node N has `stateN` and `runN`, and all nodes log
+/// to `log`.
 #[derive(Debug)]
 pub struct Loopback {
+    /// Holds the configuration, state, sockets and log.
     directory: TempDir,
     /// The cluster's UDP port.
     pub port: u16,
@@ -26,9 +30,11 @@ pub struct Loopback {
 /// A running daemon, which is killed when this is dropped.
 #[derive(Debug)]
 pub struct Daemon {
+    /// The process.
     child: Child,
     /// Its control socket.
     pub control: PathBuf,
+    /// The thread that collects the rest of its standard error, after the lines that were awaited.
     rest_of_log: Option<JoinHandle<String>>,
 }
 
@@ -85,7 +91,7 @@ impl Loopback {
         format!("127.{}.{low}.{node}", high % 250 + 1)
     }
 
-    /// Returns the command that runs a node from a file, with few open files at first, as systemd allows a service.
+    /// Returns the command that runs a node from a file. It starts with a low soft limit on open files, as a service does under systemd.
     pub fn command(&self, conf: &Path, node: u32) -> Command {
         let mut command = Command::new("sh");
         command

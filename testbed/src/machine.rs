@@ -1,4 +1,4 @@
-//! What a measurement needs from this machine before it creates hosts, and when it is interrupted.
+//! Helpers for benchmarks that create hosts: a check that this machine can run them, and a flag for stopping cleanly after Ctrl-C.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -7,12 +7,13 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::programs::is_installed;
 
-/// The kernel's limit for the neighbours of all namespaces together.
+/// The file with the kernel's limit on the neighbour (ARP) entries of all namespaces together.
 const NEIGHBOURS_MAX: &str = "/proc/sys/net/ipv4/neigh/default/gc_thresh3";
 
-/// Checks that this machine can run hosts that know this many `neighbours` in total.
+/// Checks that this machine can run hosts that need this many neighbour (ARP) entries in total.
 ///
 /// # Errors
+///
 /// Returns a message for the user that says what is missing.
 pub fn check_machine(neighbours: usize) -> Result<(), String> {
     if !geteuid().is_root() {

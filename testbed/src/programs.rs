@@ -1,4 +1,7 @@
-//! The paths of the programs under test.
+//! Finds the programs under test.
+//!
+//! By default they are the ones that cargo built together with the running test. The environment variable `RINGWRIGHT` can name a
+//! `ringwright` in another directory instead.
 
 use std::env;
 use std::ffi::OsString;

@@ -1,16 +1,25 @@
 //! Parses the output of `corosync-quorumtool -s`, and of `ringwright quorum`, which has the same format.
+//!
+//! `Lab` uses it to compare what the nodes of a mixed cluster believe.
 
 /// A node's view of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "they are the lines of the tool")]
 pub struct View {
+    /// The id of the node's ring.
     pub ring_id: String,
+    /// True if the node has quorum.
     pub quorate: bool,
+    /// The expected votes.
     pub expected: u32,
+    /// The highest expected votes of any member.
     pub highest: u32,
+    /// The votes of all members.
     pub total: u32,
+    /// The votes that are needed for quorum.
     pub quorum: u32,
+    /// The flags, such as `Quorate` and `2Node`.
     pub flags: Vec<String>,
+    /// The node ids of the members.
     pub members: Vec<usize>,
 }
 

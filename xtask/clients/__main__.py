@@ -21,13 +21,13 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent.parent))
-from hosts import ROOT, Hosts, conf, ringwright, until
+from hosts import ROOT, NamespaceHosts, conf, ringwright, until
 
 LAB = os.environ.get("LAB", "clients")
 NODES = (1, 2, 3)
 LIBRARIES = ("cfg", "cmap", "cpg", "quorum", "votequorum")
 
-# Pacemaker slows down when the load average is high, which here is that of all three hosts, and of whatever ran before.
+# Pacemaker slows down at a high load average, and here all three hosts share the machine's.
 CIB = """<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.7" epoch="1" num_updates="0" admin_epoch="0">
 <configuration><crm_config><cluster_property_set id="o">
 <nvpair id="o1" name="dc-deadtime" value="2s"/><nvpair id="o2" name="stonith-enabled" value="false"/>
@@ -35,7 +35,7 @@ CIB = """<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.7" epoch="1" n
 </cluster_property_set></crm_config><nodes/><resources/><constraints/></configuration><status/></cib>"""
 
 
-class Ring(Hosts):
+class Ring(NamespaceHosts):
     """Three hosts in one ring."""
 
     def __init__(self, daemon, client):
@@ -104,7 +104,7 @@ def pacemaker(ring, options):
     resources = ring.client.with_name("resources.xml")
     resources.write_text("<resources>" + "".join(
         f'<primitive id="d{it}" class="ocf" provider="pacemaker" type="Dummy"/>' for it in range(count)) + "</resources>")
-    # The agent's files are cheap to watch; asking Pacemaker would slow it down.
+    # Watch the agent's state files, because querying Pacemaker would slow it down.
     all_run = lambda nodes: len({it.name for node in nodes for it in (ring.dir(node) / "run").glob("Dummy-*.state")}) == count
     is_idle = lambda: "S_IDLE" in ring.ask(coordinator, "sh", "-c", f"crmadmin -S n{coordinator} 2>&1")
     until("Pacemaker is idle", is_idle)
@@ -127,7 +127,7 @@ PARTS = {part.__name__: part for part in (latency, cost, idle, pacemaker)}
 def measure(daemons, client, options):
     """Returns the values of each figure for each daemon."""
     figures = {}
-    # Short parts share a ring; `idle` leaves its clients behind.
+    # All parts but `pacemaker` share one ring, in the order of PARTS, because `idle` leaves its clients running.
     short = [name for name in PARTS if name in options.parts and name != "pacemaker"]
     rounds = [short] * options.repeats * bool(short) + [["pacemaker"]] * ("pacemaker" in options.parts)
     for parts in rounds:

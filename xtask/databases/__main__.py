@@ -18,7 +18,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parent.parent))
 
-from hosts import Hosts, address, conf, ringwright, until
+from hosts import NamespaceHosts, address, conf, ringwright, until
 from services import NODES, SERVICES, VIP
 
 CLIENT = 4
@@ -43,7 +43,7 @@ exit 0
 """
 
 
-class Lab(Hosts):
+class Lab(NamespaceHosts):
     def __init__(self, options):
         super().__init__(f"db{os.getpid()}", 4)
         self.service = SERVICES[options.agent](self)
@@ -54,7 +54,7 @@ class Lab(Hosts):
         threading.Thread(target=self.switch, daemon=True).start()
 
     def switch(self):
-        """Carries out the requests of fence devices, which can't see other hosts' processes."""
+        """Carries out the power requests of the fence agents, which can't reach other hosts' processes themselves."""
         while self.runs:
             for request in self.parent.glob("off*"):
                 self.call("signal", request.name[3:], "KILL")

@@ -1,4 +1,7 @@
-"""How each service is set up, written to, asked and killed. Its files are in /run/db, which every host has for itself."""
+"""The services that `cargo xtask databases` can test: how each is set up, written to, queried and killed.
+
+A service's files are in /run/db, which is separate on every host.
+"""
 
 from pathlib import Path
 
@@ -9,7 +12,7 @@ MONITORS = "op monitor interval=5s timeout=30s role=Promoted op monitor interval
 
 
 class Service:
-    # No acknowledged write may be lost, as a replica has it first.
+    # True if a replica has each write before it is acknowledged, so that no acknowledged write may be lost.
     is_synchronous = True
     primaries = 1
     constraints = ("colocation add vip with Promoted db-clone", "order promote db-clone then start vip symmetrical=false",
@@ -22,7 +25,7 @@ class Service:
         (self.lab.dir(host) / "run/db" / name).write_text(text)
 
     def configured(self):
-        """Does what the agent needs once its resource exists."""
+        """Performs the steps that the agent needs after its resource has been created."""
 
 
 class Pgsql(Service):
@@ -79,7 +82,7 @@ class Pgsqlms(Pgsql):
 
 
 class Mariadb(Service):
-    # Its semi-synchronous replication gives up waiting after a time.
+    # Its semi-synchronous replication becomes asynchronous after a timeout.
     is_synchronous = False
     FILES = f"config=/run/db/my.cnf datadir={DATA} log=/run/db/log pid=/run/mysqld/mysqld.pid socket=/run/mysqld/mysqld.sock"
     CLIENT = f"timeout 4 mariadb --connect-timeout=1 -h {VIP} -u app -N app -e"
@@ -136,7 +139,7 @@ class Redis(Service):
 
 
 class Haproxy(Service):
-    """It has no data, and runs only beside the address."""
+    """haproxy has no data, and runs only on the host with the floating address."""
 
     resource = "lsb:haproxy op monitor interval=5s"
     constraints = ("colocation add db with vip", "order vip then db")

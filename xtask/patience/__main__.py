@@ -29,9 +29,9 @@ from hosts import LIBC, ROOT, draw as draw_faults, program as hosts_program, rem
 from verdict import BROKEN, BYSTANDER, OTHERS, Trial, charges, firsts
 
 SHAPES = [(hosts, transport, parity) for parity in (0, 1) for transport in ("udpu", "knet") for hosts in (3, 4, 5)]
-# The spread is taken from at least this many outages.
+# The variation of corosync's detection time, called the spread, is measured over at least this many outages.
 OUTAGES = 16
-# No repeat begins later than this many seconds after the first.
+# No repeat of a fault begins more than this many seconds after the first repeat.
 REPEATING = 180
 
 
@@ -81,13 +81,13 @@ def draw(options, number):
 
 
 class Run:
-    """One bench for each shape among the faults; all work at once."""
+    """A whole run. It has one bench process for each cluster shape among the faults, and they all work at once."""
 
     def __init__(self, faults, command, keys, directory):
         self.faults, self.trials, self.began, self.pipes = faults, [], time.monotonic(), {}
-        # Seconds by which corosync's report of an outage missed token + consensus, as shares of the token timeout.
+        # How far each of corosync's reports of an outage was from token + consensus, as a share of the token timeout.
         self.offsets = []
-        # True once a case has survived the repeats: the answer is known then.
+        # True once a case has been confirmed by its repeats, which decides the result.
         self.is_decided = False
         for shape in dict.fromkeys(it.shape for it in faults):
             self.pipes[shape], theirs = multiprocessing.Pipe()
@@ -130,7 +130,7 @@ class Run:
                 self.say(f"{len(self.trials)} of {len(self.faults)} faults, {doubtful} to repeat")
 
     def repeat_doubtful(self, shape):
-        """Gives corosync more chances to do the same."""
+        """Repeats each fault in which one of our rings did worse, to see whether corosync sometimes does the same."""
         end = time.monotonic() + REPEATING
         for trial in (it for it in self.trials if it.fault.shape == shape):
             while (longer := trial.next_repeat()) is not None:
@@ -143,7 +143,7 @@ class Run:
 
 
 def report(run, options):
-    """Prints the answer, then its grounds."""
+    """Prints the verdict, and then the evidence for it."""
     trials = sorted(run.trials, key=lambda it: it.fault.number)
     failed = [it for it in trials if it.counts()]
     kept = sum(any(it.counts() and it.corosync is None for it in trial.cases()) for trial in failed)

@@ -1,4 +1,4 @@
-"""A bench: four rings with the same corosync.conf, which suffer the same faults.
+"""A bench: four rings (two of corosync, one of ringwright, one mixed) with the same corosync.conf, which get the same faults.
 
 The bench's process is also the switch of its rings. So it can delay frames on a kernel without netem, and a fault begins and ends
 on time, without a command that would have to start first.
@@ -20,22 +20,22 @@ import time
 from contextlib import suppress
 from typing import NamedTuple
 
-from hosts import ENCRYPTED, LIBC, NET4, Hosts, conf as any_conf
+from hosts import ENCRYPTED, LIBC, NET4, NamespaceHosts, conf as any_conf
 
 CLONE_NEWNS, PR_SET_PDEATHSIG = 0x20000, 1
 ETH_P_ALL, SOL_PACKET, PACKET_VNET_HDR, PACKET_IGNORE_OUTGOING, SIOCSIFFLAGS = 3, 263, 15, 23, 0x8914
-# A frame follows a header of 10 bytes that keeps its offloads. The last byte of its destination is a host's number.
+# Each frame follows a virtio header of 10 bytes. The last byte of its destination address is the host's number.
 DESTINATION = 10 + 5
-# Real-time priorities. All daemons have the same; a start takes much processor time, and must not hold them up.
+# Real-time priorities. A starting daemon takes much processor time, so it runs below the others; the switch runs above all.
 STARTING, DAEMONS, SWITCH = 1, 2, 3
 
-# The kinds of the catalogue that a bench can cause.
+# The kinds of fault that a bench can cause, with their descriptions.
 FAULTS = {
     "pause": "process paused",
     "stall": "host stalled",
     "cut": "cut off",
-    "deaf": "receives nothing",
-    "mute": "sends nothing",
+    "send-only": "receives nothing",
+    "receive-only": "sends nothing",
     "unplug": "without carrier",
     "delay": "packets delayed",
     "kill": "killed, and started again",
@@ -59,12 +59,12 @@ class Shape(NamedTuple):
 
     @property
     def token(self):
-        """Seconds, with the default token_coefficient."""
+        """The token timeout in seconds, with the default token_coefficient."""
         return (self.token_key + 650 * (self.hosts - 2)) / 1000
 
     @property
     def limit(self):
-        """token + consensus."""
+        """The seconds after which corosync excludes a silent node: token + consensus."""
         return 2.2 * self.token
 
 
@@ -142,7 +142,7 @@ class Node:
 class Ring:
     def __init__(self, name, directory, commands, conf):
         os.environ["LAB_DIR"] = directory
-        hosts, numbers = Hosts(name, len(commands)), range(1, len(commands) + 1)
+        hosts, numbers = NamespaceHosts(name, len(commands)), range(1, len(commands) + 1)
         hosts.configure_all(numbers, conf)
         self.ip(f"{name}-hub", ["link del br0"])
         for it in numbers:
@@ -155,7 +155,7 @@ class Ring:
         self.ports.setsockopt(SOL_PACKET, PACKET_IGNORE_OUTGOING, 1)
         self.ports.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
         self.nodes = {it: Node(it, command, hosts) for it, command in zip(numbers, commands)}
-        # The current fault, when it began, and when a log last spoke of the membership.
+        # The current fault, when it began, and when a log last mentioned the membership.
         self.fault, self.began, self.changed = None, 0.0, 0.0
 
     @staticmethod
@@ -197,7 +197,7 @@ class Ring:
         fault = self.fault
         if not fault or fault.victim not in (source, destination):
             return 0
-        if fault.kind in ("cut", "mute" if source == fault.victim else "deaf"):
+        if fault.kind in ("cut", "receive-only" if source == fault.victim else "send-only"):
             return None
         # A hypervisor queues the frames of a stalled guest.
         if fault.kind == "stall":
@@ -268,13 +268,14 @@ class Bench:
             raise RuntimeError(f"no ring forms: {broken[0]}, {self.shape}\n{self.rings[broken[0]].nodes[1].log.read_text()[-2000:]}")
 
     def suffer(self, fault, names):
-        """Applies a fault to these rings. Returns each ring's losses."""
+        """Applies a fault to these rings. Returns the losses of nodes that each ring reported."""
         ends = []
         for it in names:
             ring = self.rings[it]
             for node in ring.nodes.values():
                 node.losses.clear()
-            # Rings that formed together would be hit at the same point of the token's rest, and hide the spread.
+            # Start at a random offset: rings that formed together would be hit at the same point of the token's rotation, which hides the
+            # spread.
             begins = time.monotonic() + random.uniform(0, self.shape.token / 3)
             ends.append(begins + fault.length)
             self.at(begins, ring.begin, fault)

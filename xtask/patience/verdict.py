@@ -1,4 +1,8 @@
-"""Compares the losses that a ring reported with corosync's."""
+"""Decides whether a ring of ringwright was less patient than corosync under the same fault.
+
+A "loss" is a node's report that another node has left its ring. The "spread" is the measured variation of corosync's detection time. A
+fault in which our ring reported a loss that corosync didn't, or reported it earlier, is repeated to rule out chance.
+"""
 
 from typing import NamedTuple
 
@@ -6,9 +10,9 @@ from bench import COROSYNC, FAULTS, Fault
 
 OTHERS, VICTIM, BYSTANDER = "the others lost it", "it lost the others", "a healthy node lost another"
 BROKEN = "the ring was still broken"
-# The repeats of a doubtful fault: by how many of corosync's spreads each is longer. Only corosync gets the longer ones.
+# The repeats of a doubtful fault, each as the number of spreads by which it is made longer. Only corosync gets the longer ones.
 REPEATS, MORE_REPEATS = [1, 0, 0, 1, 0, 0], [0, 0, 0, 0]
-# Even at the worst odds, a ring of corosync reaches this in one doubtful fault of a hundred.
+# A case counts if it recurs in this many repeats. Even at worst, corosync itself does that in one doubtful fault of a hundred.
 RECURRENCES = 3
 
 
@@ -22,19 +26,22 @@ def firsts(fault, losses):
 
 
 def charges(fault, losses):
-    """Returns the losses that corosync must have reported, too."""
+    """Returns the losses that count against a ring unless corosync reported them too."""
     found = firsts(fault, losses)
-    # A node that is out already harms nobody by learning it soon.
+    # If the others have already excluded the victim, it does no harm that the victim notices this early.
     if found.get(VICTIM, -1) >= found.get(OTHERS, float("inf")):
         del found[VICTIM]
-    # A new process proves that the old one is gone, and which daemon starts faster is no matter of patience.
+    # A restarted process proves that the old one is gone, so this time only shows which daemon starts faster.
     if fault.kind == "kill" and found.get(OTHERS, -1) >= fault.length:
         del found[OTHERS]
     return found
 
 
 class Case(NamedTuple):
-    """A ring did worse than corosync, whose time is None if it kept the node. `recurred` counts the repeats that showed it, too."""
+    """A loss with which a ring did worse than corosync.
+
+    `corosync` is the time of corosync's report, or None if it kept the node. `recurred` is the number of repeats that showed it too.
+    """
 
     fault: Fault
     ring: str
@@ -45,7 +52,10 @@ class Case(NamedTuple):
     recurred: int
 
     def counts(self):
-        """When a node returns just as the others give it up, the outcome is a matter of chance: even corosync may split its ring."""
+        """Returns true if the case is a failure: the loss came clearly too early, or it recurred.
+
+        A single late one doesn't count. When a node returns just as the others give it up, even corosync may split its ring.
+        """
         return self.is_early or self.recurred >= RECURRENCES
 
     def __str__(self):
@@ -58,7 +68,7 @@ class Case(NamedTuple):
 
 
 class Trial:
-    """A fault, and the rings' losses in each run of it. `spread` is corosync's, in seconds."""
+    """A fault, and the losses that each ring reported in each run of it. `spread` is corosync's, in seconds."""
 
     def __init__(self, fault, spread, losses):
         self.fault, self.spread, self.runs = fault, spread, []
@@ -67,18 +77,18 @@ class Trial:
         self.add(losses)
 
     def add(self, losses, longer=0.0):
-        """Adds the losses of a run whose fault was `longer` than this one."""
+        """Adds the losses of a run whose fault lasted `longer` seconds more than this one."""
         self.runs.append(losses)
         for ring in COROSYNC:
             for kind, at in firsts(self.fault, losses[ring]).items():
                 if not longer:
                     self.corosync[kind] = min(at, self.corosync.get(kind, at))
-                # What follows the end of the fault is later by as much.
+                # A loss after the end of the longer fault would have come that much earlier with the original fault.
                 at = min(at, max(self.fault.length, at - longer))
                 self.at_worst[kind] = min(at, self.at_worst.get(kind, at))
 
     def worse(self, losses):
-        """Returns those of a ring's losses that corosync never reported, or only later."""
+        """Returns the losses of a ring that corosync never reported, or only reported later."""
         return {kind: at for kind, at in charges(self.fault, losses).items()
                 if at + self.spread < self.at_worst.get(kind, float("inf"))}
 
@@ -97,7 +107,7 @@ class Trial:
         return any(it.counts() for it in self.cases())
 
     def next_repeat(self):
-        """Returns by how many seconds the next repeat is longer; None if the verdict stands."""
+        """Returns by how many seconds the next repeat of the fault is made longer; None if no repeat is needed."""
         done, cases = len(self.runs) - 1, self.cases()
         is_open = not self.counts() and any(it.recurred for it in cases)
         repeats = REPEATS + MORE_REPEATS * is_open

@@ -15,7 +15,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from hosts import Hosts, address, draw
+from hosts import NamespaceHosts, address, draw
 
 NODES = (1, 2, 3)
 CLIENTS_PER_NODE = 25
@@ -35,12 +35,12 @@ def require(condition, message):
         raise Violation(message)
 
 
-class Cluster:
+class MapCluster:
     """Three hosts, and what can happen to them."""
 
     def __init__(self, program, directory):
         self.program, self.directory = program, directory
-        self.lab = Hosts(os.environ.get("LAB", f"replicas{os.getpid()}"), len(NODES))
+        self.lab = NamespaceHosts(os.environ.get("LAB", f"replicas{os.getpid()}"), len(NODES))
         self.processes, self.cuts, self.drops = {}, set(), set()
 
     async def hosts(self, *words):
@@ -118,8 +118,8 @@ class Cluster:
 
 
 # The kinds of fault, each with what it does to its hosts. The other kinds cut paths.
-ACTIONS = {"kill": Cluster.kill, "pause": Cluster.pause, "unplug": Cluster.cut, "crash": Cluster.power_off,
-           "blackout": Cluster.power_off, "one-way-cut": None, "many-cuts": None}
+ACTIONS = {"kill": MapCluster.kill, "pause": MapCluster.pause, "unplug": MapCluster.cut, "crash": MapCluster.power_off,
+           "blackout": MapCluster.power_off, "one-way-cut": None, "many-cuts": None}
 # Kills are the most frequent.
 KINDS = [*ACTIONS, "kill", "kill"]
 # Upper limits in seconds. Some faults end before the ring notices them, and some after the callers' timeout.
@@ -131,7 +131,7 @@ def victims(fault):
 
 
 class History:
-    """What the clients were told."""
+    """The answers that the clients got, and the checks on them."""
 
     def __init__(self):
         self.sent = 0
@@ -220,7 +220,7 @@ class Round:
         self.faults = []
 
     async def pace(self):
-        """The clients send together, so that the token rests in between."""
+        """Lets all clients send at the same moments, so that the ring is idle in between."""
         while True:
             self.tick.set()
             self.tick.clear()
@@ -245,7 +245,7 @@ class Round:
             connection[1].close()
 
     async def rush(self, action):
-        """The clients don't pause around a fault, so that it hits commands at every stage."""
+        """Performs an action while the clients send without pauses, so that a fault hits commands at every stage."""
         self.is_rushed = True
         self.tick.set()
         self.tick.clear()
@@ -298,7 +298,7 @@ class Round:
 
 
 async def sabotage(how, cluster, round):
-    """Breaks a promise behind the checker's back."""
+    """Repeats or loses acknowledged commands on purpose, to prove that the checker notices."""
     if how == "twice":
         return await round.write_everywhere(repeats=2)
     for node in NODES:
@@ -342,8 +342,8 @@ def run(program, minutes, seed, how):
     print(f"seed {seed}", flush=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     directory = Path(tempfile.mkdtemp(prefix="replicas-"))
-    # A build meanwhile must not change the program.
-    cluster = Cluster(shutil.copy(program, directory), directory)
+    # Use a copy of the program, so that a build during the run doesn't change it.
+    cluster = MapCluster(shutil.copy(program, directory), directory)
     try:
         asyncio.run(play(cluster, minutes, seed, how))
     except (Violation, TimeoutError) as error:

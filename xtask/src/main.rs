@@ -1,11 +1,13 @@
-//! `cargo xtask TASK [ARGUMENT…]`: measurements, generated documents, and tests that take too long for CI.
+//! `cargo xtask TASK [ARGUMENT…]`: runs measurements, generators of documents, and tests that take too long for CI.
+//!
+//! Each task is a shell or Python script in `xtask/`; this program only lists and starts them. The task `long` runs all long tests in turn.
 
 use std::env;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 
-/// Programs in this directory, with descriptions.
+/// The name of each script in `xtask/`, with a description and, after the semicolon, its arguments.
 const TASKS: &[(&str, &str)] = &[
     ("api", "list the public API in api/; --check"),
     (
@@ -112,8 +114,8 @@ const LONG: &[&str] = &[
     "cargo test --workspace --locked --bench *",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..5000 --engine turmoil",
-    "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000 --schedule harsh",
-    "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..400 --schedule harsh --engine turmoil",
+    "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000 --schedule swarm",
+    "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..400 --schedule swarm --engine turmoil",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --release -p ringwright-replica --test schedules",
     "env RINGWRIGHT_SCHEDULES=5000 cargo test --profile sim -p ringwright-sims --test simulations under_all_faults",
     "env RINGWRIGHT_SCHEDULES=30000 cargo test --profile sim -p ringwright-sims --test simulations outlast_replaced",
@@ -122,7 +124,7 @@ const LONG: &[&str] = &[
     "env RINGWRIGHT_SCHEDULES=10000 cargo test --profile sim -p ringwright-sims --test simulations in_any_rhythm",
     "cargo test --profile sim -p ringwright-sims --test simulations -- --ignored long_",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
-    "env RINGWRIGHT_SCHEDULES=100000 RINGWRIGHT_TROUBLES=FenceDevice cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
+    "env RINGWRIGHT_SCHEDULES=100000 RINGWRIGHT_ENVIRONMENT_FAULTS=FenceDevice cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
     "env RINGWRIGHT_SCHEDULES=10000 cargo test --profile sim -p ringwright-sims --test simulations no_fault_costs",
     "env RINGWRIGHT_SCHEDULES=2000 cargo test --profile sim -p ringwright-sims --test simulations a_lasting_fault",
     "cargo test -p ringwright-cli -p ringwright-explain -p ringwright-lab --locked -- --ignored long_",

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 
 /// Maximum number of lines in a file.
 const LINES_MAX: usize = 700;
-/// Maximum number of lines in a crate, without files of tests, and of files in a folder that is no list of rules or commands.
-const CRATE_LINES_MAX: usize = 18_000;
+/// Maximum number of lines in a crate. Files of tests don't count. Neither do comments, so that the limit never argues for terse prose.
+const CRATE_LINES_MAX: usize = 16_200;
+/// Maximum number of files in a folder, unless the folder has one file for each rule or command.
 const FOLDER_FILES_MAX: usize = 30;
 
 fn root() -> PathBuf {
@@ -359,7 +360,12 @@ fn no_crate_or_folder_is_too_large() {
         let lines: usize = files
             .iter()
             .filter(|it| !is_test(it))
-            .map(|it| read(it).lines().count())
+            .map(|it| {
+                read(it)
+                    .lines()
+                    .filter(|line| !line.trim_start().starts_with("//"))
+                    .count()
+            })
             .sum();
         assert!(
             lines <= CRATE_LINES_MAX,

@@ -1,4 +1,5 @@
-"""Draws a cluster and a fault, causes it on real daemons, and keeps their logs with the truth."""
+"""Records a test case for `explain`: draws a cluster and a fault, causes the fault on real daemons, and stores their logs with its cause.
+"""
 
 import json
 import os
@@ -8,7 +9,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from hosts import ENCRYPTED, Hosts, address, conf, ringwright, until
+from hosts import ENCRYPTED, NamespaceHosts, address, conf, ringwright, until
 
 # Sends 3,000 bytes five times a second.
 SENDER = """
@@ -22,7 +23,7 @@ while True:
     cpg.cpg_dispatch(handle, 2)
     time.sleep(0.2)
 """
-# The least number of nodes for each kind of fault.
+# The minimum number of nodes for each kind of fault.
 KINDS = {"stopped": 2, "killed": 2, "power": 2, "cable": 2, "firewall": 2, "paused": 2, "starved": 2, "loss": 2, "mtu": 2, "key": 2,
          "outdated": 2, "link": 2, "pair": 3, "partition": 4, "switch": 3}
 GROUPS = Path("/sys/fs/cgroup")
@@ -45,7 +46,7 @@ def draw(seed):
     }
 
 
-class Lab(Hosts):
+class Lab(NamespaceHosts):
     def __init__(self, case):
         super().__init__(f"un{os.getpid() % 1000}-{case['seed']}", case["nodes"])
         self.case, self.all, self.victim = case, range(1, case["nodes"] + 1), case["first"]
@@ -117,7 +118,7 @@ class Lab(Hosts):
             (self.group / "cpu.cfs_period_us").write_text("1000000")
             (self.group / "cpu.cfs_quota_us").write_text("1000")
         (self.group / "cgroup.procs").write_text(str(self.pid(self.victim, "node")))
-        # A neighbour takes that time.
+        # A busy loop in the same control group uses up that quota.
         self.start(self.victim, "hog", "sh", "-c", "while :; do :; done")
         (self.group / "cgroup.procs").write_text(str(self.pid(self.victim, "hog")))
 
@@ -135,7 +136,7 @@ class Lab(Hosts):
         victims, others = case["victims"], [it for it in self.all if it not in case["victims"]]
         if kind in ("stopped", "killed", "power"):
             if kind == "power":
-                # Its daemon must not see the cable go.
+                # Stop the daemon first, so that it can't log the loss of its network.
                 self.call("signal", victim, "STOP")
                 self.call("cut", victim)
             self.call("stop", victim, "node", "TERM" if kind == "stopped" else "KILL")

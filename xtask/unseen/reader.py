@@ -1,4 +1,7 @@
-"""Makes of a recording what a reader has: journals of some nodes, with other programs' lines and an older incident long ago."""
+"""Turns a recording into what a user would give to `explain`.
+
+That is the journals of some of the nodes, mixed with the lines of other programs and with an older incident.
+"""
 
 import random
 import re
@@ -35,9 +38,9 @@ def lines(case, host, rng, style):
 
 
 def files(case, part):
-    """Returns the reader's files by name: all of them if `part` is 0, and otherwise some nodes' last lines."""
+    """Returns the files for `explain` by name: all of them if `part` is 0, and otherwise the last lines of some nodes."""
     rng = random.Random(f"{case['seed']} {part}")
-    # Rarely the older incident was seconds ago.
+    # `ago` is the time since the older incident, which may be as little as seconds.
     style = {"is_journal": rng.random() < 0.6, "noise": rng.choice([0, 3, 20]), "ago": rng.choice([0, 600, 3600, 86400, 84 * 86400])}
     hosts = range(1, case["nodes"] + 1)
     if part:

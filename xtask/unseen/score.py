@@ -1,4 +1,4 @@
-"""Compares the answers of `explain` with the truth."""
+"""Scores `explain` by comparing its answer for each recording with the fault that was really caused."""
 
 import json
 import re
@@ -12,7 +12,8 @@ import reader
 from hosts import ringwright
 
 CUT = r"was cut off|lost each other|lost its cable"
-# The words of a right answer. Logs without the kernel's can't tell a cable from a firewall, nor a daemon's restart from its host's.
+# The words that a right answer contains, by kind of fault. Without the kernel's log, a cable can't be told from a firewall, nor a daemon's
+# restart from its host's.
 RIGHT = {
     "stopped": r"stopped in order", "killed": r"corosync died|crashed or was fenced", "power": r"went off|crashed or was fenced",
     "cable": CUT, "firewall": CUT + r"|firewall of \S+ blocks", "paused": r"was paused", "starved": r"too little processor",
@@ -50,7 +51,7 @@ def ask(case, part):
 
 
 def left_a_line(case):
-    """Returns false if no daemon has logged anything about the fault, as with a loss that the ring makes up for in silence."""
+    """Returns false if no daemon logged anything about the fault, as with packet loss that the ring repairs silently."""
     style = {"is_journal": False, "ago": 0}
     logs = (reader.lines(case, host, None, style) for host in range(1, case["nodes"] + 1))
     return any(at > case["at"] - 0.3 and "pmtud" not in text for log in logs for at, text in log)

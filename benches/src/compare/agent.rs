@@ -1,4 +1,6 @@
-//! One node of a library as a real process: it speaks UDP, and prints each new view.
+//! Runs one node of a membership library as a real process, over UDP.
+//!
+//! The module `real` starts this program again with the hidden command `agent` on each host, and reads the views that it prints.
 
 use std::io;
 use std::process::ExitCode;
@@ -38,7 +40,10 @@ impl Agent {
             new, run_natively, ..
         }) = kind
         else {
-            return Err(Failure::new(format!("`{}` is no library", self.protocol)));
+            return Err(Failure::new(format!(
+                "`{}` is not a library",
+                self.protocol
+            )));
         };
         let generation = u64::try_from(SystemTime::UNIX_EPOCH.elapsed()?.as_millis())?;
         let start = Start {
@@ -60,7 +65,7 @@ impl Agent {
     }
 }
 
-/// Tells the trial about a new view. It reads standard error, where the daemons log.
+/// Prints a new view. It goes to standard error, which is where the module `real` reads the daemons' logs too.
 pub(super) fn print_view(view: &[NodeId]) {
     let words: Vec<_> = view.iter().map(NodeId::to_string).collect();
     eprintln!("{VIEW} {}", words.join(" "));

@@ -99,7 +99,7 @@ fn view(live: &mut LiveNodes) -> Vec<NodeId> {
     view
 }
 
-/// Runs a node with chitchat's own UDP transport and a real clock, until a signal ends the process. chitchat has no farewell.
+/// Runs a node with chitchat's own UDP transport and a real clock, until a signal ends the process. chitchat has no leave message.
 fn run_natively(start: &Start) -> io::Result<()> {
     Builder::new_current_thread()
         .enable_all()
@@ -125,8 +125,8 @@ thread_local! {
     static IN_FLIGHT: RefCell<BTreeMap<*const u8, RecvOutcome>> = RefCell::default();
 }
 
-/// Crosses the simulated network in place of a message, and is as long as the encoded message. chitchat 0.13 keeps its encoding
-/// private, so the message itself waits in [`IN_FLIGHT`].
+/// A dummy datagram with the length of an encoded message, which crosses the simulated network in its place. chitchat 0.13 keeps its
+/// encoding private, so the message itself waits in [`IN_FLIGHT`].
 struct Placeholder(Vec<u8>);
 
 impl Placeholder {
@@ -201,6 +201,7 @@ impl Transport for SimulatedTransport {
     }
 }
 
+/// One simulated chitchat node.
 struct Node {
     /// Runs chitchat's task. Its clock only moves when the node gets an input.
     runtime: Runtime,
@@ -258,7 +259,7 @@ impl Member for Node {
                     .send(Placeholder::redeem(bytes))
                     .expect("chitchat runs");
             }
-            // chitchat has no farewell: the others find out as they do after a crash.
+            // chitchat has no leave message, so the others find out as they do after a crash.
             Input::Leave => return,
         }
         let started = self.runtime.block_on(async {

@@ -1,4 +1,6 @@
-//! foca, an implementation of SWIM, as a [`Member`].
+//! Adapts foca, an implementation of the SWIM gossip protocol, to the trait [`Member`].
+//!
+//! foca is sans-IO already. This module runs its timers, and announces the node to its peers until it has joined.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -69,6 +71,7 @@ impl foca::Identity for Identity {
     }
 }
 
+/// One foca node.
 struct Node {
     /// The protocol.
     foca: Foca<Identity, PostcardCodec, SmallRng, NoCustomBroadcast>,
@@ -153,7 +156,7 @@ impl Member for Node {
             Input::Leave => self
                 .foca
                 .leave_cluster(&mut self.runtime)
-                .expect("a farewell fits a packet"),
+                .expect("a leave message fits a packet"),
         }
         while let Some((to, bytes)) = self.runtime.to_send() {
             out.send(node_at(to.address), &bytes);

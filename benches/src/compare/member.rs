@@ -1,4 +1,6 @@
-//! The trait that a membership library implements to be measured.
+//! The interface between the comparison and a membership library.
+//!
+//! A library implements [`Member`]. The module `simulated` then runs it in virtual time, and `agent` as a real process.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -29,7 +31,7 @@ pub enum Input<'a> {
         /// The payload.
         bytes: &'a [u8],
     },
-    /// The node is being stopped in order. It may send farewells, and gets no further input.
+    /// The node is being stopped cleanly. It may send leave messages, and gets no further input.
     Leave,
 }
 

@@ -113,7 +113,7 @@ fn measure(line: &CommandLine, all: &[Protocol]) -> Result<Results, Failure> {
     let mut jobs = line.plan.jobs(&chosen)?;
     let mut digest = Digest::default();
     digest.bytes(&serde_json::to_vec(&jobs)?);
-    // Neighbouring jobs cost about the same, so dealing them out in turn balances the shards.
+    // Neighbouring jobs cost about the same, so assigning them round-robin balances the shards.
     let mut turn = (1..=part.of).cycle();
     jobs.retain(|_| turn.next() == Some(part.index));
     let (real, simulated): (Vec<_>, Vec<_>) =

@@ -1,4 +1,6 @@
-//! Turns the options into the list of runs, and holds their results.
+//! Turns the command line of the comparison into a list of jobs, and holds their results.
+//!
+//! The results are stored as results.json, so that shards can be merged and the report rebuilt without measuring again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +20,7 @@ const AT_EVERY_SIZE: [Scenario; 3] = [Scenario::Join, Scenario::Kill, Scenario::
 const IDLE_SECONDS: u32 = 20;
 /// The warm-up of real clusters and of their simulations, which keeps the real ones short.
 const REAL_WARM_UP: Duration = Duration::from_secs(10);
-/// The simulated runs for each figure of real processes.
+/// The number of simulated runs with which each figure of real processes is compared.
 const CHECK_SEEDS: u64 = 20;
 
 /// A part of the comparison.
@@ -133,7 +135,7 @@ impl Plan {
         Ok(all.iter().filter(is_chosen).collect())
     }
 
-    /// Returns all jobs. The long ones come first, so that no core is left alone with one at the end.
+    /// Returns all jobs. The long ones come first, so that no core is still busy with one when the others have finished.
     pub(super) fn jobs(&self, protocols: &[&Protocol]) -> Result<Vec<Job>, Failure> {
         let mut studies: BTreeSet<_> = self.studies.iter().copied().collect();
         if studies.contains(&Study::Real) {
@@ -273,7 +275,7 @@ pub(super) struct Run {
 
 /// What the report says about a protocol.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Described {
+pub(super) struct ProtocolInfo {
     /// The protocol's name.
     pub(super) name: String,
     /// What it is, and its default timers.
@@ -282,7 +284,7 @@ pub(super) struct Described {
     pub(super) is_ring: bool,
 }
 
-impl Described {
+impl ProtocolInfo {
     /// Returns true for ringwright's two modes.
     pub(super) fn is_ours(&self) -> bool {
         ["fast", "patient"].contains(&self.name.as_str())
@@ -302,7 +304,7 @@ impl Described {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Results {
     /// The protocols, in the order of the tables.
-    pub(super) protocols: Vec<Described>,
+    pub(super) protocols: Vec<ProtocolInfo>,
     /// The shards that the runs are from, each with a digest of all jobs of the run that it is a part of.
     shards: Vec<(Part, u64)>,
     /// The runs.
@@ -311,7 +313,7 @@ pub(super) struct Results {
 
 impl Results {
     pub(super) fn new(protocols: &[&Protocol], shard: (Part, u64), runs: Vec<Run>) -> Self {
-        let describe = |it: &&Protocol| Described {
+        let describe = |it: &&Protocol| ProtocolInfo {
             name: it.name().into(),
             about: it.about.clone(),
             is_ring: it.is_ring(),
@@ -341,7 +343,7 @@ impl Results {
             .collect();
     }
 
-    /// Returns the shards that are missing. A shard of a run with other options doesn't fill a gap.
+    /// Returns the shards that are missing. Only shards with the same digest, and so the same options, belong together.
     pub(super) fn missing_shards(&self) -> Vec<Part> {
         let runs: BTreeSet<_> = self
             .shards

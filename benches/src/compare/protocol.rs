@@ -1,4 +1,6 @@
-//! A protocol in the comparison: its name, its timers, and how its nodes are started.
+//! The description of a protocol in the comparison: its name, its timers, and how its nodes are created.
+//!
+//! A protocol is either a Totem ring, which `ringwright_sims` simulates, or a library behind the trait [`Member`].
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -6,7 +8,7 @@ use std::time::Duration;
 
 use ringwright_node::ring::timing::Timing;
 use ringwright_sims::Implementation;
-use ringwright_sims::convergence::{Driver, Measurement, Totem, Trial, Waits, default_conf};
+use ringwright_sims::convergence::{Driver, Measurement, TotemCluster, Trial, Waits, default_conf};
 
 use super::member::{Member, NewMember, Start};
 use super::simulated::Simulation;
@@ -177,7 +179,7 @@ impl Protocol {
 /// Returns the corosync.conf of a ring whose timers have `scale` percent of their default lengths.
 pub(super) fn ring_conf(is_fast: bool, nodes: u32, scale: u32, first: Ipv4Addr) -> String {
     let mode = if is_fast { "fast" } else { "patient" };
-    let conf = Totem::with_key(&default_conf(nodes, first), "failure_detection", mode);
+    let conf = TotemCluster::with_key(&default_conf(nodes, first), "failure_detection", mode);
     if scale == 100 {
         return conf;
     }
@@ -190,15 +192,16 @@ pub(super) fn ring_conf(is_fast: bool, nodes: u32, scale: u32, first: Ipv4Addr) 
         timers.extend([
             ("detect_unreachable", ms(detection.unreachable)),
             ("detect_suspect_timeout", ms(detection.suspect_timeout)),
-            ("detect_pulse", ms(detection.pulse)),
+            ("detect_pulse", ms(detection.hold_limit)),
         ]);
     }
-    let set = |conf: String, (key, ms)| Totem::with_key(&conf, key, ms * u128::from(scale) / 100);
+    let set =
+        |conf: String, (key, ms)| TotemCluster::with_key(&conf, key, ms * u128::from(scale) / 100);
     timers.into_iter().fold(conf, set)
 }
 
-fn totem(implementation: Implementation, is_fast: bool, nodes: u32, scale: u32) -> Totem {
+fn totem(implementation: Implementation, is_fast: bool, nodes: u32, scale: u32) -> TotemCluster {
     // The network that is reserved for benchmarks.
     let conf = ring_conf(is_fast, nodes, scale, Ipv4Addr::new(198, 18, 0, 1));
-    Totem::new(&conf, implementation).expect("a valid corosync.conf")
+    TotemCluster::new(&conf, implementation).expect("a valid corosync.conf")
 }

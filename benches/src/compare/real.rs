@@ -1,4 +1,7 @@
-//! Runs trials on real processes, on hosts of the testbed. The views come from what the processes log.
+//! Runs the comparison's trials on real processes, on hosts of the testbed, to validate the simulation.
+//!
+//! It implements the same `Driver` trait as the simulations. Faults are signals and firewall rules, and the views are parsed from the
+//! processes' logs.
 #![expect(clippy::disallowed_methods, reason = "real processes run in real time")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,9 +18,9 @@ use nix::unistd::Pid;
 use ringwright_node::NodeId;
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::{Change, Driver, Measurement, Report};
-use ringwright_sims::script::Verb;
+use ringwright_sims::script::ScriptCommand;
 use ringwright_term::Failure;
-use ringwright_testbed::{HUB, Hosts, is_installed};
+use ringwright_testbed::{HUB, NamespaceHosts, is_installed};
 
 use super::agent::VIEW;
 use super::member::ip;
@@ -26,9 +29,10 @@ use super::protocol::{Kind, Protocol, ring_conf};
 
 /// The most hosts on the testbed's network.
 const HOSTS_MAX: u32 = 250;
-/// The time between two looks at the flag for Ctrl-C, and at the end of a turn.
+/// The interval at which the flag for Ctrl-C and the end of a turn are checked.
 const POLL: Duration = Duration::from_millis(100);
-/// What both daemons get besides the simulated file. Many daemons with real-time priority would starve the machine.
+/// The sections that are appended to the simulated corosync.conf for real daemons. Many daemons with real-time priority would starve the
+/// machine.
 const CONF_END: &str =
     "logging {\n to_stderr: yes\n to_syslog: no\n}\nsystem {\n sched_rr: no\n}\n";
 
@@ -94,7 +98,7 @@ struct RealCluster<'a> {
     /// What the processes speak.
     protocol: &'a Protocol,
     /// The hosts; host i runs node i.
-    hosts: Hosts,
+    hosts: NamespaceHosts,
     /// The number of nodes.
     nodes: u32,
     /// The latest process of each node.
@@ -103,7 +107,7 @@ struct RealCluster<'a> {
     losses: BTreeMap<(NodeId, NodeId), u32>,
     /// The nodes whose hosts stand still.
     stalled: BTreeSet<NodeId>,
-    /// The zero of the cluster's clock. It moves on while the cluster waits for its turn, so that the clock stands still.
+    /// The zero of the cluster's clock. It is moved forward by the time spent waiting for a turn, so that this time doesn't count.
     origin: Instant,
     /// The cluster's turn, if it has it, and when that turn ends.
     turn: Option<(MutexGuard<'static, ()>, Instant)>,
@@ -122,7 +126,7 @@ impl<'a> RealCluster<'a> {
         let (sender, reports) = channel();
         let cluster = Self {
             protocol,
-            hosts: Hosts::named(&format!("rwc{}x{number}", std::process::id())),
+            hosts: NamespaceHosts::named(&format!("rwc{}x{number}", std::process::id())),
             nodes,
             processes: BTreeMap::new(),
             losses: BTreeMap::new(),
@@ -251,28 +255,31 @@ impl Driver for RealCluster<'_> {
         self.origin.elapsed()
     }
 
-    fn apply(&mut self, verbs: &[Verb]) {
+    fn apply(&mut self, commands: &[ScriptCommand]) {
         if self.stop.load(Ordering::Relaxed) {
             return;
         }
         // A wait for the turn would lengthen a stall.
-        if !matches!(verbs, [Verb::Stall(_) | Verb::Resume(_)]) {
+        if !matches!(
+            commands,
+            [ScriptCommand::Stall(_) | ScriptCommand::Resume(_)]
+        ) {
             self.take_turn();
         }
         let losses = self.losses.clone();
-        for verb in verbs {
-            match *verb {
-                Verb::Start { node, .. } => self.start(node),
-                Verb::Leave(node) => self.signal(node, Signal::SIGTERM),
-                Verb::Crash(node) => self.signal(node, Signal::SIGKILL),
-                Verb::Restart(node) => {
+        for command in commands {
+            match *command {
+                ScriptCommand::Start { node, .. } => self.start(node),
+                ScriptCommand::Leave(node) => self.signal(node, Signal::SIGTERM),
+                ScriptCommand::Crash(node) => self.signal(node, Signal::SIGKILL),
+                ScriptCommand::Restart(node) => {
                     self.signal(node, Signal::SIGTERM);
                     self.processes.get_mut(&node).map(Child::wait);
                     self.start(node);
                 }
-                Verb::Stall(node) => self.set_stalled(node, true),
-                Verb::Resume(node) => self.set_stalled(node, false),
-                Verb::Link {
+                ScriptCommand::Stall(node) => self.set_stalled(node, true),
+                ScriptCommand::Resume(node) => self.set_stalled(node, false),
+                ScriptCommand::Link {
                     ref from,
                     ref to,
                     ref link,
@@ -283,7 +290,7 @@ impl Driver for RealCluster<'_> {
                         .flat_map(|from| to.iter().map(|to| (*from, *to)));
                     self.losses.extend(links.map(|link| (link, loss)));
                 }
-                _ => unreachable!("trials don't use {verb:?}"),
+                _ => unreachable!("trials don't use {command:?}"),
             }
         }
         self.losses.retain(|_, loss| *loss > 0);

@@ -1,4 +1,7 @@
-//! Runs the nodes of a library on the network that the simulated rings use.
+//! Simulates a cluster of a membership library in virtual time.
+//!
+//! It uses the same simulated network as the Totem rings of `ringwright_sims`, and implements their `Driver` trait, so that all protocols
+//! get the same trials.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -6,8 +9,8 @@ use std::time::Duration;
 use ringwright_node::{Instant, NodeId};
 use ringwright_sims::Rng;
 use ringwright_sims::convergence::{Change, Driver, Report};
-use ringwright_sims::host::{Arrival, Bound, Flights, Network, Seal, Socket};
-use ringwright_sims::script::Verb;
+use ringwright_sims::host::{Arrival, Bound, Encryption, Flights, Network, Socket};
+use ringwright_sims::script::ScriptCommand;
 
 use super::member::{Input, Member, NewMember, Outbox, PORT, Start, ip};
 
@@ -93,7 +96,7 @@ impl Simulation {
             peers: Vec::new(),
             group: None,
             block_unlisted: false,
-            seal: Seal::Plain,
+            encryption: Encryption::Plain,
             bound: Bound::Address,
         };
         self.network.set_sockets(me, [socket]);
@@ -153,9 +156,9 @@ impl Simulation {
         self.timeouts
             .extend(process.out.timeout.map(|at| (at, node)));
         if let Some(members) = process.out.take_view() {
-            let stranger = members.iter().find(|it| !(1..=self.nodes).contains(&it.0));
+            let unknown = members.iter().find(|it| !(1..=self.nodes).contains(&it.0));
             assert_eq!(
-                stranger, None,
+                unknown, None,
                 "the view of node {node} names a node that doesn't exist"
             );
             let (at, change) = (
@@ -213,23 +216,23 @@ impl Driver for Simulation {
         self.now
     }
 
-    fn apply(&mut self, verbs: &[Verb]) {
-        for verb in verbs {
-            match *verb {
-                Verb::Start { node, .. } => self.start(node),
-                Verb::Crash(node) => self.end(node),
-                Verb::Leave(node) | Verb::Restart(node) => {
+    fn apply(&mut self, commands: &[ScriptCommand]) {
+        for command in commands {
+            match *command {
+                ScriptCommand::Start { node, .. } => self.start(node),
+                ScriptCommand::Crash(node) => self.end(node),
+                ScriptCommand::Leave(node) | ScriptCommand::Restart(node) => {
                     self.input(node, Input::Leave);
                     // The last view of a process that ends isn't the node's view.
                     self.reports.retain(|report| report.node != node);
                     self.end(node);
-                    if matches!(verb, Verb::Restart(_)) {
+                    if matches!(command, ScriptCommand::Restart(_)) {
                         self.start(node);
                     }
                 }
-                Verb::Stall(node) => self.set_stalled(node, true),
-                Verb::Resume(node) => self.set_stalled(node, false),
-                _ => self.network.apply(verb),
+                ScriptCommand::Stall(node) => self.set_stalled(node, true),
+                ScriptCommand::Resume(node) => self.set_stalled(node, false),
+                _ => self.network.apply(command),
             }
         }
     }

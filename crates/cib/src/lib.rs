@@ -1,8 +1,11 @@
-//! Pacemaker's configuration, the cluster information base: a [`Cib`] is read from XML, built, checked and written again.
+//! Pacemaker's configuration, the cluster information base (CIB): the resources, their constraints, and the current status of the nodes. A
+//! [`Cib`] can be parsed from XML or built in Rust, and written as XML again.
 //!
-//! Everything that gives meaning to a configuration's text is here, so that the scheduler, the resource manager and all commands agree:
-//! [`value`] parses booleans, scores and durations, and [`options`] has the table of options.
+//! This crate also defines what the texts in a configuration mean, so that the scheduler (`ringwright-placement`), the resource manager and
+//! the command line all interpret them alike. [`value`] parses booleans, scores and durations, and [`options`] lists the options with their
+//! defaults.
 #![cfg_attr(not(feature = "meta-data"), no_std)]
+#![warn(clippy::missing_errors_doc)]
 
 extern crate alloc;
 

@@ -1,4 +1,7 @@
-//! Cluster options, meta-attributes and options of operations: their names, the values they accept, and their defaults.
+//! Tables of the cluster options, the meta-attributes of resources, and the options of operations, with their allowed values.
+//!
+//! The scheduler and the resource manager read cluster options through [`Cib::setting`], which applies the defaults. The command line
+//! validates new values with [`check_option`] and [`check_meta`].
 
 use alloc::format;
 use alloc::string::String;
@@ -8,9 +11,9 @@ use self::Kind::{Bool, Interval, Lease, Number, OneOf, Percentage, ReadOnly, Tex
 use crate::value::{Strictness, is_score, parse_bool, parse_duration, parse_score};
 use crate::{Cib, NvSet, Score};
 
-/// The cluster option, and the meta-attribute, for ringwright's leases.
+/// The name of the cluster option that configures ringwright's leases. Resources have a meta-attribute with the same name.
 pub const LEASE: &str = "ringwright-lease";
-/// Maximum configurable lease. A node that is cut off blocks its address for this long.
+/// The longest lease that can be configured. After a node is cut off, no other node may take its address until the lease has expired.
 const LEASE_MAX: Duration = Duration::from_mins(10);
 
 const NO_TIMERS: &str = "the ring's own timers decide when a member or its answer is missing";
@@ -76,13 +79,18 @@ const OPTIONS: &[Row] = &[
     option("transition-delay", Time, "0s").unused("a plan is made at once"),
 ];
 
+/// The description of one cluster option in [`OPTIONS`].
 #[derive(Debug)]
 struct Row {
+    /// The option's name in Pacemaker 2.1.
     name: &'static str,
+    /// The values that the option accepts.
     kind: Kind,
+    /// The default value, as it would be written in a configuration.
     default: &'static str,
+    /// The option's name since Pacemaker 3.0.2, if it was renamed.
     new_name: Option<&'static str>,
-    /// The reason why ringwright's daemon doesn't act on it.
+    /// If ringwright's daemon ignores the option, the reason to show to the operator.
     unused: Option<&'static str>,
 }
 
@@ -123,10 +131,12 @@ impl Row {
     }
 }
 
-/// A cluster option's value in force: the configured one, or the default if that is missing or unreadable.
+/// The effective value of a cluster option: the configured value, or the default if that is missing or can't be parsed.
 #[derive(Clone, Copy, Debug)]
 pub struct Setting<'a> {
+    /// The value in the configuration, if the option is set.
     configured: Option<&'a str>,
+    /// The option's default value.
     default: &'static str,
 }
 
@@ -143,26 +153,26 @@ impl<'a> Setting<'a> {
         }
     }
 
-    /// The value as it is written.
+    /// Returns the configured text, or the default if the option isn't set.
     #[must_use]
     pub fn text(self) -> &'a str {
         self.configured.unwrap_or(self.default)
     }
 
-    /// The value as a boolean.
+    /// Returns the value as a boolean.
     #[must_use]
     pub fn is_on(self) -> bool {
         self.parsed(parse_bool).unwrap_or(false)
     }
 
-    /// The value as a duration.
+    /// Returns the value as a duration.
     #[must_use]
     pub fn time(self) -> Duration {
         self.parsed(|text| parse_duration(text, Strictness::Lenient))
             .unwrap_or_default()
     }
 
-    /// The value as a duration; zero stands for the default.
+    /// Returns the value as a duration that must not be zero. A configured zero is replaced by the default.
     #[must_use]
     pub fn period(self) -> Duration {
         let parse =
@@ -170,13 +180,13 @@ impl<'a> Setting<'a> {
         self.parsed(parse).unwrap_or_default()
     }
 
-    /// The value as a score.
+    /// Returns the value as a score.
     #[must_use]
     pub fn score(self) -> Score {
         parse_score(self.text())
     }
 
-    /// The value as a limit; `None` if neither it nor the default is above zero.
+    /// Returns the value as a positive limit. Returns `None`, meaning no limit, if neither the value nor the default is above zero.
     #[must_use]
     pub fn limit(self) -> Option<usize> {
         self.parsed(|text| parse_score(text).try_into().ok().filter(|it| *it > 0))
@@ -190,8 +200,10 @@ impl<'a> Setting<'a> {
 }
 
 impl Cib {
-    /// Returns a cluster option's configured value, under its new name if that is set. Sets with a rule are ignored. As in Pacemaker, the set `cib-bootstrap-options` takes
-    /// precedence, then the set with the highest score, and the last of several with the same score.
+    /// Returns the configured value of a cluster option. If the option was renamed in Pacemaker 3.0.2, a value under the new name wins.
+    ///
+    /// Sets with a rule are ignored. If several sets have the option, the order of precedence is Pacemaker's: the set
+    /// `cib-bootstrap-options`, then the set with the highest score, and among equal scores the last set.
     #[must_use]
     pub fn option(&self, name: &str) -> Option<&str> {
         new_name(name)
@@ -209,9 +221,10 @@ impl Cib {
         with.min_by_key(rank).and_then(|set| set.get(name))
     }
 
-    /// Returns a cluster option's value in force.
+    /// Returns the effective value of a cluster option, which is its default unless it is configured.
     ///
     /// # Panics
+    ///
     /// If Pacemaker has no such option.
     #[must_use]
     pub fn setting(&self, name: &str) -> Setting<'_> {
@@ -219,13 +232,13 @@ impl Cib {
     }
 }
 
-/// Returns the name that an option has since Pacemaker 3.0.2, if that is another.
+/// Returns the new name of an option that was renamed in Pacemaker 3.0.2, or `None` for any other option.
 #[must_use]
 pub fn new_name(name: &str) -> Option<&'static str> {
     Row::find(name)?.new_name
 }
 
-/// Returns the name that an option had before Pacemaker 3.0.2, if that was another.
+/// Given the new name of an option that was renamed in Pacemaker 3.0.2, returns its old name.
 #[must_use]
 pub fn old_name(name: &str) -> Option<&'static str> {
     OPTIONS
@@ -234,7 +247,8 @@ pub fn old_name(name: &str) -> Option<&'static str> {
         .map(|row| row.name)
 }
 
-/// Returns why ringwright's daemon doesn't act on a cluster option, a meta-attribute or an option of operations.
+/// Returns the reason why ringwright's daemon ignores a cluster option, meta-attribute or option of an operation. Returns `None` if it
+/// isn't ignored.
 pub(crate) fn unused(name: &str) -> Option<&'static str> {
     match name {
         "container-attribute-target"
@@ -250,17 +264,23 @@ pub(crate) fn unused(name: &str) -> Option<&'static str> {
 /// Values that an option accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
+    /// A boolean.
     Bool,
+    /// A whole number, `INFINITY` or `-INFINITY`.
     Number,
+    /// A whole number followed by `%`.
     Percentage,
-    /// A time in whole seconds, minutes or hours, as pcs wants it for a cluster option.
+    /// A duration in whole seconds, minutes or hours, which is what pcs accepts for a cluster option.
     Time,
-    /// A time in any notation that Pacemaker reads, as in agents' operations.
+    /// A duration with any documented unit or in ISO 8601 format, as used for operations.
     Interval,
+    /// One of these words.
     OneOf(&'static [&'static str]),
+    /// Any text.
     Text,
+    /// A boolean, or a duration of at most [`LEASE_MAX`].
     Lease,
-    /// Only written by the cluster.
+    /// No value at all, because only the cluster itself writes the option.
     ReadOnly,
 }
 
@@ -509,7 +529,7 @@ mod tests {
 
     #[test]
     fn options_accept_what_pcs_accepts() {
-        // pcs 0.11.5 -f FILE property set NAME=VALUE.
+        // These values were accepted by `pcs -f FILE property set NAME=VALUE`, with pcs 0.11.5.
         for (name, value) in [
             ("stonith-enabled", "true"),
             ("stonith-enabled", "YES"),

@@ -1,4 +1,7 @@
-//! Looks up primitives in a configuration: their agents and their meta-attributes.
+//! Looks up primitives (resources with a single agent) in a configuration, with their agents and inherited meta-attributes.
+//!
+//! The resource manager and the command line use these helpers for simple questions that don't need the scheduler. Rules aren't evaluated
+//! here.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -9,7 +12,7 @@ use crate::agent::{Agent, AgentError};
 use crate::value::{parse_bool, parse_score};
 use crate::{Cib, NvSet, Primitive, Resource};
 
-/// A primitive with the sets of meta-attributes that apply to it, innermost first.
+/// A primitive with the meta-attribute sets that apply to it: first its own, then those of its group, then those of its clone.
 pub type WithMeta<'a> = (&'a Primitive, Vec<&'a [NvSet]>);
 
 /// A primitive's agent and settings, read once for each configuration.
@@ -17,22 +20,24 @@ pub type WithMeta<'a> = (&'a Primitive, Vec<&'a [NvSet]>);
 pub struct PrimitiveInfo {
     /// `None` if the agent has no valid name.
     pub agent: Option<Agent>,
+    /// The meta-attribute `priority`, or 0 if it isn't set.
     pub priority: i64,
     /// True if `target-role` is `Stopped`.
     pub is_stopped: bool,
+    /// True if the cluster must neither start nor stop the primitive, because of `is-managed` or `maintenance`.
     pub is_unmanaged: bool,
-    /// False if `requires` lets it start elsewhere before its lost node is fenced.
+    /// True if a lost node that ran the primitive must be fenced before it starts elsewhere. False if `requires` is `nothing` or `quorum`.
     pub needs_fencing: bool,
 }
 
-/// Returns false if `requires` lets a primitive start elsewhere before its lost node is fenced.
+/// Returns true if a lost node that ran a primitive must be fenced before it starts elsewhere. `sets` are the primitive's meta-attributes.
 pub fn needs_fencing(sets: &[&[NvSet]]) -> bool {
     !matches!(meta(sets, "requires"), Some("nothing" | "quorum"))
 }
 
 /// Returns true if a primitive is marked as managed inside an unmanaged group or clone. Pacemaker never starts or stops such a member: its
 /// actions wait for the actions of the group or clone. Sets of meta-attributes that have a rule are not considered.
-pub fn is_managed_in_vain(cib: &Cib, sets: &[&[NvSet]]) -> bool {
+pub fn is_inside_unmanaged_parent(cib: &Cib, sets: &[&[NvSet]]) -> bool {
     let is_unmanaged = |level: usize| {
         let flag = |name| {
             let all = sets[level..].iter().copied().flatten();
@@ -57,7 +62,7 @@ impl PrimitiveInfo {
             needs_fencing: needs_fencing(sets),
             is_unmanaged: is("is-managed", false)
                 || is("maintenance", true)
-                || is_managed_in_vain(cib, sets),
+                || is_inside_unmanaged_parent(cib, sets),
         }
     }
 }
@@ -77,7 +82,7 @@ impl PrimitiveIndex {
         Self(all)
     }
 
-    /// Returns a primitive. The id may be that of a clone instance.
+    /// Returns the primitive with this id. The id may have the instance number of a clone, as in `db:1`.
     pub fn get(&self, id: &str) -> Option<&PrimitiveInfo> {
         self.0.get(base_id(id))
     }
@@ -111,6 +116,7 @@ pub fn primitives(cib: &Cib) -> Vec<WithMeta<'_>> {
     found
 }
 
+/// Returns the value of `name` from the first set that has it.
 pub fn value<'a>(sets: &'a [NvSet], name: &str) -> Option<&'a str> {
     sets.iter().find_map(|set| set.get(name))
 }
@@ -121,6 +127,10 @@ pub fn meta<'a>(sets: &[&'a [NvSet]], name: &str) -> Option<&'a str> {
 }
 
 /// Returns a primitive's agent, taken from its template if it has one.
+///
+/// # Errors
+///
+/// Fails if the template doesn't exist, or if the agent's name is invalid.
 pub fn agent(cib: &Cib, primitive: &Primitive) -> Result<Agent, AgentError> {
     let template = primitive.attrs.get("template");
     let template = template.map(|id| {

@@ -1,8 +1,11 @@
-//! Scores: integers within ±1 000 000, where the limits mean infinity.
+//! Scores, with which Pacemaker expresses preferences, such as that of a resource for a node.
+//!
+//! A score is an integer from −1,000,000 to 1,000,000. The two limits stand for `-INFINITY` (must not) and `INFINITY` (must), and have
+//! their own rules of addition.
 
 use alloc::string::String;
 
-/// A score.
+/// A preference from `-INFINITY` (must not) to [`INFINITY`] (must). Higher is better.
 pub type Score = i32;
 
 /// The score that means infinity.

@@ -1,19 +1,23 @@
-//! The one parser of booleans, scores and durations. Source: Pacemaker 2.1.5 and pcs 0.11.5, by trial.
+//! Parses the booleans, scores and durations in a configuration.
+//!
+//! All crates use these functions, so that a value means the same everywhere. The accepted forms were found by experiments with Pacemaker
+//! 2.1.5 and pcs 0.11.5.
 
 use core::time::Duration;
 
 use crate::score::{INFINITY, Score};
 use crate::xml::Attrs;
 
-/// The longest time that a configuration can set; longer ones are capped, as times are added and multiplied.
+/// The longest duration that a configuration can set. Longer ones are capped, so that adding and multiplying durations can't overflow.
 pub const TIME_MAX: Duration = Duration::from_hours(366 * 24);
 
-/// The accepted spellings of a duration. Each level takes those of the next, with the same meaning.
+/// Which spellings of a duration are accepted. Each level accepts everything that the stricter levels below it accept, with the same
+/// meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strictness {
-    /// All that Pacemaker reads, such as `1.5` or `10 Seconds`. This is for acting on a configuration.
+    /// Everything that Pacemaker can read, such as `1.5` or `10 Seconds`. Use this to act on an existing configuration.
     Lenient,
-    /// A whole number with a documented unit, or ISO 8601; 0, or at least a millisecond. This is for accepting a value.
+    /// A whole number with a documented unit, or ISO 8601. The result must be 0 or at least a millisecond. Use this to validate new input.
     Documented,
     /// A whole number of seconds, minutes or hours, which is what pcs takes for a cluster option.
     Pcs,
@@ -39,7 +43,7 @@ pub fn parse_duration(text: &str, strictness: Strictness) -> Option<Duration> {
         Strictness::Pcs => has_unit(text, &UNITS[..7]),
     };
     let millis = parse_ms(text).filter(|_| is_accepted)?;
-    // Less than a millisecond becomes 0, which means "never" for a monitor.
+    // A duration below one millisecond is rounded to 0, which would mean "never" for a monitor.
     let vanishes = millis == 0 && text.contains(|c| matches!(c, '1'..='9'));
     if vanishes && strictness != Strictness::Lenient {
         return None;
@@ -159,7 +163,9 @@ pub fn interval_ms(s: Option<&str>) -> u32 {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct Period {
+    /// The years and months of the duration, in months.
     pub months: i64,
+    /// The rest of the duration, in seconds.
     pub seconds: i64,
 }
 

@@ -1,5 +1,8 @@
-//! Reads and changes the configuration of the cluster or of a file. If the cluster's configuration changes in the meantime, the
-//! change is retried.
+//! Reads and changes the resource configuration (the CIB), either in the running cluster or, with `-f`, in a file. All commands that edit
+//! it go through this module.
+//!
+//! A change to the cluster is a compare-and-swap: the command fetches the configuration, edits it, and asks the daemon to replace it if its
+//! version is still the same. If somebody else has changed it meanwhile, the edit is repeated on the new version.
 
 use std::cell::RefCell;
 use std::fs;
@@ -22,9 +25,10 @@ use crate::place::input;
 /// Maximum number of retries after concurrent changes.
 const ATTEMPTS: u32 = 20;
 
-/// The configuration to use.
+/// Where the resource configuration is: in the running cluster, or in a file.
 #[derive(Debug, Args)]
 pub(crate) struct Configuration {
+    // How to reach the daemon.
     #[command(flatten)]
     control: Control,
     /// Use this file instead of the cluster's configuration, like `pcs -f`
@@ -41,12 +45,13 @@ impl Configuration {
         }
     }
 
-    /// Removes `-f FILE` from words that may begin with a hyphen, where it often comes last.
+    /// Takes `-f FILE` out of `words`, and uses that file. Commands whose words may begin with a hyphen need this, because clap then leaves
+    /// a trailing `-f FILE` among the words.
     pub(crate) fn take_file(&mut self, words: &mut Vec<String>) {
-        let flag = words
+        let flag_index = words
             .iter()
             .position(|word| word == "-f" || word == "--file");
-        if let Some(place) = flag.filter(|place| place + 1 < words.len()) {
+        if let Some(place) = flag_index.filter(|place| place + 1 < words.len()) {
             words.remove(place);
             self.file = Some(words.remove(place).into());
         }
@@ -60,7 +65,8 @@ impl Configuration {
         }
     }
 
-    /// Changes the configuration. `edit` may be called several times; if it fails, nothing changes.
+    /// Changes the configuration, and warns of settings without effect that the change has introduced. `edit` may be called several times;
+    /// if it fails, nothing changes.
     pub(crate) fn change<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
         let warnings = RefCell::new(Vec::new());
         let edit = |cib: &mut Cib| {
@@ -84,6 +90,7 @@ impl Configuration {
         Ok(answer)
     }
 
+    /// Applies `edit` to the cluster's configuration, and repeats it if another change came first.
     fn change_cluster<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
         let mut current = self.fetch()?;
         for _ in 0..ATTEMPTS {
@@ -96,6 +103,7 @@ impl Configuration {
             let Err(refused) = self.replace(cib, Some(current.base)) else {
                 return Ok(answer);
             };
+            // Only a concurrent change is worth another attempt.
             if !refused.to_string().starts_with(STALE) {
                 return Err(refused);
             }
@@ -106,7 +114,8 @@ impl Configuration {
         )))
     }
 
-    /// Replaces the cluster's configuration and returns the new version.
+    /// Replaces the cluster's configuration, and returns the new version. With `base` (`admin_epoch` and `epoch`), the daemon refuses
+    /// unless the configuration still has that version.
     pub(crate) fn replace(
         &self,
         mut cib: Cib,
@@ -124,7 +133,7 @@ impl Configuration {
         self.control.ask(&Request::Change(change))
     }
 
-    /// Returns the daemon, for requests that a file can't answer.
+    /// Returns the connection to the daemon, for requests that a file can't answer. Fails if `-f FILE` was given.
     pub(crate) fn cluster(&self) -> Result<&Control, Failure> {
         match &self.file {
             None => Ok(&self.control),
@@ -132,6 +141,7 @@ impl Configuration {
         }
     }
 
+    /// Asks the daemon for the configuration and its version.
     fn fetch(&self) -> Result<resources::Cib, Failure> {
         self.control.ask(&Request::Cib)
     }
@@ -140,6 +150,7 @@ impl Configuration {
 /// A configuration to change, and how long to wait until the change is applied.
 #[derive(Debug, Args)]
 pub(crate) struct Target {
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     pub(crate) configuration: Configuration,
     /// Wait until the cluster has applied the change, at most this long; 1 h without a number
@@ -184,9 +195,9 @@ impl Target {
     }
 }
 
-/// Describes the settings that don't do what their author expects.
+/// Returns a warning for each setting that has no effect, and for each clone that lacks notifications which its agent needs.
 fn ineffective(cib: &Cib) -> Vec<String> {
-    // Pacemaker's own agents have the action only to be tested.
+    // An agent with the action `notify` is assumed to need it, except Pacemaker's own agents, which only have the action for tests.
     let needs = |agent: &Agent| {
         let described = || {
             describe(agent, true)
@@ -203,7 +214,7 @@ fn ineffective(cib: &Cib) -> Vec<String> {
     .concat()
 }
 
-/// Returns the document as XML, if it can be parsed again.
+/// Returns the document as XML, after checking that the XML can be parsed again.
 fn readable(cib: &Cib) -> Result<String, Failure> {
     let xml = cib.to_xml();
     match Cib::parse("the changed configuration", &xml) {
@@ -235,6 +246,7 @@ pub(crate) fn parsed(current: &resources::Cib) -> Result<Cib, Failure> {
     parsed.map(|parsed| parsed.cib).map_err(Failure::new)
 }
 
+/// Applies `edit` to a file. If anything has changed, raises the file's version and replaces the file atomically.
 fn change_file<T>(path: &Path, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
     let (_, before) = input::cib(path)?;
     let mut cib = before.clone();

@@ -1,11 +1,14 @@
-//! What an agent on this host says of itself.
+//! Reads the metadata of an agent on this host: its parameters, and its operations with their recommended timeouts.
+//!
+//! `resource create`, `update` and `describe` use the metadata to check parameters and to fill in defaults.
 
 use ringwright_cib::agent::{Agent, Class, MetaData};
 use ringwright_linux::LinuxExecutor;
 use ringwright_linux::agent::Paths;
 use ringwright_term::Failure;
 
-/// Reads the metadata of an OCF or fence agent on this host. Units and init scripts have the same for all.
+/// Returns the metadata of an agent. OCF and fence agents are run to get it. All systemd units share one fixed description, and so do all
+/// init scripts. With `force`, an agent that fails gives `None` in place of an error.
 pub(crate) fn describe(agent: &Agent, force: bool) -> Result<Option<MetaData>, Failure> {
     match agent.class {
         Class::Ocf | Class::Stonith => {}

@@ -1,4 +1,7 @@
-//! Metrics for Prometheus. Names that begin with `ha_cluster_` are those of `ha_cluster_exporter` 1.3, with its labels.
+//! Converts the daemon's answers to metrics in Prometheus's text format, for `ringwright metrics`.
+//!
+//! Metrics whose names begin with `ha_cluster_` have the same names and labels as in `ha_cluster_exporter` 1.3, so that existing dashboards
+//! work.
 
 use std::sync::atomic::AtomicU64;
 
@@ -10,17 +13,20 @@ use prometheus_client::registry::Registry;
 use ringwright_control::report::{CmapEntry, Links, Quorum};
 use ringwright_control::resources::{ClusterNode, NodeState, Resources};
 
+/// The labels of one sample: names and values.
 type Labels = Vec<(&'static str, String)>;
 
-/// The answers of the daemon.
+/// The daemon's answers for one scrape.
 pub(crate) struct Snapshot {
+    /// The votes and the members.
     pub(crate) quorum: Quorum,
+    /// The state of the links to the other nodes.
     pub(crate) links: Links,
     /// The ring's counters.
     pub(crate) stats: Vec<CmapEntry>,
-    /// Log lines that the daemon's outputs have lost.
+    /// The number of log lines that the daemon has dropped because an output was blocked.
     pub(crate) log_lines_dropped: u64,
-    /// `None` if this node doesn't manage resources.
+    /// The state of the resources; `None` if this node doesn't manage resources.
     pub(crate) resources: Option<Resources>,
 }
 
@@ -62,6 +68,7 @@ fn with_counter_suffixes(text: &str) -> String {
     })
 }
 
+/// Registers a gauge with one sample for each set of labels.
 fn gauge(
     registry: &mut Registry,
     name: &str,
@@ -75,6 +82,7 @@ fn gauge(
     registry.register(name, help, family);
 }
 
+/// Exports whether the partition is quorate, and its votes.
 fn quorum(registry: &mut Registry, quorum: &Quorum) {
     let quorate = [(Vec::new(), f64::from(quorum.quorate))];
     gauge(
@@ -114,6 +122,7 @@ fn quorum(registry: &mut Registry, quorum: &Quorum) {
     );
 }
 
+/// Exports the state and the latency of each link.
 fn links(registry: &mut Registry, links: &Links) {
     let all = || {
         links
@@ -176,6 +185,7 @@ fn ring(registry: &mut Registry, stats: &[CmapEntry]) {
     }
 }
 
+/// Exports the nodes, where each resource runs, and this node's leases.
 fn resources(registry: &mut Registry, status: &Resources) {
     nodes(registry, &status.nodes);
     let all = status.resources.iter().flat_map(|resource| {
@@ -219,6 +229,7 @@ fn resources(registry: &mut Registry, status: &Resources) {
     );
 }
 
+/// Exports each node's status, attributes and fail counts.
 fn nodes(registry: &mut Registry, nodes: &[ClusterNode]) {
     let status = |node: &ClusterNode| match node.state {
         NodeState::Online if node.standby => "standby",
@@ -260,7 +271,7 @@ fn nodes(registry: &mut Registry, nodes: &[ClusterNode]) {
     let failures = nodes.iter().flat_map(|node| {
         node.attributes.iter().filter_map(|(name, count)| {
             let (resource, _) = name.strip_prefix("fail-count-")?.split_once('#')?;
-            // INFINITY is the limit of a score.
+            // A count that isn't a number is `INFINITY`, which Pacemaker defines as 1,000,000.
             let count = count.parse().unwrap_or(1_000_000.0);
             Some((
                 vec![

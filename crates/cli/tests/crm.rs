@@ -1,4 +1,6 @@
-//! The syntax of `crm configure`: crmsh 4.4.1 loaded `cluster.crm` into `cluster.xml`, and shows that as `shown.txt`.
+//! Compares `cib load` and `cib show --crm` with crmsh.
+//!
+//! The expected results were recorded with crmsh 4.4.1: it loaded `cluster.crm`, which gave `cluster.xml`, and showed that as `shown.txt`.
 
 use std::path::Path;
 use std::process::Command;
@@ -73,7 +75,7 @@ fn show_matches_crmsh() {
     assert_eq!(changes(&theirs, &statements(&shown)), "");
 }
 
-/// Each statement has the effect of the one beside it.
+/// Each statement that changes existing elements has the same result as the definition that it is paired with.
 #[test]
 fn statements_change_what_exists() {
     const START: &str = "primitive a Dummy\nprimitive b Dummy\nprimitive c Dummy\ngroup g a\n";

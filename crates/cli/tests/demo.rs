@@ -1,4 +1,4 @@
-//! `ringwright demo`.
+//! Runs `ringwright demo`, several at once, and checks their output.
 
 use std::process::{Command, Stdio};
 

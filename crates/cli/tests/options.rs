@@ -1,4 +1,5 @@
-//! Nothing is accepted and then ignored: each of Pacemaker's settings is refused or reported by name, or the daemon reads it.
+//! Checks that no setting is silently ignored: each of Pacemaker's settings is either read by the daemon's code, or refused, or reported as
+//! having no effect.
 
 use std::fs;
 use std::path::Path;

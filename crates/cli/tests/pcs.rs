@@ -315,7 +315,8 @@ fn change(commands: &[&str]) -> String {
     last.made
 }
 
-/// The recordings lack this, as pcs needs a running systemd for it. A shorter stop would have a healthy node fenced.
+/// This case is not among the recordings, because pcs needs a running systemd for it. With a shorter stop timeout, a healthy node would be
+/// fenced.
 #[test]
 fn units_get_the_timeouts_of_pcs() {
     assert_eq!(
@@ -326,7 +327,7 @@ fn units_get_the_timeouts_of_pcs() {
     );
 }
 
-/// The left lines are those of pcs 0.12.3 and of ansible's role.
+/// In each pair, the left line is spelt as for pcs 0.12.3 or by Ansible's role, and must have the same effect as the right line.
 #[test]
 fn newer_spellings_mean_the_same() {
     let resources = [

@@ -253,7 +253,7 @@ fn plans_that_get_pacemaker_stuck_are_reported() {
         assert_eq!((status, &*err), (0, ""));
         assert!(out.contains(warning), "{out}");
     }
-    // ringwright's own manager isn't stopped by a circle.
+    // ringwright's own resource manager doesn't get stuck on a cycle.
     let ours = moved.replace("<cib ", "<cib update-client=\"ringwright\" ");
     let (_, out, _) = place_in(&directory(), &["-"], ours.as_bytes());
     assert!(!out.contains("stuck"), "{out}");

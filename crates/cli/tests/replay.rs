@@ -1,4 +1,4 @@
-//! `ringwright quorum replay`.
+//! Tests `ringwright quorum replay` with a short recorded history, and with altered and malformed copies of it.
 
 use std::path::Path;
 use std::process::{Command, Output};

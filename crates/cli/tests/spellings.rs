@@ -38,7 +38,7 @@ fn effect(line: &str) -> String {
     run("place --node-lost n1 cib.xml") + &run("place --why ip --node n3 cib.xml")
 }
 
-/// The spellings of each list have one effect, and the two effects differ.
+/// Checks that all spellings within each list have the same effect, and that the two lists have different effects.
 fn compare(line: &str, lists: [&[&str]; 2]) {
     let [one, other] = lists.map(|spellings| {
         let first = effect(&format!("{line}={}", spellings[0]));

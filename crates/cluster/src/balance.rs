@@ -1,4 +1,5 @@
-//! Decides where the items of a group belong: spread by weight, with the fewest moves.
+//! Decides which node should own each item of a group. It spreads the items by weight, with as few moves as possible. The registry calls it
+//! after each command.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -6,28 +7,32 @@ use core::cmp::Reverse;
 
 use ringwright_map::VecMap;
 
-/// The moves of one decision are at most this many times the number of items. The next decision goes on from there.
+/// One call of [`balance`] makes at most this many moves for each item. The next call continues from there.
 const MOVES_FACTOR: usize = 4;
 
-/// An item, as far as it matters here.
+/// The facts about one item that matter for balancing.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Load<'a> {
-    /// At least 1.
+    /// The item's share of the work; at least 1.
     pub(crate) weight: u64,
-    /// Items with the same number belong on different nodes.
+    /// The item's anti-affinity group: items with the same number belong on different nodes.
     pub(crate) apart: Option<u64>,
-    /// The nodes that can take it.
+    /// The nodes that are candidates for the item.
     pub(crate) nodes: &'a BTreeSet<u32>,
-    /// Where it belongs, and where it is.
+    /// The node that should own the item.
     pub(crate) target: Option<u32>,
+    /// The node that owns the item now.
     pub(crate) owner: Option<u32>,
 }
 
-/// What a node carries.
+/// The items that are assigned to one node, as a bin in bin packing.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Bin {
+    /// The largest total weight that the node takes.
     capacity: u64,
+    /// The total weight of the node's items.
     weight: u64,
+    /// The anti-affinity groups of the node's items.
     apart: BTreeSet<u64>,
 }
 
@@ -39,7 +44,8 @@ impl Bin {
         }
     }
 
-    pub(crate) fn has_room(&self, load: &Load<'_>) -> bool {
+    /// Returns true if the item fits the node's capacity and conflicts with none of its items.
+    pub(crate) fn can_take(&self, load: &Load<'_>) -> bool {
         self.weight + load.weight <= self.capacity
             && load.apart.is_none_or(|it| !self.apart.contains(&it))
     }
@@ -55,24 +61,24 @@ impl Bin {
     }
 }
 
-/// Sets the targets. Items stay where they may, those without a place go to the lightest node, and then items move as long as that
-/// brings two nodes closer together. An item for which no node has room gets none.
+/// Sets the target of each item. Items stay where they are if that is allowed. Items without a place go to the node with the least weight.
+/// Then items move as long as that evens out two nodes. An item that fits nowhere gets no target.
 pub(crate) fn balance(loads: &mut [Load<'_>], mut bins: VecMap<u32, Bin>) {
     let fits =
-        |load: &Load<'_>, node: u32, bin: &Bin| load.nodes.contains(&node) && bin.has_room(load);
-    let mut homeless = Vec::new();
+        |load: &Load<'_>, node: u32, bin: &Bin| load.nodes.contains(&node) && bin.can_take(load);
+    let mut unplaced = Vec::new();
     for (index, load) in loads.iter_mut().enumerate() {
         match load
             .target
             .and_then(|node| bins.get_mut(&node).filter(|bin| fits(load, node, bin)))
         {
             Some(bin) => bin.add(load),
-            None => homeless.push(index),
+            None => unplaced.push(index),
         }
     }
-    // Those that are hardest to place go first.
-    homeless.sort_by_key(|index| Reverse((loads[*index].apart.is_some(), loads[*index].weight)));
-    for index in homeless {
+    // The items that are hardest to place go first.
+    unplaced.sort_by_key(|index| Reverse((loads[*index].apart.is_some(), loads[*index].weight)));
+    for index in unplaced {
         let load = &mut loads[index];
         let possible = bins
             .iter_mut()
@@ -96,7 +102,7 @@ pub(crate) fn balance(loads: &mut [Load<'_>], mut bins: VecMap<u32, Bin>) {
     }
 }
 
-/// Returns an item and the node to move it to: from the heaviest node that can give one away, to the lightest that can take it.
+/// Returns an item and the node to move it to: from the heaviest node that can give an item away, to the lightest node that can take it.
 fn best_move(loads: &[Load<'_>], bins: &VecMap<u32, Bin>) -> Option<(usize, u32)> {
     let mut order: Vec<_> = bins.iter().map(|(node, bin)| (*node, bin)).collect();
     order.sort_by_key(|(_, bin)| bin.weight);
@@ -109,10 +115,10 @@ fn best_move(loads: &[Load<'_>], bins: &VecMap<u32, Bin>) -> Option<(usize, u32)
             let helps = |it: &Load<'_>| {
                 it.target == Some(*from)
                     && it.weight < gap
-                    && light.has_room(it)
+                    && light.can_take(it)
                     && it.nodes.contains(to)
             };
-            // An item that hasn't arrived yet moves for free.
+            // Moving an item back to its present owner costs nothing, and neither does moving an item that hasn't arrived yet.
             let cost = |it: &Load<'_>| {
                 (
                     it.owner != Some(*to),
@@ -132,7 +138,8 @@ fn best_move(loads: &[Load<'_>], bins: &VecMap<u32, Bin>) -> Option<(usize, u32)
 mod tests {
     use super::*;
 
-    /// Balances over nodes with these capacities, from node 1 on. Returns their weights, and the number of items that have moved.
+    /// Balances `loads` over nodes 1, 2, ... with these capacities. Returns the total weight on each node, and the number of items that
+    /// moved.
     fn spread(loads: &mut [Load<'_>], capacities: &[u64]) -> (Vec<u64>, usize) {
         balance(
             loads,

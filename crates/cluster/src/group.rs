@@ -1,4 +1,5 @@
-//! A group of items, its candidates, and who owns each item.
+//! A group of items in the registry: a leadership, or a set of shards. It records which processes are candidates for each item, and which
+//! process owns it.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -8,48 +9,54 @@ use serde::{Deserialize, Serialize};
 
 use crate::balance::{Bin, Load, balance};
 
-/// The most items in an [`Offer`].
+/// The largest number of items in a [`Candidacy`].
 pub const ITEMS_MAX: usize = 1024;
 
-/// An item in an [`Offer`].
+/// One item for which a process is a candidate.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Piece {
-    /// Its name within the group.
+pub struct Shard {
+    /// The item's name within its group.
     pub key: Vec<u8>,
-    /// Its share of the work; 0 counts as 1.
+    /// The item's share of the work; 0 counts as 1.
     pub weight: u32,
-    /// No node owns two items with the same number.
+    /// The item's anti-affinity group: no node owns two items with the same number.
     pub apart: Option<u64>,
 }
 
-/// The items that a process is ready to own. Where offers differ in an item's weight or number, the latest holds.
+/// The items that a process is ready to own. If candidates disagree about an item's weight or anti-affinity, the latest candidacy applies.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Offer {
+pub struct Candidacy {
     /// The items.
-    pub pieces: Vec<Piece>,
-    /// The most weight that the process takes.
+    pub shards: Vec<Shard>,
+    /// The largest total weight that the process takes.
     pub capacity: u64,
 }
 
 /// The owner of an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Owner {
-    /// Its node.
+    /// The owner's node.
     pub node: u32,
-    /// A number that is higher than that of every earlier owner of any item.
+    /// The fencing token: a number that is higher than the token of every earlier owner of any item.
     pub token: u64,
+    /// The registry's number for the owner's process.
     pub(crate) process: u64,
-    /// True once it has to let go.
+    /// True once the owner has been asked to release the item.
     pub(crate) is_recalled: bool,
 }
+/// The registry's record of one item.
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Item {
+    /// The item's share of the work.
     weight: u32,
+    /// The item's anti-affinity group, if any.
     apart: Option<u64>,
-    /// The nodes that have offered to own it.
+    /// The nodes that are candidates for the item.
     nodes: BTreeSet<u32>,
+    /// The node that should own the item.
     target: Option<u32>,
+    /// The item's present owner.
     pub(crate) owner: Option<Owner>,
 }
 
@@ -64,29 +71,40 @@ impl Item {
         }
     }
 }
+/// A process that is a candidate in a group.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Candidate {
+    /// The registry's number for the process.
     pub(crate) process: u64,
-    /// The process's own number for its offer.
+    /// The process's own number for its candidacy, by which it sees that the registry has the latest one.
     pub(crate) version: u64,
+    /// The largest total weight that the process takes.
     capacity: u64,
 }
+/// A leadership or a set of shards.
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Group {
+    /// The candidates, by node id.
     pub(crate) candidates: VecMap<u32, Candidate>,
+    /// The items, by key.
     pub(crate) items: VecMap<Vec<u8>, Item>,
 }
 
 impl Group {
-    /// Replaces a node's offer.
-    pub(crate) fn offer(&mut self, node: u32, process: u64, offer: Option<(u64, Offer)>) {
+    /// Replaces a node's candidacy, which comes with its version. `None` withdraws it.
+    pub(crate) fn set_candidacy(
+        &mut self,
+        node: u32,
+        process: u64,
+        candidacy: Option<(u64, Candidacy)>,
+    ) {
         self.candidates.remove(&node);
         for item in self.items.values_mut() {
             item.nodes.remove(&node);
         }
-        let Some((version, Offer { pieces, capacity })) = offer else {
+        let Some((version, Candidacy { shards, capacity })) = candidacy else {
             return;
         };
         self.candidates.insert(
@@ -97,14 +115,14 @@ impl Group {
                 capacity,
             },
         );
-        for piece in pieces.into_iter().take(ITEMS_MAX) {
-            let item = self.items.entry(piece.key).or_default();
-            (item.weight, item.apart) = (piece.weight, piece.apart);
+        for shard in shards.into_iter().take(ITEMS_MAX) {
+            let item = self.items.entry(shard.key).or_default();
+            (item.weight, item.apart) = (shard.weight, shard.apart);
             item.nodes.insert(node);
         }
     }
 
-    /// Takes from their owners the items for which this returns true.
+    /// Frees the items whose owners `is_released` selects.
     pub(crate) fn release(&mut self, is_released: impl Fn(&Owner) -> bool) {
         for item in self.items.values_mut() {
             item.owner.take_if(|it| is_released(it));
@@ -118,7 +136,8 @@ impl Group {
         }
     }
 
-    /// Makes a node the target of the item with this token. Returns false if there is none, or the node hasn't offered to own it.
+    /// Makes node `to` the target of the item with this fencing token. Returns false if there is no such item, or if the node is no
+    /// candidate for it.
     pub(crate) fn hand_over(&mut self, token: u64, to: u32) -> bool {
         let is_meant =
             |it: &&mut Item| it.owner.is_some_and(|it| it.token == token) && it.nodes.contains(&to);
@@ -129,7 +148,8 @@ impl Group {
             .is_some()
     }
 
-    /// Decides where the items belong among the candidates that `may_own`, recalls those that are elsewhere, and gives out the free ones.
+    /// Rebalances the group among the candidates for which `may_own` is true. Recalls the items that are on the wrong node, and gives each
+    /// free item to its target. `token` is the counter of fencing tokens.
     pub(crate) fn settle(&mut self, may_own: impl Fn(u32) -> bool, token: &mut u64) {
         self.items
             .retain(|_, it| !it.nodes.is_empty() || it.owner.is_some());
@@ -142,7 +162,7 @@ impl Group {
         let targets: Vec<_> = loads.iter().map(|it| it.target).collect();
         for (item, target) in self.items.values_mut().zip(targets) {
             item.target = target;
-            // Capacities and anti-affinity also hold while items move.
+            // An item counts on its old node until it is released, so that capacities and anti-affinity also hold while items move.
             if let Some(bin) = item.owner.and_then(|it| bins.get_mut(&it.node)) {
                 bin.add(&item.load());
             }
@@ -153,7 +173,7 @@ impl Group {
         }
         for item in self.items.values_mut().filter(|it| it.owner.is_none()) {
             if let Some(node) = item.target
-                && let Some(bin) = bins.get_mut(&node).filter(|it| it.has_room(&item.load()))
+                && let Some(bin) = bins.get_mut(&node).filter(|it| it.can_take(&item.load()))
             {
                 bin.add(&item.load());
                 *token += 1;

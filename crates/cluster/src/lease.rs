@@ -1,4 +1,5 @@
-//! A process's lease: the promises that it has collected, and how long it asks them to be.
+//! The holder's side of a lease: a process asks all voters for grants, and holds a lease until the time that a majority has granted. The
+//! length that it asks for adapts to the speed of the network. The voter's side is in `grants`.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -12,45 +13,55 @@ use serde::{Deserialize, Serialize};
 pub const LEASE_MIN: Duration = Duration::from_millis(350);
 /// A slow network or machine makes a lease no longer than this.
 const GROWTH_MAX: Duration = Duration::from_secs(16);
-/// The number of requests within a lease, and of round trips that fit into one.
+/// The number of renewal requests within one lease.
 const RENEWALS: u32 = 7;
+/// A lease is lengthened until this many round trips fit into it.
 const ROUND_TRIPS: u32 = 6;
-/// A lease that has grown is halved after this long without a need for it.
-const CALM: Duration = Duration::from_secs(30);
+/// A lease that has grown is halved after this long without a slow round trip.
+const SHRINK_AFTER: Duration = Duration::from_secs(30);
 
-/// A request for a promise, or the promise, which repeats the request.
+/// A request for a lease, or a voter's grant, which repeats the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Datagram {
-    /// In a promise, the identity of the voter's disk; `None` in a request.
-    pub(crate) promised_by: Option<u64>,
+    /// In a grant, the identity of the voter's disk; `None` in a request.
+    pub(crate) granted_by: Option<u64>,
+    /// The registry's number for the process that asks.
     pub(crate) process: u64,
+    /// The epoch of the voters, as that process knows it.
     pub(crate) epoch: u64,
+    /// The time that the lease is to cover.
     pub(crate) span: Span,
 }
 
-/// When a request has left, by its sender's clock, and how long the promise is.
+/// The time that a lease covers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Span {
+    /// When the request was sent, by its sender's clock.
     pub(crate) asked: Duration,
+    /// The length of the lease.
     pub(crate) length: Duration,
 }
 
 impl Span {
-    /// Returns when it ends for its holder, whose clock may be slower than the voter's.
+    /// Returns when the lease ends for its holder. That is 3 % early, because the holder's clock may be slower than a voter's.
     fn end(self) -> Duration {
         self.asked.saturating_add(self.length * 31 / 32)
     }
 }
+/// The lease of this process.
 
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Lease {
-    /// The length to ask for, its lower limit, and when it was last needed.
+    /// The length that this process asks for.
     pub(crate) length: Duration,
+    /// The lower limit for `length`.
     least: Duration,
+    /// When the present `length` was last needed to cover a slow round trip.
     needed: Duration,
-    /// The latest promise of each voter in this epoch, and what a majority has promised.
-    promises: VecMap<u32, Span>,
+    /// The latest grant of each voter in this epoch.
+    grants: VecMap<u32, Span>,
+    /// The time that a majority of the voters has granted.
     held: Span,
     /// When to ask again.
     pub(crate) due: Duration,
@@ -62,7 +73,7 @@ impl Lease {
             length: LEASE_MIN,
             least: LEASE_MIN,
             needed: Duration::ZERO,
-            promises: VecMap::new(),
+            grants: VecMap::new(),
             held: Span::default(),
             due: Duration::ZERO,
         }
@@ -84,38 +95,40 @@ impl Lease {
         }
     }
 
-    /// A voter that restarts only knows the present length, so a shorter one also cuts the promises so far.
+    /// Sets the length to ask for. A shorter length also cuts the grants so far, because a voter that restarts only knows the present
+    /// length.
     fn set_length(&mut self, length: Duration) {
         self.length = length;
-        for span in self.promises.values_mut().chain([&mut self.held]) {
+        for span in self.grants.values_mut().chain([&mut self.held]) {
             span.length = span.length.min(length);
         }
     }
 
+    /// Doubles the length, because the lease was too short.
     pub(crate) fn grow(&mut self, now: Duration) {
         self.set_length((self.length * 2).min(GROWTH_MAX).max(self.least));
         self.needed = now;
     }
 
-    /// The voters have changed, so promises of before and after don't add up.
+    /// Forgets the grants so far, because the voters have changed. Grants from different epochs don't add up to a majority.
     pub(crate) fn on_epoch(&mut self) {
-        self.promises.clear();
+        self.grants.clear();
         self.due = Duration::ZERO;
     }
 
-    /// The process has another number.
+    /// Drops the lease, because the registry has given this process a new number.
     pub(crate) fn reset(&mut self) {
         self.on_epoch();
         self.held = Span::default();
     }
 
-    /// Returns the next request if it is due. `granted` is the longest promise that the voters make.
+    /// Returns the next request if it is due. `granted` is the longest lease that the voters grant to this process.
     pub(crate) fn ask(&mut self, now: Duration, granted: Duration) -> Option<Span> {
         if now < self.due {
             return None;
         }
-        let has_room = self.held.asked + self.length / 4 > now;
-        if now > self.needed + CALM && has_room && self.length > self.least {
+        let is_fresh = self.held.asked + self.length / 4 > now;
+        if now > self.needed + SHRINK_AFTER && is_fresh && self.length > self.least {
             self.set_length((self.length / 2).max(self.least));
             self.needed = now;
         }
@@ -126,7 +139,8 @@ impl Lease {
         })
     }
 
-    pub(crate) fn on_promise(
+    /// Records a voter's grant, and extends the lease if a majority has now granted more.
+    pub(crate) fn on_grant(
         &mut self,
         now: Duration,
         from: u32,
@@ -137,11 +151,11 @@ impl Lease {
             return;
         }
         span.length = span.length.min(self.length);
-        let known = self.promises.entry(from).or_insert(span);
+        let known = self.grants.entry(from).or_insert(span);
         if span.asked > known.asked {
             *known = span;
         }
-        let mut spans: Vec<Span> = self.promises.values().copied().collect();
+        let mut spans: Vec<Span> = self.grants.values().copied().collect();
         spans.sort_by_key(|it| Reverse(it.end()));
         let Some(majority) = spans.get(..=voters.len() / 2) else {
             return;
@@ -156,7 +170,7 @@ impl Lease {
         assert!(common.length <= self.length, "a lease is longer than asked");
         self.held = common;
         let needed = now.saturating_sub(span.asked) * ROUND_TRIPS;
-        // The requests that have waited out one pause count once.
+        // All requests that were delayed by the same pause lengthen the lease only once.
         if span.asked < self.needed {
             return;
         }

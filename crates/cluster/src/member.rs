@@ -1,4 +1,7 @@
-//! One process: what its program wants, what it owns, and its part in the leases of the others.
+//! A [`Member`]: one process's part in the cluster.
+//!
+//! It compares what its program wants with the registry, and returns the commands that the registry lacks. It renews its own lease, and
+//! gives the program its items while that lease lasts. As a voter, it also grants leases to the other processes.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::string::String;
@@ -9,9 +12,9 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
-use crate::group::Offer;
+use crate::grants::Grants;
+use crate::group::Candidacy;
 use crate::lease::{Datagram, Lease};
-use crate::promises::Promises;
 use crate::registry::{Command, Profile, Registry};
 
 /// If a backup has higher tokens than the time of day explains, tokens jump by a multiple of this: about a year in microseconds. That
@@ -24,16 +27,16 @@ const TOKEN_JUMP: u64 = 1 << 45;
 pub enum Output {
     /// Send this datagram to a node. It may be lost, repeated or late.
     Send(u32, Datagram),
-    /// The program may use an item, until [`Member::valid_until`] or [`Output::Lost`]. Tokens come in ascending order.
+    /// The program may use an item, until [`Member::valid_until`] or [`Output::Lost`]. Fencing tokens come in ascending order.
     Won {
         /// The item's group.
         group: String,
-        /// Its name there.
+        /// The item's name within the group.
         key: Vec<u8>,
-        /// The token.
+        /// The fencing token of this ownership.
         token: u64,
     },
-    /// The item with this token is to go elsewhere. Call [`Member::let_go`] once the program no longer uses it.
+    /// The item with this fencing token is to move to another node. Call [`Member::release`] once the program no longer uses it.
     Recalled(u64),
     /// The program must no longer use the item with this token.
     Lost(u64, Loss),
@@ -43,40 +46,46 @@ pub enum Output {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Loss {
-    /// Its program has let go, resigned or left.
-    LetGo,
-    /// Its program hasn't let go in time.
+    /// The program has released the item, has resigned, or is leaving.
+    Released,
+    /// The item was recalled, and the program hasn't released it within its grace period.
     Taken,
-    /// Its lease has run out, or the others have given it up.
+    /// The process's lease has run out, or the voters have given the process up.
     Lapsed,
-    /// Its program has hung.
+    /// The program has stopped sending heartbeats.
     Hung,
 }
 
 impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::LetGo => "it has let go",
-            Self::Taken => "it was asked to let go, and hasn't in time",
+            Self::Released => "it has released it",
+            Self::Taken => "it was asked to release it, and didn't in time",
             Self::Lapsed => "no majority of the voters has renewed its lease in time",
             Self::Hung => "its program hangs",
         })
     }
 }
+/// What the program wants to own in one group.
 
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-struct Wish {
+struct WantedGroup {
+    /// The number of this candidacy among all candidacies of the process.
     version: u64,
-    offer: Offer,
+    /// The items that the program is ready to own.
+    candidacy: Candidacy,
+    /// The time that the program has to release an item after a recall.
     grace: Duration,
 }
 
-/// An item that the program may use, and when that ends if it is recalled.
+/// An item that the program may use.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Held {
+    /// The item's group.
     group: String,
+    /// When the item is taken from the program; `None` unless the item has been recalled.
     deadline: Option<Duration>,
 }
 
@@ -84,29 +93,41 @@ struct Held {
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Member {
+    /// This node's id.
     me: u32,
+    /// A random number by which this process finds itself in the registry.
     nonce: u64,
+    /// What this process tells the other processes about itself.
     profile: Profile,
-    wishes: VecMap<String, Wish>,
+    /// The program's candidacies, by group.
+    wanted: VecMap<String, WantedGroup>,
+    /// The number of candidacies so far, which is the version of the latest.
     versions: u64,
+    /// True once the program has asked to leave the cluster.
     is_leaving: bool,
-    /// True while the program hangs. Its offers are withdrawn meanwhile.
+    /// True while the program hangs. Its candidacies are withdrawn meanwhile.
     is_hung: bool,
     /// The highest token in a backup that this process has restored; 0 if there is none.
     restored_token: u64,
-    /// The registry as it was when this node last served, its voters, and this process's number in it.
+    /// The registry as it was when this node's replica was last up to date.
     registry: Option<Arc<Registry>>,
+    /// The voters in that registry.
     voters: BTreeSet<u32>,
+    /// This process's number in that registry; `None` until it has joined, and after it was given up.
     process: Option<u64>,
-    /// The nodes that share the registry's commands; `None` while this node's copy may be behind.
+    /// The nodes that follow the registry's present term; `None` while this node's copy may be behind.
     members: Option<BTreeSet<u32>>,
-    /// The tokens that the registry gives this process, and true for those that are recalled.
+    /// The fencing tokens of the items that the registry assigns to this process, each with true if the item is recalled.
     owned: VecMap<u64, bool>,
-    /// Those that the program has, and the highest that it has ever had.
+    /// The items that the program may use now, by fencing token.
     held: VecMap<u64, Held>,
+    /// The highest fencing token that has been considered for the program. No token is given to the program twice.
     issued: u64,
+    /// This process's own lease.
     lease: Lease,
-    promises: Promises,
+    /// The leases that this node has granted as a voter.
+    grants: Grants,
+    /// The outputs that the caller hasn't polled yet.
     outputs: VecDeque<Output>,
 }
 
@@ -116,9 +137,9 @@ impl Member {
         Self {
             me,
             nonce,
-            promises: Promises::new(me, profile.disk, now),
+            grants: Grants::new(me, profile.disk, now),
             profile,
-            wishes: VecMap::new(),
+            wanted: VecMap::new(),
             versions: 0,
             is_leaving: false,
             is_hung: false,
@@ -161,7 +182,8 @@ impl Member {
         self.is_hung
     }
 
-    /// The program has restored a backup from a cluster whose tokens had reached this number. All further tokens are to be higher.
+    /// Records that the program has restored a backup from a cluster whose fencing tokens had reached `token`. All further tokens will be
+    /// higher.
     pub fn on_restore(&mut self, token: u64) {
         self.restored_token = self.restored_token.max(token);
     }
@@ -181,54 +203,55 @@ impl Member {
         self.lease.set_least(least);
     }
 
-    /// Returns true if it has made an offer in any group.
-    pub fn has_offers(&self) -> bool {
-        !self.wishes.is_empty()
+    /// Returns true if this process is a candidate in any group.
+    pub fn is_candidate(&self) -> bool {
+        !self.wanted.is_empty()
     }
 
-    /// Returns the offer in a group, unless the program hangs.
-    fn wish(&self, group: &str) -> Option<&Wish> {
-        self.wishes.get(group).filter(|_| !self.is_hung)
+    /// Returns the program's candidacy in a group, unless the program hangs.
+    fn wanted_in(&self, group: &str) -> Option<&WantedGroup> {
+        self.wanted.get(group).filter(|_| !self.is_hung)
     }
 
-    /// Offers to own items of a group, in place of an earlier offer. After a recall, the program has `grace` to let go.
-    pub fn offer(&mut self, group: String, offer: Offer, grace: Duration) {
+    /// Makes this process a candidate for items of a group, replacing an earlier candidacy. After a recall, the program has `grace` to
+    /// release the item.
+    pub fn set_candidacy(&mut self, group: String, candidacy: Candidacy, grace: Duration) {
         self.versions += 1;
         let version = self.versions;
-        self.wishes.insert(
+        self.wanted.insert(
             group,
-            Wish {
+            WantedGroup {
                 version,
-                offer,
+                candidacy,
                 grace,
             },
         );
     }
 
-    /// Withdraws an offer, and lets go of the group's items.
+    /// Withdraws the candidacy in a group, and releases the group's items.
     pub fn resign(&mut self, group: &str) {
-        self.wishes.remove(group);
-        self.lose(Loss::LetGo, |_, held| held.group == group);
+        self.wanted.remove(group);
+        self.lose(Loss::Released, |_, held| held.group == group);
     }
 
-    /// The program no longer uses the item with this token.
-    pub fn let_go(&mut self, token: u64) {
-        self.lose(Loss::LetGo, |held, _| held == token);
+    /// Releases the item with this fencing token, which the program no longer uses.
+    pub fn release(&mut self, token: u64) {
+        self.lose(Loss::Released, |held, _| held == token);
     }
 
-    /// Lets go of everything for good.
+    /// Releases all items for good.
     pub fn leave(&mut self) {
         self.is_leaving = true;
-        self.wishes.clear();
-        self.lose(Loss::LetGo, |_, _| true);
+        self.wanted.clear();
+        self.lose(Loss::Released, |_, _| true);
     }
 
-    /// Returns true if nobody waits for this process, or nobody can be told.
+    /// Returns true once the registry has recorded that this process is leaving, or if the registry can't be told.
     pub fn has_left(&self) -> bool {
         self.is_leaving && (self.process.is_none() || self.members.is_none())
     }
 
-    /// This node's copy of the registry has all that was committed when these members last changed.
+    /// Passes an up-to-date copy of the registry: it has all that was committed when `members` last changed.
     pub fn on_registry(&mut self, now: Duration, registry: Arc<Registry>, members: BTreeSet<u32>) {
         let mut running = registry
             .processes
@@ -250,21 +273,21 @@ impl Member {
         let own = owners.filter(|it| Some(it.process) == process);
         let owned: VecMap<_, _> = own.map(|it| (it.token, it.is_recalled)).collect();
         self.lose(Loss::Lapsed, |token, _| !owned.contains_key(&token));
-        self.promises.on_registry(&registry);
+        self.grants.on_registry(&registry);
         (self.owned, self.voters) = (owned, registry.voters());
         (self.registry, self.members) = (Some(registry), Some(members));
         self.on_timeout(now);
     }
 
-    /// This node's copy of the registry may fall behind, until the next [`Member::on_registry`]. Leases go on.
-    pub fn on_break(&mut self) {
+    /// Reports that this node's copy of the registry may fall behind, until the next [`Member::on_registry`]. Leases are still renewed.
+    pub fn on_registry_outdated(&mut self) {
         self.members = None;
     }
 
-    /// Returns the nodes that own something, but have let this voter's promise run out. The caller should find out whether they still
-    /// run, and otherwise leave them out of the members. A ring would wait much longer for a paused node.
+    /// Returns the nodes that own something, but have let this voter's grant run out. The caller should find out whether they still run,
+    /// and otherwise remove them from the members. The ring would wait much longer for a paused node.
     pub fn overdue(&self, now: Duration) -> BTreeSet<u32> {
-        let owners = self.registry.iter().flat_map(|it| self.promises.owners(it));
+        let owners = self.registry.iter().flat_map(|it| self.grants.owners(it));
         owners
             .filter(|(_, at)| *at <= now)
             .map(|(node, _)| node)
@@ -278,21 +301,22 @@ impl Member {
         self.issue(now);
     }
 
+    /// Handles a grant for this process, or answers another process's request.
     fn receive(&mut self, now: Duration, from: u32, datagram: Datagram) {
         let Some(registry) = &self.registry else {
             return;
         };
-        if let Some(disk) = datagram.promised_by {
+        if let Some(disk) = datagram.granted_by {
+            // A grant only counts for the present process and epoch, and from the disk that has the vote.
             if (Some(datagram.process), datagram.epoch) == (self.process, registry.epoch)
                 && registry.has_vote(from, disk)
             {
-                self.lease
-                    .on_promise(now, from, datagram.span, &self.voters);
+                self.lease.on_grant(now, from, datagram.span, &self.voters);
             }
         } else if self.members.as_ref().is_none_or(|it| it.contains(&from))
-            && let Some(promise) = self.promises.answer(now, from, datagram, registry)
+            && let Some(grant) = self.grants.answer(now, from, datagram, registry)
         {
-            self.send(now, from, promise);
+            self.send(now, from, grant);
         }
     }
 
@@ -311,17 +335,17 @@ impl Member {
             (!self.owned.is_empty()).then_some(self.lease.due),
             (!self.held.is_empty()).then_some(self.lease.end()),
             self.held.values().filter_map(|it| it.deadline).min(),
-            known.and_then(|(registry, members)| self.promises.next(now, registry, members)),
+            known.and_then(|(registry, members)| self.grants.next(now, registry, members)),
         ];
         times.into_iter().flatten().min()
     }
 
-    /// The deadline of [`Member::poll_timeout`] has passed.
+    /// Handles expired leases and recalls, and renews the lease if that is due.
     pub fn on_timeout(&mut self, now: Duration) {
         self.expire(now);
         for (token, held) in &mut self.held {
             if self.owned[token] && held.deadline.is_none() {
-                let grace = self.wishes.get(&held.group).map(|it| it.grace);
+                let grace = self.wanted.get(&held.group).map(|it| it.grace);
                 held.deadline = Some(now.saturating_add(grace.unwrap_or_default()));
                 self.outputs.push_back(Output::Recalled(*token));
             }
@@ -336,7 +360,7 @@ impl Member {
                     now,
                     voter,
                     Datagram {
-                        promised_by: None,
+                        granted_by: None,
                         process,
                         epoch,
                         span,
@@ -347,6 +371,7 @@ impl Member {
         self.issue(now);
     }
 
+    /// Takes from the program all items if the lease has ended, and the recalled items whose grace period is over.
     fn expire(&mut self, now: Duration) {
         if !self.held.is_empty() && now >= self.lease.end() {
             self.lose(Loss::Lapsed, |_, _| true);
@@ -367,7 +392,7 @@ impl Member {
         });
     }
 
-    /// Gives the program the items that are new.
+    /// Gives the program its newly assigned items, provided that the lease is likely to last.
     fn issue(&mut self, now: Duration) {
         let is_news = self
             .owned
@@ -391,7 +416,9 @@ impl Member {
             self.issued = owner.token;
             // A token that doesn't exceed the highest token of a restored backup is kept from the program. `Command::RaiseTokens` is
             // about to recall the item, and the item's next owner gets a higher token.
-            if !owner.is_recalled && self.wish(group).is_some() && owner.token > self.restored_token
+            if !owner.is_recalled
+                && self.wanted_in(group).is_some()
+                && owner.token > self.restored_token
             {
                 self.held.insert(
                     owner.token,
@@ -421,7 +448,7 @@ impl Member {
             );
             assert!(*token <= self.issued, "an item was never issued");
             assert!(
-                self.wish(&held.group).is_some(),
+                self.wanted_in(&held.group).is_some(),
                 "the program has an item that it doesn't want"
             );
         }
@@ -431,13 +458,14 @@ impl Member {
         );
     }
 
-    /// Returns what the registry lacks. Apply these commands in order, and call this again after the next [`Member::on_registry`].
-    /// `floor` is a number that rises with the time of day.
-    pub fn commands(&mut self, now: Duration, floor: u64) -> Vec<Command> {
+    /// Returns the commands that the registry lacks. Apply them in order, and call this again after the next [`Member::on_registry`].
+    ///
+    /// `token_min` is a lower bound for new fencing tokens that rises with the time of day.
+    pub fn commands(&mut self, now: Duration, token_min: u64) -> Vec<Command> {
         let (Some(registry), Some(members)) = (&self.registry, &self.members) else {
             return Vec::new();
         };
-        let mut commands = self.promises.reports(now, registry, members);
+        let mut commands = self.grants.reports(now, registry, members);
         if self.is_leaving {
             commands.extend(self.process.map(Command::Leave));
             return commands;
@@ -448,7 +476,7 @@ impl Member {
             commands.push(Command::Join {
                 node,
                 nonce,
-                floor,
+                token_min,
                 lease,
                 profile: self.profile.clone(),
             });
@@ -458,29 +486,32 @@ impl Member {
         };
         let above = self.restored_token;
         if registry.last_token() <= above {
-            // The new floor is the time of day plus a multiple of `TOKEN_JUMP`, and so rises with the clock. If the same backup is
+            // The new lower bound is the time of day plus a multiple of `TOKEN_JUMP`, and so rises with the clock. If the same backup is
             // restored again later, the later cluster's tokens are therefore higher than the present cluster's tokens.
-            let jumps = above.checked_sub(floor).map_or(0, |it| it / TOKEN_JUMP + 2);
-            let floor = floor.saturating_add(jumps.saturating_mul(TOKEN_JUMP));
-            commands.push(Command::RaiseTokens { above, floor });
+            let jumps = above
+                .checked_sub(token_min)
+                .map_or(0, |it| it / TOKEN_JUMP + 2);
+            let token_min = token_min.saturating_add(jumps.saturating_mul(TOKEN_JUMP));
+            commands.push(Command::RaiseTokens { above, token_min });
         }
-        let offered =
+        let recorded_version =
             |group: &str| Some(registry.groups.get(group)?.candidates.get(&node)?.version);
         let withdrawn = registry
             .groups
             .keys()
-            .filter(|it| !self.wishes.contains_key(*it));
-        for group in self.wishes.keys().chain(withdrawn) {
-            let wish = self.wish(group);
-            if offered(group) != wish.map(|it| it.version) {
-                let offer = wish.map(|it| (it.version, it.offer.clone()));
-                commands.push(Command::Offer {
+            .filter(|it| !self.wanted.contains_key(*it));
+        for group in self.wanted.keys().chain(withdrawn) {
+            let wish = self.wanted_in(group);
+            if recorded_version(group) != wish.map(|it| it.version) {
+                let candidacy = wish.map(|it| (it.version, it.candidacy.clone()));
+                commands.push(Command::Candidacy {
                     process,
                     group: group.clone(),
-                    offer,
+                    candidacy,
                 });
             }
         }
+        // An item is released in the registry once the program has lost it, or if it was recalled before the program got it.
         let is_over = |(token, is_recalled): &(&u64, &bool)| {
             !self.held.contains_key(token) && (**is_recalled || **token <= self.issued)
         };

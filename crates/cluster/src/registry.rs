@@ -1,4 +1,8 @@
-//! The replicated state: the peers, their processes, and the groups of items.
+//! The [`Registry`]: the replicated state of an embedded cluster, with its peers, their processes, and the owners of leaderships and
+//! shards.
+//!
+//! Every node applies the same [`Command`]s in the same order. After each command, the registry takes all steps that have become possible:
+//! it changes a voter, forgets lapsed processes, and assigns free items.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -8,32 +12,33 @@ use core::time::Duration;
 use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
-use crate::group::{Group, Offer, Owner};
+use crate::group::{Candidacy, Group, Owner};
 
 /// The most replicas that a cluster remembers.
 pub const REPLICAS_MAX: usize = 4096;
 
-/// What a peer is to the cluster.
+/// A peer's role in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Role {
-    /// It was added, and becomes a voter once it runs.
+    /// The peer has been added, and becomes a voter once it runs.
     Learner,
-    /// It votes, and may own items.
+    /// The peer votes, and may own items.
     Voter,
-    /// It was removed, and votes until the cluster can do without it.
+    /// The peer has been removed, but still votes until the remaining voters have a running majority.
     Leaving,
 }
 
 /// A node that the cluster has agreed on.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Peer {
-    /// Its host and port; empty if a file says where it is.
+    /// The peer's host and port; empty if corosync.conf has its address.
     pub address: String,
-    /// Whether it votes.
+    /// Whether the peer votes.
     pub role: Role,
-    /// The identity of its disk; `None` until it has run.
+    /// The identity of the peer's disk; `None` until the peer has run.
     pub disk: Option<u64>,
-    /// The peers with which it would found a cluster after losing its disk; empty if it only founds one on request, or hasn't run yet.
+    /// The nodes with which the peer would found a new cluster after losing its disk. Empty if it only founds a cluster on request, or
+    /// hasn't run yet.
     listed: BTreeSet<u32>,
 }
 
@@ -51,38 +56,42 @@ impl Peer {
 /// What a process tells the others about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Profile {
-    /// As [`Peer::address`].
+    /// The process's host and port, as in [`Peer::address`].
     pub address: String,
-    /// The peers that it was started with.
+    /// The peers that the process was started with.
     pub listed: BTreeSet<u32>,
-    /// True if it would found a cluster with these peers, without an operator's request, once all of them had lost their disks.
+    /// True if the process would found a cluster with the `listed` peers, without an operator's request, once all of them had lost their
+    /// disks.
     pub founds_by_itself: bool,
-    /// The identity of its disk.
+    /// The identity of the process's disk.
     pub disk: u64,
-    /// A fingerprint of its newest key.
+    /// A fingerprint of the process's newest key.
     pub key: u32,
-    /// Its program's own data.
+    /// Arbitrary data that the program publishes to the other members.
     pub data: Vec<u8>,
 }
 
 /// The record that one of the program's replicas exists. It keeps a majority of empty logs from creating the replica a second time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct CreatedReplica {
-    /// The random number that all its logs share.
+    /// The random number that all logs of the replica share.
     pub history: u64,
-    /// Its first voters, each with the identity of its log; `None` for a voter that was absent.
+    /// The replica's first voters, each with the identity of its disk; `None` for a voter that was absent.
     pub voters: Vec<(u32, Option<u64>)>,
 }
+/// One run of a node's program, from its start until it leaves or is given up.
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Process {
+    /// The process's node.
     pub(crate) node: u32,
-    /// Its own random number, by which it finds itself.
+    /// The random number by which the process recognises its own record.
     pub(crate) nonce: u64,
+    /// What the process has said about itself.
     pub(crate) profile: Profile,
-    /// No promise to it is longer.
+    /// The longest lease that a voter grants to the process.
     pub(crate) lease: Duration,
-    /// Once it is given up: the nodes whose promises to it have ended.
+    /// `None` while the process runs. Once it is given up, the voters that have reported the end of their grants to it.
     pub(crate) lapsed: Option<BTreeSet<u32>>,
 }
 
@@ -90,30 +99,37 @@ pub(crate) struct Process {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum Command {
-    /// A node has a new process, or its process has something new to tell. Its earlier processes are given up. Tokens go on from `floor`
-    /// at least, so that they even rise after all state was lost.
+    /// A node has a new process, or its process has a new profile or lease length. The node's earlier processes are given up.
     Join {
+        /// The process's node.
         node: u32,
+        /// The random number that identifies the process.
         nonce: u64,
-        floor: u64,
+        /// A lower bound for new fencing tokens, from the time of day. Tokens thus rise even after all state was lost.
+        token_min: u64,
+        /// The length of the leases that the process asks for.
         lease: Duration,
+        /// What the process says about itself.
         profile: Profile,
     },
-    /// This process has let go of everything, and ends.
+    /// The process with this number has released everything, and ends.
     Leave(u64),
-    /// The promises of node `by`, with this disk, to a process have ended, and it makes no more.
+    /// The grants of voter `by`, with this `disk`, to a `process` have ended, and the voter makes no more.
     Lapsed { process: u64, by: u32, disk: u64 },
-    /// The promises that node `by`, with this disk, has made before this epoch have ended.
-    Seen { epoch: u64, by: u32, disk: u64 },
-    /// A process replaces its offer in a group, which it has numbered, or withdraws it.
-    Offer {
+    /// The grants that voter `by`, with this `disk`, made before this `epoch` have ended.
+    EarlierGrantsEnded { epoch: u64, by: u32, disk: u64 },
+    /// A process replaces or withdraws its candidacy in a group.
+    Candidacy {
+        /// The registry's number for the process.
         process: u64,
+        /// The group's name.
         group: String,
-        offer: Option<(u64, Offer)>,
+        /// The candidacy with its version; `None` to withdraw.
+        candidacy: Option<(u64, Candidacy)>,
     },
-    /// The owner has let go of the items with these tokens.
+    /// The owners have released the items with these fencing tokens.
     Release(BTreeSet<u64>),
-    /// The item with this token is to go to another node.
+    /// The item with this fencing `token` is to move to node `to`.
     HandOver { token: u64, to: u32 },
     /// A node becomes a peer, or gets another address.
     AddPeer(u32, String),
@@ -121,46 +137,53 @@ pub enum Command {
     RemovePeer(u32),
     /// An operator says that all other voters are gone for good.
     Force(BTreeSet<u32>),
-    /// A replica is created, unless its record has another history than `replaces`.
+    /// Records that one of the program's replicas exists.
     CreateReplica {
+        /// The replica's name.
         name: String,
+        /// The history of the record that is replaced, or `None` for a new replica. The command does nothing if that doesn't match.
         replaces: Option<u64>,
+        /// The new record.
         replica: CreatedReplica,
     },
-    /// A backup was restored from a cluster whose tokens had reached `above`. Unless this cluster's tokens are higher, they go on from
-    /// `floor`, and all items get new tokens.
-    RaiseTokens { above: u64, floor: u64 },
+    /// A backup was restored from a cluster whose fencing tokens had reached `above`. Unless this cluster's tokens are already higher, they
+    /// continue from `token_min`, and all items get new tokens.
+    RaiseTokens { above: u64, token_min: u64 },
 }
 
 /// Why a [`Command`] has changed nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Refusal {
-    /// This peer already has the address.
+    /// The given peer already has the address.
     AddressTaken(u32),
-    /// Without this node, no majority of the voters would run.
+    /// Without the given node, no majority of the voters would be running.
     Needed(u32),
-    /// This node is no candidate for the item, or the item has another owner by now.
+    /// The given node is no candidate for the item, or the item has another owner by now.
     NoCandidate(u32),
-    /// This node and all on its list have the same old list, and would no longer be a majority. If these nodes lost their disks, they would
-    /// found a second cluster beside the first.
+    /// The given node and all nodes on its list were started with the same short list of peers, which would no longer be a majority of the
+    /// cluster. If these nodes lost their disks, they would found a second cluster beside the first.
     Outgrown(u32),
 }
 
 /// Who belongs to the cluster, and who owns what. All nodes apply the same [`Command`]s to it, in one order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Registry {
+    /// The nodes of the cluster, by id.
     peers: VecMap<u32, Peer>,
-    /// The number of changes of the voters, and the nodes whose promises from before the last one have ended.
+    /// The number of changes of the voters so far.
     pub(crate) epoch: u64,
-    pub(crate) seen: BTreeSet<u32>,
-    /// The voters whose disks have changed since the voters last settled. Their reports say nothing about their old disks' promises.
+    /// The voters that have reported the end of all their grants from before the present epoch.
+    pub(crate) epoch_confirmed_by: BTreeSet<u32>,
+    /// The voters whose disks have changed since the last epoch was confirmed. Their reports say nothing about the grants of their old
+    /// disks.
     replaced: BTreeSet<u32>,
     /// The program's replicas, by name.
     replicas: VecMap<String, CreatedReplica>,
-    /// By number. A process that joins again gets another.
+    /// The processes, by number. A process that was given up and joins again gets a new number.
     pub(crate) processes: VecMap<u64, Process>,
+    /// The leaderships and the sets of shards, by name.
     pub(crate) groups: VecMap<String, Group>,
-    /// The last token, or number of a process.
+    /// The last fencing token that was given out. The numbers of processes come from the same counter.
     token: u64,
 }
 
@@ -179,7 +202,7 @@ impl Registry {
         }
         Self {
             peers,
-            seen,
+            epoch_confirmed_by: seen,
             ..Self::default()
         }
     }
@@ -201,10 +224,10 @@ impl Registry {
         peer.is_some_and(|it| it.role != Role::Learner && it.disk == Some(disk))
     }
 
-    /// Returns true if the reports of these nodes show that no lease is left.
+    /// Returns true if reports from these voters prove that no lease is left.
     pub fn is_quorum(&self, nodes: &BTreeSet<u32>) -> bool {
         let voters = self.voters();
-        // If no majority has kept its disks, as in a pair, then the reports of all voters are the most that can be had.
+        // If no majority has kept its disks, as in a cluster of two, the reports of all voters are the most that can be had.
         is_majority(&(nodes - &self.replaced), &voters) || voters.is_subset(nodes)
     }
 
@@ -244,9 +267,9 @@ impl Registry {
         })
     }
 
-    /// Returns true if the voters may change again.
+    /// Returns true if no lease from before the present epoch is left, so that the voters may change again.
     pub(crate) fn is_settled(&self) -> bool {
-        self.is_quorum(&self.seen)
+        self.is_quorum(&self.epoch_confirmed_by)
     }
 
     /// Applies a command.
@@ -270,11 +293,11 @@ impl Registry {
             Command::Join {
                 node,
                 nonce,
-                floor,
+                token_min,
                 lease,
                 profile,
             } => {
-                self.token = self.token.max(floor);
+                self.token = self.token.max(token_min);
                 self.join(Process {
                     node,
                     nonce,
@@ -284,28 +307,29 @@ impl Registry {
                 });
             }
             Command::Leave(process) => self.forget(process),
-            Command::Lapsed { by, disk, .. } | Command::Seen { by, disk, .. }
+            Command::Lapsed { by, disk, .. } | Command::EarlierGrantsEnded { by, disk, .. }
                 if !self.has_vote(by, disk) => {}
             Command::Lapsed { process, by, .. } => {
                 if let Some(process) = self.processes.get_mut(&process) {
                     process.lapsed.get_or_insert_default().insert(by);
                 }
             }
-            Command::Seen { epoch, by, .. } => {
-                self.seen.extend((epoch == self.epoch).then_some(by));
+            Command::EarlierGrantsEnded { epoch, by, .. } => {
+                self.epoch_confirmed_by
+                    .extend((epoch == self.epoch).then_some(by));
             }
-            Command::Offer {
+            Command::Candidacy {
                 process,
                 group,
-                offer,
+                candidacy,
             } if self.is_running(process) => {
                 let node = self.processes[&process].node;
                 self.groups
                     .entry(group)
                     .or_default()
-                    .offer(node, process, offer);
+                    .set_candidacy(node, process, candidacy);
             }
-            Command::Offer { .. } => {}
+            Command::Candidacy { .. } => {}
             Command::Release(tokens) => {
                 for group in self.groups.values_mut() {
                     group.release(|owner| tokens.contains(&owner.token));
@@ -325,7 +349,7 @@ impl Registry {
                 replaces,
                 replica,
             } => self.create_replica(name, replaces, replica),
-            Command::RaiseTokens { above, floor } => self.raise_tokens(above, floor),
+            Command::RaiseTokens { above, token_min } => self.raise_tokens(above, token_min),
         }
         Ok(())
     }
@@ -337,9 +361,9 @@ impl Registry {
         }
     }
 
-    fn raise_tokens(&mut self, above: u64, floor: u64) {
+    fn raise_tokens(&mut self, above: u64, token_min: u64) {
         if self.token <= above {
-            self.token = self.token.max(floor);
+            self.token = self.token.max(token_min);
             self.groups.values_mut().for_each(Group::recall_all);
         }
     }
@@ -347,9 +371,10 @@ impl Registry {
     /// Begins an epoch, because the voters or their disks have changed.
     fn begin_epoch(&mut self) {
         self.epoch += 1;
-        self.seen.clear();
+        self.epoch_confirmed_by.clear();
     }
 
+    /// Records a process, or updates its record. An earlier process of the same node is given up.
     fn join(&mut self, new: Process) {
         if let Some(peer) = self.peers.get_mut(&new.node) {
             let profile = &new.profile;
@@ -373,6 +398,7 @@ impl Registry {
         self.processes.insert(self.token, new);
     }
 
+    /// Removes a process, and frees its items.
     fn forget(&mut self, process: u64) {
         self.processes.remove(&process);
         for group in self.groups.values_mut() {
@@ -409,8 +435,9 @@ impl Registry {
         Ok(())
     }
 
-    /// Returns a peer whose list could found a cluster, although that list is no majority of this cluster with the new node. A first start
-    /// needs all listed nodes with the same list, so one restart with a longer list ends the danger.
+    /// Returns a peer whose list of first peers could found a cluster, although that list would be no majority of this cluster once node
+    /// `new` is added. A first start needs all listed nodes with the same list, so restarting one of them with a longer list ends the
+    /// danger.
     fn outgrown_by(&self, new: u32) -> Option<u32> {
         let all: BTreeSet<u32> = self.peers.keys().copied().chain([new]).collect();
         let can_found = |list: &BTreeSet<u32>| {
@@ -424,14 +451,15 @@ impl Registry {
         found.map(|(node, _)| *node)
     }
 
-    fn can_do_without(&self, node: u32) -> bool {
+    /// Returns true if a majority of the remaining voters would be running without this node.
+    fn has_majority_without(&self, node: u32) -> bool {
         let running = self.running().map(|(_, node, _)| node).collect();
         is_majority(&running, &(&self.voters() - &BTreeSet::from([node])))
     }
 
     fn remove_peer(&mut self, node: u32) -> Result<(), Refusal> {
         let stays = |(other, peer): (&u32, &Peer)| *other != node && peer.role == Role::Voter;
-        let is_spare = self.can_do_without(node) && self.peers.iter().any(stays);
+        let is_spare = self.has_majority_without(node) && self.peers.iter().any(stays);
         match self.peers.get_mut(&node) {
             Some(peer) if peer.role == Role::Learner => drop(self.peers.remove(&node)),
             Some(_) if !is_spare => return Err(Refusal::Needed(node)),
@@ -441,6 +469,7 @@ impl Registry {
         Ok(())
     }
 
+    /// Replaces the peers by these voters, at an operator's request.
     fn force(&mut self, voters: &BTreeSet<u32>) {
         let peer = |node: &u32| {
             let known = self.peers.get(node).cloned();
@@ -481,13 +510,14 @@ impl Registry {
         );
     }
 
-    /// Takes all steps that have become possible.
+    /// Takes all steps that have become possible: changes a voter, forgets lapsed processes, and rebalances the groups.
     fn settle(&mut self) {
         if self.is_settled() {
             self.replaced.clear();
             self.change_voter();
         }
         let owners: BTreeSet<u64> = self.owned().map(|(.., owner)| owner.process).collect();
+        // A process that was given up is forgotten once its lease has provably ended, or at once if it owns nothing.
         let is_over = |(number, it): &(&u64, &Process)| {
             let lapsed = it.lapsed.as_ref();
             lapsed.is_some_and(|by| self.is_quorum(by) || !owners.contains(number))
@@ -516,14 +546,14 @@ impl Registry {
                 .map(|(node, it)| (*node, it.process))
                 .collect::<Vec<_>>()
             {
-                group.offer(node, process, None);
+                group.set_candidacy(node, process, None);
             }
             group.settle(may_own, &mut self.token);
             !group.items.is_empty() || !group.candidates.is_empty()
         });
     }
 
-    /// Lets a learner that runs vote, or else lets a leaving voter go.
+    /// Makes one change of the voters: promotes a learner that runs, or else removes a leaving voter.
     fn change_voter(&mut self) {
         let has_role = |node: &u32, role| self.peers.get(node).is_some_and(|it| it.role == role);
         let learner = self
@@ -534,7 +564,7 @@ impl Registry {
             .peers
             .keys()
             .copied()
-            .find(|it| has_role(it, Role::Leaving) && self.can_do_without(*it));
+            .find(|it| has_role(it, Role::Leaving) && self.has_majority_without(*it));
         if let Some(peer) = learner.and_then(|node| self.peers.get_mut(&node)) {
             assert!(peer.disk.is_some(), "a learner that runs has a disk");
             peer.role = Role::Voter;
@@ -557,12 +587,12 @@ mod tests {
             founds_by_itself: true,
             ..Profile::default()
         };
-        let (nonce, floor, lease) = (last_listed.into(), 0, Duration::ZERO);
+        let (nonce, token_min, lease) = (last_listed.into(), 0, Duration::ZERO);
         registry
             .apply(Command::Join {
                 node,
                 nonce,
-                floor,
+                token_min,
                 lease,
                 profile,
             })

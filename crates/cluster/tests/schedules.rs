@@ -1,18 +1,20 @@
-//! Members under random faults, on a model of the replicated log. `RINGWRIGHT_SCHEDULES` sets their number, `RINGWRIGHT_SEED` replays one.
+//! Runs cluster members under random faults on a model of the replicated log, and checks that no item ever has two owners.
+//! `RINGWRIGHT_SCHEDULES` sets the number of schedules, and `RINGWRIGHT_SEED` replays a single schedule.
 //!
-//! The model allows all that a linearizable log does: commands commit late or twice, and nodes learn of them late, also while they believe
-//! that they serve. Datagrams are lost, repeated and late; clocks are wrong by 1 %; processes pause and restart; the voters change.
+//! The model does everything that a linearizable log may do: commands commit late or twice, and nodes learn of commands late, even while
+//! they believe that they are serving. Datagrams are lost, duplicated and delayed. Clocks are wrong by 1 %, processes pause and restart,
+//! and the set of voters changes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Command, Datagram, Member, Offer, Output, Piece, Profile, Registry};
+use ringwright_cluster::{Candidacy, Command, Datagram, Member, Output, Profile, Registry, Shard};
 
 const NODES: u32 = 6;
 const SHARDS: u8 = 4;
 const STEP: Duration = Duration::from_millis(25);
-const STORM_STEPS: u32 = 300;
+const FAULT_STEPS: u32 = 300;
 const CALM_STEPS_MAX: u32 = 4000;
 
 struct Random(u64);
@@ -27,16 +29,17 @@ impl Random {
     }
 }
 
-struct Host {
+struct ModelNode {
     member: Member,
-    /// Its clock runs at this many hundredths of the true rate.
+    /// The speed of the node's clock, in percent of the true rate.
     rate: u32,
     paused_until: Duration,
-    /// Hosts on the same side reach each other. Only side 0 commits, and only hosts there that aren't deaf learn of it.
+    /// The node's side of a network partition. Only side 0 can commit commands, and only its nodes that can receive learn of them.
     side: u32,
-    is_deaf: bool,
-    /// The commands under way, and how many committed ones it has seen.
+    is_send_only: bool,
+    /// The commands that the node has proposed and that are not yet committed.
     pending: VecDeque<Command>,
+    /// The number of committed commands that the node has seen.
     applied: usize,
     held: BTreeMap<u64, (String, Vec<u8>)>,
 }
@@ -46,10 +49,10 @@ struct World {
     now: Duration,
     registry: Arc<Registry>,
     committed: usize,
-    hosts: BTreeMap<u32, Host>,
+    hosts: BTreeMap<u32, ModelNode>,
     flights: Vec<(Duration, u32, u32, Datagram)>,
     delay_max: u32,
-    /// The last token of each item.
+    /// The latest fencing token of each item.
     tokens: BTreeMap<(String, Vec<u8>), u64>,
 }
 
@@ -82,28 +85,28 @@ impl World {
         };
         let mut member = Member::new(self.now * rate / 100, node, nonce, profile);
         for (group, count) in [("leader", 1), ("shards", SHARDS)] {
-            let pieces = (0..count)
-                .map(|it| Piece {
+            let shards = (0..count)
+                .map(|it| Shard {
                     key: vec![it],
                     weight: 1,
                     apart: None,
                 })
                 .collect();
-            member.offer(
+            member.set_candidacy(
                 group.into(),
-                Offer {
-                    pieces,
+                Candidacy {
+                    shards,
                     capacity: 99,
                 },
                 STEP * 8,
             );
         }
-        let host = Host {
+        let host = ModelNode {
             member,
             rate,
             paused_until: self.now,
             side: 0,
-            is_deaf: false,
+            is_send_only: false,
             pending: VecDeque::new(),
             applied: 0,
             held: BTreeMap::new(),
@@ -125,9 +128,9 @@ impl World {
             0 => self.start(node),
             1 => host.paused_until = self.now + STEP * self.random.below(40),
             2 | 3 => host.side = 1,
-            4 | 5 => (host.side, host.is_deaf, host.applied) = (0, false, 0),
-            6 | 12 => (host.side, host.is_deaf) = (0, true),
-            13 => host.member.on_break(),
+            4 | 5 => (host.side, host.is_send_only, host.applied) = (0, false, 0),
+            6 | 12 => (host.side, host.is_send_only) = (0, true),
+            13 => host.member.on_registry_outdated(),
             7 | 8 => self.commit(Command::AddPeer(node, String::new())),
             9 | 10 => self.commit(Command::RemovePeer(node)),
             11 => {
@@ -142,14 +145,14 @@ impl World {
         }
     }
 
-    fn step(&mut self, is_stormy: bool) {
+    fn step(&mut self, has_faults: bool) {
         self.now += STEP;
         let near = self.hosts.iter().filter(|(_, it)| it.side == 0);
         let members: BTreeSet<u32> = near.map(|(node, _)| *node).collect();
         for node in 1..=NODES {
             if self.hosts[&node].paused_until <= self.now {
-                self.turn(node, &members, is_stormy);
-                self.take_outputs(node, is_stormy);
+                self.turn(node, &members, has_faults);
+                self.take_outputs(node, has_faults);
             }
         }
         let mut users = BTreeMap::new();
@@ -166,7 +169,7 @@ impl World {
         }
     }
 
-    fn turn(&mut self, node: u32, members: &BTreeSet<u32>, is_stormy: bool) {
+    fn turn(&mut self, node: u32, members: &BTreeSet<u32>, has_faults: bool) {
         let host = self.hosts.get_mut(&node).unwrap();
         let now = self.now * host.rate / 100;
         for (.., from, _, datagram) in self
@@ -177,12 +180,12 @@ impl World {
         }
         host.member.on_timeout(now);
         host.member.check();
-        let is_late = is_stormy && self.random.below(3) == 0;
+        let is_late = has_faults && self.random.below(3) == 0;
         if host.side != 0 || is_late {
             return;
         }
-        if host.pending.is_empty() && !host.is_deaf {
-            // The members may change without a command.
+        if host.pending.is_empty() && !host.is_send_only {
+            // The ring's membership may change without any command being committed.
             if host.applied < self.committed || self.random.below(4) == 0 {
                 host.member
                     .on_registry(now, self.registry.clone(), members.clone());
@@ -190,20 +193,20 @@ impl World {
             }
             host.pending = host.member.commands(now, 0).into();
         } else if let Some(command) = host.pending.pop_front() {
-            if is_stormy && self.random.below(16) == 0 {
+            if has_faults && self.random.below(16) == 0 {
                 host.pending.push_back(command.clone());
             }
             self.commit(command);
         }
     }
 
-    fn take_outputs(&mut self, node: u32, is_stormy: bool) {
+    fn take_outputs(&mut self, node: u32, has_faults: bool) {
         while let Some(output) = self.hosts.get_mut(&node).unwrap().member.poll_output() {
             let side = self.hosts[&node].side;
             let host = self.hosts.get_mut(&node).unwrap();
             match output {
                 Output::Send(to, datagram) => {
-                    let copies = if is_stormy {
+                    let copies = if has_faults {
                         [0, 1, 1, 1, 1, 1, 1, 2][self.random.below(8) as usize]
                     } else {
                         1
@@ -221,7 +224,7 @@ impl World {
                     );
                     host.held.insert(token, (group, key));
                 }
-                Output::Recalled(token) if self.random.below(2) == 0 => host.member.let_go(token),
+                Output::Recalled(token) if self.random.below(2) == 0 => host.member.release(token),
                 Output::Recalled(_) => {}
                 Output::Lost(token, _) => assert!(host.held.remove(&token).is_some()),
             }
@@ -247,12 +250,12 @@ impl World {
 
 fn run(seed: u64) {
     let mut world = World::new(seed);
-    for _ in 0..STORM_STEPS {
+    for _ in 0..FAULT_STEPS {
         world.fault();
         world.step(true);
     }
     for host in world.hosts.values_mut() {
-        (host.side, host.is_deaf) = (0, false);
+        (host.side, host.is_send_only) = (0, false);
     }
     let settles = (0..CALM_STEPS_MAX).any(|step| {
         world.step(false);

@@ -1,4 +1,7 @@
-//! The configuration as seen by the corosync daemon: a flat map of typed values.
+//! The configuration as a flat map from dotted paths to typed values, which corosync calls the cmap.
+//!
+//! The module `store` fills the map from a parsed document, and the typed [`Config`](crate::Config) is read from the map. Every entry
+//! remembers its location in the file, so that diagnostics can point to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +19,8 @@ pub struct Entry {
     pub key_span: Span,
     /// Location of the value; empty and after the colon if there is no value.
     pub span: Span,
-    pub(crate) row: Option<&'static Key>,
+    /// The key's description in the schema; `None` if the schema doesn't know the key.
+    pub(crate) schema_key: Option<&'static Key>,
 }
 
 /// The keys of a corosync.conf by path, such as `totem.interface.0.mcastport` or `nodelist.node.2.ring0_addr`.
@@ -25,9 +29,11 @@ pub struct Entry {
 /// the first, from 0. Source: corosync 3.1.7 as measured.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cmap {
+    /// The entries, by path.
     entries: BTreeMap<String, Entry>,
+    /// Location of each section's name, by path. If a section is repeated, this is its first occurrence.
     sections: BTreeMap<String, Span>,
-    /// Keys with an invalid value, and sections that could not be read.
+    /// Paths of the keys that have an invalid value, and of the sections that could not be parsed.
     invalid: BTreeSet<String>,
 }
 
@@ -116,7 +122,7 @@ impl Cmap {
 
     /// Returns the location to report for a path: its value, the innermost existing section, or the start of the file.
     #[must_use]
-    pub fn place(&self, path: &str) -> Span {
+    pub fn span_of(&self, path: &str) -> Span {
         if let Some(entry) = self.get(path) {
             return entry.span;
         }
@@ -136,7 +142,8 @@ impl Cmap {
         self.entries.remove(path);
     }
 
-    pub(crate) fn open(&mut self, path: String, name: Span) {
+    /// Records the location of a section's name, unless a section with this path came earlier.
+    pub(crate) fn record_section(&mut self, path: String, name: Span) {
         self.sections.entry(path).or_insert(name);
     }
 

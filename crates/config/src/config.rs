@@ -1,4 +1,7 @@
-//! The complete configuration of a node.
+//! The entry point [`parse`], and its result: the complete, typed configuration of a node.
+//!
+//! Parsing has four steps: split the text into a [`Document`], store its keys in a [`Cmap`], read the [`Config`] from that map, and run the
+//! checks that corosync makes at startup.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,14 +14,24 @@ use crate::{checks, nodelist, store, unknown};
 
 /// The contents of corosync.conf, with defaults for missing keys.
 ///
-/// To locate a key, pass its path in the [`Cmap`] to [`Config::place`].
+/// To find where a key is in the file, pass its [`Cmap`] path to [`Config::span_of`].
+///
+/// # Examples
+///
+/// ```
+/// let text = "totem {\nversion: 2\ntoken: 5000\n}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 10.0.0.1\n}\n}\n";
+/// let config = ringwright_config::parse("corosync.conf", text).accepted()?;
+/// assert_eq!(config.totem.timing.token().as_millis(), 5000);
+/// assert_eq!(config.span_of("totem.token").line, 3);
+/// # Ok::<(), ringwright_config::InvalidConfig>(())
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// The file name.
     pub file: Arc<str>,
     /// The section `totem`.
     pub totem: Totem,
-    /// The section `nodelist`, by position.
+    /// The nodes of the section `nodelist`, in the order of the file.
     pub nodes: Vec<Node>,
     /// The section `quorum`.
     pub quorum: Quorum,
@@ -44,7 +57,7 @@ pub struct Parsed {
 }
 
 /// Error for a file with which corosync would not start.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct InvalidConfig {
     /// All diagnostics, including warnings, ordered by location.
     pub diagnostics: Vec<Diagnostic>,
@@ -72,7 +85,11 @@ pub fn parse(name: &str, bytes: impl Into<Vec<u8>>) -> Parsed {
 }
 
 impl Parsed {
-    /// Returns the configuration, unless there are errors.
+    /// Returns the configuration if the file has no errors. Warnings are discarded.
+    ///
+    /// # Errors
+    ///
+    /// Fails with all diagnostics if at least one of them is an error.
     pub fn accepted(self) -> Result<Config, InvalidConfig> {
         if self.diagnostics.iter().any(Diagnostic::is_error) {
             Err(InvalidConfig {
@@ -83,7 +100,11 @@ impl Parsed {
         }
     }
 
-    /// Returns the configuration, unless there are errors that apply to this version of corosync.
+    /// Returns the configuration if the given version of corosync would accept the file.
+    ///
+    /// # Errors
+    ///
+    /// Fails if at least one error applies to that version. Diagnostics that only apply to later versions are left out.
     pub fn accepted_by(mut self, version: CorosyncVersion) -> Result<Config, InvalidConfig> {
         self.diagnostics.retain(|found| found.since <= version);
         self.accepted()
@@ -105,9 +126,8 @@ impl fmt::Display for InvalidConfig {
     }
 }
 
-impl std::error::Error for InvalidConfig {}
-
 impl Config {
+    /// Builds the typed configuration from the stored keys. Invalid values get their defaults; the checks report them separately.
     pub(crate) fn read(file: &str, cmap: Cmap) -> Self {
         let nodes = nodelist::read(&cmap);
         Self {
@@ -128,7 +148,7 @@ impl Config {
 
     /// Returns the location of the value at this [`Cmap`] path, or of the section that would contain it.
     #[must_use]
-    pub fn place(&self, path: &str) -> Span {
-        self.cmap.place(path)
+    pub fn span_of(&self, path: &str) -> Span {
+        self.cmap.span_of(path)
     }
 }

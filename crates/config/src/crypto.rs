@@ -1,4 +1,7 @@
-//! Encryption and authentication, which only knet has, and the key that all nodes share.
+//! The settings for encryption and authentication, and the secret key that all nodes share.
+//!
+//! Only the knet transport can encrypt. This module says where the key comes from, but doesn't open the key file: the caller reads it and
+//! passes its contents to [`Key::new`].
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -8,9 +11,10 @@ use zeroize::Zeroizing;
 
 use crate::{Cmap, Config};
 
-/// The default key file, wherever corosync.conf is.
+/// The default path of the key file. It doesn't depend on where corosync.conf is.
 const KEY_FILE: &str = "/etc/corosync/authkey";
 
+/// Defines an enum whose variants correspond to the allowed values of a key, with conversions from and to these values.
 macro_rules! words {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal,)* }) => {
         $(#[$doc])*
@@ -28,10 +32,10 @@ macro_rules! words {
                 }
             }
 
-            /// All words that `read` knows.
+            /// All values that `read` accepts.
             pub(crate) const WORDS: &[&str] = &[$($word),*];
 
-            /// Reads a word of corosync.conf.
+            /// Parses a value from corosync.conf. Returns `None` if it isn't one of `WORDS`.
             pub(crate) fn read(word: &str) -> Option<Self> {
                 match word {
                     $($word => Some(Self::$variant),)*
@@ -108,7 +112,8 @@ pub enum KeySource {
 pub struct Key(Zeroizing<Vec<u8>>);
 
 /// Error for a key of fewer than 128 bytes, with which no node starts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the key has {bytes} bytes and needs at least {}", Key::BYTES.start())]
 pub struct KeyTooShort {
     /// The length in bytes.
     pub bytes: usize,
@@ -119,6 +124,10 @@ impl Key {
     pub const BYTES: RangeInclusive<u16> = 128..=4096;
 
     /// Creates a key from the contents of a key file. Like corosync, ignores bytes after the first 4096; a trailing newline counts.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `bytes` is shorter than 128 bytes.
     pub fn new(bytes: Vec<u8>) -> Result<Self, KeyTooShort> {
         let mut bytes = Zeroizing::new(bytes);
         if bytes.len() < usize::from(*Self::BYTES.start()) {
@@ -141,18 +150,10 @@ impl fmt::Debug for Key {
     }
 }
 
-impl fmt::Display for KeyTooShort {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { bytes } = self;
-        let least = Key::BYTES.start();
-        write!(f, "the key has {bytes} bytes and needs at least {least}")
-    }
-}
-
-impl std::error::Error for KeyTooShort {}
-
 impl Crypto {
+    /// Reads the encryption settings. Returns `None` if neither a cipher nor a hash is enabled.
     pub(crate) fn read(cmap: &Cmap) -> Option<Self> {
+        // `secauth: on` only changes the defaults. An explicit `crypto_cipher` or `crypto_hash` overrides them.
         let secauth = cmap.text("totem.secauth") == Some("on");
         let (cipher, hash) = if secauth {
             (Cipher::Aes256, Hash::Sha256)

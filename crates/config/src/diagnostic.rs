@@ -1,4 +1,6 @@
-//! Diagnostics for a configuration file.
+//! Errors and warnings about a configuration file, each with its location.
+//!
+//! Every stage of the parser adds its [`Diagnostic`]s to one `Report`, so that the user sees all problems of a file at once.
 
 use core::fmt;
 use std::sync::Arc;
@@ -8,7 +10,7 @@ use crate::{CorosyncVersion, Span};
 /// The severity of a diagnostic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Severity {
-    /// Neither corosync 3.1.7 nor this program starts with this configuration.
+    /// Neither corosync 3.1.7 nor ringwright starts with this configuration.
     Error,
     /// The node starts, but something has no effect or an unexpected one.
     Warning,
@@ -43,7 +45,7 @@ pub struct Diagnostic {
     pub span: Span,
     /// Suggestion for how to fix it.
     pub help: Option<String>,
-    /// The first corosync version to which this applies. Older ones accept some things that 3.1.7 rejects or ignores.
+    /// The first corosync version to which this diagnostic applies. Older versions accept some settings that 3.1.7 rejects or ignores.
     pub since: CorosyncVersion,
 }
 
@@ -79,15 +81,17 @@ impl fmt::Display for Diagnostic {
 /// Collects the diagnostics of a file while it is being read.
 #[derive(Debug)]
 pub(crate) struct Report {
+    /// The name of the file, which is copied into each diagnostic.
     file: Arc<str>,
-    found: Vec<Diagnostic>,
+    /// The diagnostics so far, in the order in which they were reported.
+    diagnostics: Vec<Diagnostic>,
 }
 
 impl Report {
     pub(crate) fn new(file: &str) -> Self {
         Self {
             file: file.into(),
-            found: Vec::new(),
+            diagnostics: Vec::new(),
         }
     }
 
@@ -117,7 +121,7 @@ impl Report {
         message: String,
     ) -> &mut Diagnostic {
         let file = Arc::clone(&self.file);
-        self.found.push(Diagnostic {
+        self.diagnostics.push(Diagnostic {
             severity,
             code,
             message,
@@ -126,12 +130,13 @@ impl Report {
             help: None,
             since: CorosyncVersion::FIRST,
         });
-        self.found.last_mut().expect("just pushed")
+        self.diagnostics.last_mut().expect("just pushed")
     }
 
+    /// Returns the diagnostics, ordered by location and then by severity.
     pub(crate) fn finish(mut self) -> Vec<Diagnostic> {
-        self.found.sort_by_key(|d| (d.span.start, d.severity));
-        self.found
+        self.diagnostics.sort_by_key(|d| (d.span.start, d.severity));
+        self.diagnostics
     }
 }
 

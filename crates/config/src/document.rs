@@ -1,4 +1,7 @@
 //! Lossless representation of a corosync.conf: every line with its bytes and location.
+//!
+//! This is the first stage of parsing. It classifies each line with the module `line`, and matches the braces. Because no byte is lost,
+//! `ringwright check --fix` can edit a file and keep its comments and layout.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -12,11 +15,27 @@ use crate::{Diagnostic, Span, lookalike, schema};
 ///
 /// Sections can nest to any depth, so the tree is stored flat: each line refers to the line that opened its section. Source: the
 /// parser of corosync 3.1.7, as measured.
+///
+/// # Examples
+///
+/// ```
+/// use ringwright_config::{Document, LineKind};
+///
+/// let text = "# a comment\ntotem {\n  version: 2\n}\n";
+/// let (document, diagnostics) = Document::parse("corosync.conf", text);
+/// assert!(diagnostics.is_empty());
+/// assert_eq!(document.lines()[0].kind, LineKind::Comment);
+/// assert_eq!(document.to_bytes(), text.as_bytes());
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Document {
+    /// The file name, for diagnostics.
     name: Arc<str>,
+    /// The contents of the file.
     bytes: Vec<u8>,
+    /// All lines, in order. Their spans refer to `bytes`.
     lines: Vec<Line>,
+    /// True if every `{` has a matching `}`, and vice versa.
     balanced: bool,
 }
 
@@ -81,10 +100,10 @@ impl Document {
         };
         let mut start = 0;
         for raw in bytes.split_inclusive(|&b| b == b'\n') {
-            parser.line(raw, start);
+            parser.parse_line(raw, start);
             start += raw.len();
         }
-        parser.end(&bytes);
+        parser.finish(&bytes);
         let Parser {
             lines, balanced, ..
         } = parser;
@@ -127,8 +146,8 @@ impl Document {
         String::from_utf8_lossy(&self.bytes[span.range()])
     }
 
-    /// Returns the name of a section or key as it appears to the reader; see [`lookalike`].
-    pub(crate) fn word(&self, span: Span) -> String {
+    /// Returns the text of a span as a person would read it, with look-alike characters replaced by ASCII; see [`lookalike`].
+    pub(crate) fn displayed_text(&self, span: Span) -> String {
         let bytes = self.bytes(span);
         if bytes.is_ascii() {
             return self.text(span).into_owned();
@@ -153,20 +172,25 @@ impl Document {
     }
 }
 
-/// UTF-8 byte order mark that some editors write. corosync 3.1.7 rejects the first key after it; only a first section without
-/// keys would pass.
+/// The UTF-8 byte order mark, which some editors write at the start of a file. corosync 3.1.7 takes it for part of the first section's
+/// name, and therefore rejects the first key in that section.
 pub(crate) const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
+/// The state of parsing a file line by line.
 struct Parser<'a> {
+    /// The lines parsed so far.
     lines: Vec<Line>,
     /// Indices of the lines that opened the enclosing sections.
     open: Vec<usize>,
+    /// False once a `}` without an open section has been seen.
     balanced: bool,
+    /// Receives the syntax errors.
     report: &'a mut Report,
 }
 
 impl Parser<'_> {
-    fn line(&mut self, raw: &[u8], start: usize) {
+    /// Parses the line `raw`, which includes its newline and begins at byte offset `start` of the file.
+    fn parse_line(&mut self, raw: &[u8], start: usize) {
         let number = self.lines.len() + 1;
         let place = |range: core::ops::Range<usize>| Span {
             line: number,
@@ -185,10 +209,12 @@ impl Parser<'_> {
             self.report
                 .error("byte-order-mark", place(0..mark), message);
         }
+        // The rest of the line is parsed without the byte order mark, so its ranges must be shifted by the mark's length.
         let place = |range: core::ops::Range<usize>| place(range.start + mark..range.end + mark);
         let content = line::read(&line[mark..], last).or_else(|bad| {
             self.report.error(bad.code, place(bad.at), bad.message);
-            bad.read_as.ok_or(())
+            // If it is clear what the line was meant to be, continue as if it were valid. This avoids follow-up errors.
+            bad.recover_as.ok_or(())
         });
         let kind = match content {
             Err(()) => LineKind::Invalid,
@@ -238,12 +264,13 @@ impl Parser<'_> {
         LineKind::Invalid
     }
 
-    fn end(&mut self, bytes: &[u8]) {
+    /// Handles the end of the file: reports each section that is still open.
+    fn finish(&mut self, bytes: &[u8]) {
         self.balanced &= self.open.is_empty();
         if self.balanced {
             return;
         }
-        let intruders = self.misplaced_top_sections(bytes);
+        let misplaced = self.misplaced_top_sections(bytes);
         for &open in &self.open {
             let LineKind::Open { name, .. } = self.lines[open].kind else {
                 continue;
@@ -251,7 +278,7 @@ impl Parser<'_> {
             let text = String::from_utf8_lossy(&bytes[name.range()]);
             let message = format!("section `{text}` is never closed by `}}`");
             let found = self.report.error("missing-brace", name, message);
-            if let Some((section, line)) = intruders.get(&open) {
+            if let Some((section, line)) = misplaced.get(&open) {
                 found.help(format!(
                     "is a `}}` missing before `{section} {{` in line {line}?"
                 ));
@@ -259,19 +286,22 @@ impl Parser<'_> {
         }
     }
 
-    /// Maps each section's opening line to the first section inside that belongs at the top level, and its line.
+    /// Finds top-level sections, such as `quorum`, that are nested in another section. They show where a `}` is probably missing.
+    ///
+    /// The key of the result is the index of the line that opens the outer section. The value is the name and line number of the first such
+    /// section inside it.
     fn misplaced_top_sections(&self, bytes: &[u8]) -> BTreeMap<usize, (&'static str, usize)> {
-        let mut intruders = BTreeMap::new();
+        let mut misplaced = BTreeMap::new();
         for line in &self.lines {
             if let (Some(outer), LineKind::Open { name, .. }) = (line.section, &line.kind) {
-                let top = schema::TOP
+                let top = schema::TOP_LEVEL_SECTIONS
                     .iter()
                     .find(|top| top.as_bytes() == &bytes[name.range()]);
                 if let Some(&top) = top {
-                    intruders.entry(outer).or_insert((top, name.line));
+                    misplaced.entry(outer).or_insert((top, name.line));
                 }
             }
         }
-        intruders
+        misplaced
     }
 }

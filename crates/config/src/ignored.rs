@@ -1,22 +1,29 @@
-//! Keys that corosync acts on, and ringwright doesn't.
+//! Keys that have an effect in corosync, but none in ringwright.
+//!
+//! A file with such keys is still accepted. [`Config::ignored_keys`] describes them, so that an operator who replaces corosync learns what
+//! changes.
 
-use crate::watchdog::TIMEOUTS;
+use crate::watchdog::TIMEOUT_RANGE_S;
 use crate::{Config, Value};
 
 const NO_COMPRESSION: &str = "compressed messages are read, but none is sent";
 const NO_MONITORS: &str = "the host's memory and load are not watched";
 const ONE_LOG: &str = "all parts of the daemon share the settings of section `logging`";
-const NO_PLACES: &str = "log lines don't name their place in the code";
+const NO_SOURCE_LOCATIONS: &str = "log lines don't name their place in the code";
 
-/// Keys, or sections with a final dot; the values that describe what ringwright does anyway; and what it does.
+/// The ignored keys. Each row has three columns:
+///
+/// 1. The path of a key, or of a whole section if it ends with a dot.
+/// 2. Values that need no notice, because they describe what ringwright does anyway.
+/// 3. The explanation for the operator.
 const IGNORED: &[(&str, &[&str], &str)] = &[
     (
         "logging.blackbox",
         &["off"],
         "`ringwrightd --journal` records a node instead",
     ),
-    ("logging.fileline", &["off"], NO_PLACES),
-    ("logging.function_name", &["off"], NO_PLACES),
+    ("logging.fileline", &["off"], NO_SOURCE_LOCATIONS),
+    ("logging.function_name", &["off"], NO_SOURCE_LOCATIONS),
     ("logging.logger_subsys.", &["off"], ONE_LOG),
     ("logging.logging_daemon.", &["off"], ONE_LOG),
     (
@@ -54,6 +61,7 @@ const IGNORED: &[(&str, &[&str], &str)] = &[
     ("totem.threads", &["0"], "one thread runs the ring"),
 ];
 
+/// Returns the row of [`IGNORED`] that covers the key at `path`.
 fn row(path: &str) -> Option<&'static (&'static str, &'static [&'static str], &'static str)> {
     let is_meant = |key: &str| path == key || key.ends_with('.') && path.starts_with(key);
     IGNORED.iter().find(|(key, ..)| is_meant(key))
@@ -64,16 +72,16 @@ impl Config {
     #[must_use]
     pub fn ignored_keys(&self) -> Vec<String> {
         let ignored = self.cmap.iter().filter_map(|(path, entry)| {
-            let (key, anyway, why) = row(path)?;
+            let (key, harmless_values, why) = row(path)?;
             let value = match &entry.value {
                 Value::Str(text) => text.clone(),
                 Value::U32(number) => number.to_string(),
                 _ => String::new(),
             };
-            // These only name their section.
+            // `subsys` and `name` only identify their logging section. They aren't settings, so they need no notice.
             let is_name = key.starts_with("logging.")
                 && matches!(path.rsplit('.').next(), Some("subsys" | "name"));
-            (!is_name && !anyway.contains(&&*value))
+            (!is_name && !harmless_values.contains(&&*value))
                 .then(|| format!("`{}` has no effect: {why}", key.trim_end_matches('.')))
         });
         let mut lines: Vec<_> = ignored.collect();
@@ -81,7 +89,7 @@ impl Config {
         if self
             .cmap
             .u32("resources.watchdog_timeout")
-            .is_some_and(|it| !TIMEOUTS.contains(&it))
+            .is_some_and(|it| !TIMEOUT_RANGE_S.contains(&it))
         {
             lines.push(
                 "`resources.watchdog_timeout` has no effect: it takes 2 to 120 seconds".into(),

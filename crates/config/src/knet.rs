@@ -1,4 +1,7 @@
-//! The settings of `transport: knet`. Source: corosync.conf(5), and corosync 3.1.7 with libknet 1.25 as measured.
+//! The settings of `transport: knet`: its links, their ping timers, and the addresses of all nodes.
+//!
+//! [`Config::knet`] collects them from several sections, for the code that starts the transport. Source: corosync.conf(5), and measurements
+//! of corosync 3.1.7 with libknet 1.25.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -16,12 +19,12 @@ const PORT_DEFAULT: u16 = 5405;
 const PONG_COUNT_DEFAULT: u32 = 2;
 const PING_PRECISION_DEFAULT: u32 = 2048;
 const PMTUD_INTERVAL_DEFAULT_S: u32 = 30;
-/// The longest interval that libknet accepts.
+/// The longest interval between two path MTU discoveries that libknet accepts, in seconds.
 pub(crate) const PMTUD_INTERVAL_MAX_S: u32 = 86400;
 const COMPRESSION_THRESHOLD_DEFAULT: u32 = 100;
 const NET_MTU_DEFAULT: u32 = 65536;
 
-/// Everything that a node needs to speak knet; the same on all nodes of a cluster.
+/// All settings that a node needs to run the knet transport. They are the same on all nodes of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Knet {
     /// One to eight links, by number.
@@ -44,7 +47,8 @@ pub struct Knet {
     pub compression: Option<Compression>,
 }
 
-/// A path between any two nodes that can fail independently: the N of `ringN_addr`, and the `interface` with this `linknumber`.
+/// A link: one of up to eight independent network paths between the nodes. Link N uses each node's `ringN_addr`, and the settings of the
+/// section `interface` with `linknumber: N`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
     /// The number, 0 to 7.
@@ -53,7 +57,7 @@ pub struct Link {
     pub port: u16,
     /// `knet_transport`, default udp.
     pub protocol: LinkProtocol,
-    /// `knet_link_priority`, default 1: with [`LinkMode::Passive`] the usable link with the highest one carries all messages.
+    /// `knet_link_priority`, default 1. With [`LinkMode::Passive`], the usable link with the highest priority carries all messages.
     pub priority: u8,
     /// `knet_ping_interval`, default `token` / (2 · `pong_count`): interval between pings, at least 1 ms.
     pub ping_interval: Duration,
@@ -61,7 +65,7 @@ pub struct Link {
     pub ping_timeout: Duration,
     /// `knet_ping_precision`, default 2048: number of pongs over which the latency is averaged.
     pub ping_precision: u32,
-    /// `knet_pong_count`, default 2: pongs received on a link that is down before the next one brings it up.
+    /// `knet_pong_count`, default 2: the number of pongs that a link that is down must receive. The pong after these brings it up.
     pub pong_count: u8,
 }
 
@@ -122,10 +126,13 @@ impl Config {
         }
     }
 
-    /// Returns the settings of knet, or `None` for another transport.
+    /// Returns the settings of knet, or `None` if another transport is configured.
     ///
-    /// `resolve` returns the addresses of a name in the resolver's order, or none if it does not exist. The error lists the
-    /// addresses that are missing, and those of another family than the first of their link.
+    /// `resolve` must return the addresses of a host name in the resolver's order, or an empty list if the name doesn't exist.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a node has no usable address on a link, or if a link mixes IPv4 and IPv6. The error lists every such address.
     pub fn knet(
         &self,
         mut resolve: impl FnMut(&str) -> Vec<IpAddr>,
@@ -136,7 +143,7 @@ impl Config {
         }
         let mut report = Report::new(&self.file);
         let mut nodes = BTreeMap::new();
-        let mut firsts: BTreeMap<u8, IpAddr> = BTreeMap::new();
+        let mut first_address_by_link: BTreeMap<u8, IpAddr> = BTreeMap::new();
         for node in &self.nodes {
             let Some(id) = node.id.filter(|_| !node.ring_addrs.is_empty()) else {
                 continue;
@@ -146,16 +153,17 @@ impl Config {
                 let path = node.path(&format!("ring{number}_addr"));
                 let text = node.ring_addrs.get(&number.into());
                 let text = text.map_or("", String::as_str);
-                let found = address::read(text).map_or_else(|| resolve(text), |ip| vec![ip]);
+                let found =
+                    address::parse_numeric(text).map_or_else(|| resolve(text), |ip| vec![ip]);
                 let Some(address) = self.totem.ip_version.choose(&found) else {
                     let message = format!(
                         "`ring{number}_addr`: \"{text}\" has no address that `ip_version` allows"
                     );
-                    report.error("unresolved-address", self.place(&path), message);
+                    report.error("unresolved-address", self.span_of(&path), message);
                     continue;
                 };
-                let first = *firsts.entry(number).or_insert(address);
-                checks::other_family(first, address, self.place(&path), &mut report);
+                let first = *first_address_by_link.entry(number).or_insert(address);
+                checks::check_same_family(first, address, self.span_of(&path), &mut report);
                 addresses.push(address);
             }
             nodes.insert(id, addresses);
@@ -164,10 +172,11 @@ impl Config {
         if !diagnostics.is_empty() {
             return Err(InvalidConfig { diagnostics });
         }
-        Ok(Some(self.knet_of(links, nodes)))
+        Ok(Some(self.knet_settings(links, nodes)))
     }
 
-    fn knet_of(&self, links: Vec<Link>, nodes: BTreeMap<NodeId, Vec<IpAddr>>) -> Knet {
+    /// Combines the links and the resolved addresses with the settings that apply to all links.
+    fn knet_settings(&self, links: Vec<Link>, nodes: BTreeMap<NodeId, Vec<IpAddr>>) -> Knet {
         let set = |key| self.cmap.u32(key).filter(|&value| value != 0);
         let word = |key| self.cmap.text(key);
         let interval = set("totem.knet_pmtud_interval").unwrap_or(PMTUD_INTERVAL_DEFAULT_S);
@@ -178,7 +187,7 @@ impl Config {
             mode: self.link_mode(),
             crypto: self.totem.crypto.clone(),
             block_unlisted: self.totem.block_unlisted_ips,
-            // libknet rejects larger values, and continues without.
+            // libknet rejects an MTU above 65535, and then runs as if none were set.
             mtu: set("totem.knet_mtu").and_then(|mtu| u16::try_from(mtu).ok()),
             pmtud_interval: Duration::from_secs(interval.min(PMTUD_INTERVAL_MAX_S).into()),
             net_mtu: set("totem.netmtu").unwrap_or(NET_MTU_DEFAULT),

@@ -1,4 +1,7 @@
-//! Parses a line of corosync.conf, applying corosync's rules in the same order.
+//! Classifies a single line of corosync.conf, applying corosync's rules in the same order.
+//!
+//! The module `document` calls [`read`] for each line. For an invalid line, the result also says what the line was probably meant to be, so
+//! that parsing can continue.
 
 use core::ops::Range;
 
@@ -10,18 +13,27 @@ pub(crate) const LINE_BYTES_MAX: usize = 510;
 /// The content of a line, with byte ranges within the line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Content {
+    /// An empty line, or a line of spaces and tabs.
     Blank,
+    /// A line that starts with `#`.
     Comment,
+    /// `name {`, which opens a section.
     Open {
+        /// The name of the section.
         name: Range<usize>,
     },
+    /// `key: value`.
     Pair {
+        /// The text before the first colon, without surrounding whitespace.
         key: Range<usize>,
+        /// The text after the first colon, without surrounding whitespace.
         value: Range<usize>,
     },
+    /// `}`, which closes a section.
     Close,
     /// A whole section on one line.
     OneLineSection {
+        /// The name of the section.
         name: Range<usize>,
     },
 }
@@ -29,11 +41,14 @@ pub(crate) enum Content {
 /// A line that corosync rejects, and how to continue after it.
 #[derive(Debug)]
 pub(crate) struct BadLine {
+    /// The code of the diagnostic, such as `line-too-long`.
     pub(crate) code: &'static str,
+    /// The message of the diagnostic.
     pub(crate) message: String,
+    /// The offending bytes within the line.
     pub(crate) at: Range<usize>,
-    /// `None` skips the line.
-    pub(crate) read_as: Option<Content>,
+    /// What the line was probably meant to be. Parsing continues as if it were that; `None` skips the line.
+    pub(crate) recover_as: Option<Content>,
 }
 
 fn is_blank(byte: u8) -> bool {
@@ -70,7 +85,7 @@ pub(crate) fn read(line: &[u8], last: bool) -> Result<Content, BadLine> {
                 line.len()
             ),
             at: LINE_BYTES_MAX..line.len(),
-            read_as: None,
+            recover_as: None,
         });
     }
     let line = line.strip_suffix(b"\r").unwrap_or(line);
@@ -82,7 +97,10 @@ pub(crate) fn read(line: &[u8], last: bool) -> Result<Content, BadLine> {
     }
 }
 
-/// Rejects a line whose look-alike characters change its kind, and reads it as it looks. Keys and values are checked later.
+/// Handles a line with non-ASCII characters. `found` is the result of parsing its bytes literally.
+///
+/// If look-alike characters make the line appear to be of another kind (a full-width `#` looks like a comment), this reports an error and
+/// recovers with the kind that a person would see. Look-alikes inside keys and values are checked later.
 fn read_as_displayed(line: &[u8], found: Result<Content, BadLine>) -> Result<Content, BadLine> {
     let place = Span {
         end: line.len(),
@@ -101,10 +119,11 @@ fn read_as_displayed(line: &[u8], found: Result<Content, BadLine>) -> Result<Con
         code: "look-alike",
         message: format!("{lookalikes}: corosync cannot read the line"),
         at: lookalikes.span.range(),
-        read_as: Some(seen),
+        recover_as: Some(seen),
     })
 }
 
+/// Classifies a line. As in corosync, `{` takes precedence over `:`, and `:` over `}`.
 fn content(line: &[u8]) -> Result<Content, BadLine> {
     let text = trim(line, 0..line.len());
     if text.is_empty() {
@@ -114,7 +133,7 @@ fn content(line: &[u8]) -> Result<Content, BadLine> {
         return Ok(Content::Comment);
     }
     if let Some(brace) = find(line, b'{') {
-        return open(line, text, brace);
+        return parse_section_start(line, text, brace);
     }
     if let Some(colon) = find(line, b':') {
         let (key, value) = (trim(line, 0..colon), trim(line, colon + 1..line.len()));
@@ -127,13 +146,14 @@ fn content(line: &[u8]) -> Result<Content, BadLine> {
     }
 }
 
-fn open(line: &[u8], text: Range<usize>, brace: usize) -> Result<Content, BadLine> {
+/// Parses a line that has a `{` at offset `brace`. `text` is the line without surrounding whitespace.
+fn parse_section_start(line: &[u8], text: Range<usize>, brace: usize) -> Result<Content, BadLine> {
     if text.start == brace {
         return Err(BadLine {
             code: "section-name",
             message: "a section needs a name before `{`".into(),
             at: brace..brace + 1,
-            read_as: Some(Content::Open { name: brace..brace }),
+            recover_as: Some(Content::Open { name: brace..brace }),
         });
     }
     let before = &line[..brace];
@@ -163,7 +183,7 @@ fn open(line: &[u8], text: Range<usize>, brace: usize) -> Result<Content, BadLin
         code: "text-after-brace",
         message: message.into(),
         at: rest,
-        read_as: match (value, whole) {
+        recover_as: match (value, whole) {
             (true, _) => None,
             (false, true) => Some(Content::OneLineSection { name }),
             (false, false) => Some(Content::Open { name }),
@@ -176,7 +196,7 @@ fn nul_byte(nul: usize) -> BadLine {
         code: "nul-byte",
         message: "the line contains a NUL byte".into(),
         at: nul..nul + 1,
-        read_as: None,
+        recover_as: None,
     }
 }
 
@@ -196,7 +216,7 @@ fn text_beside_brace(line: &[u8], text: &Range<usize>, brace: usize) -> BadLine 
         code: "text-beside-brace",
         message: message.into(),
         at,
-        read_as: Some(Content::Close),
+        recover_as: Some(Content::Close),
     }
 }
 
@@ -215,6 +235,7 @@ const SECTIONS: [&str; 11] = [
     "resources",
 ];
 
+/// Returns the error for a line without `{`, `:` or `}`.
 fn single_word(line: &[u8], text: Range<usize>) -> BadLine {
     let word = String::from_utf8_lossy(&line[text.clone()]);
     let is_section = SECTIONS.contains(&&*word);
@@ -227,7 +248,7 @@ fn single_word(line: &[u8], text: Range<usize>) -> BadLine {
         code: "not-a-key",
         message,
         at: text.clone(),
-        read_as: is_section.then_some(Content::OneLineSection { name: text }),
+        recover_as: is_section.then_some(Content::OneLineSection { name: text }),
     }
 }
 

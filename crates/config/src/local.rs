@@ -1,4 +1,7 @@
-//! Finds this host in the nodelist.
+//! Determines which entry of the nodelist describes the local host.
+//!
+//! All nodes usually share one corosync.conf, so the daemon must find its own entry, and with it its node id, by host name or address. The
+//! lint rules use the same search to check a file on a given host.
 
 use std::net::IpAddr;
 
@@ -42,8 +45,8 @@ impl Config {
             })
             .or_else(|| {
                 self.find(|name| {
-                    let resolved =
-                        address::read(name).map_or_else(|| resolve(name), |address| vec![address]);
+                    let resolved = address::parse_numeric(name)
+                        .map_or_else(|| resolve(name), |address| vec![address]);
                     self.totem
                         .ip_version
                         .choose(&resolved)

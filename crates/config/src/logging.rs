@@ -1,4 +1,6 @@
-//! The section `logging`.
+//! The typed settings of the section `logging`: where the daemon writes its log, and how much.
+//!
+//! They are read from the [`Cmap`] into [`Config::logging`](crate::Config::logging).
 
 use std::collections::BTreeMap;
 
@@ -111,6 +113,7 @@ fn debug(text: &str) -> Option<Debug> {
     }
 }
 
+/// Reads the overrides of all `logger_subsys` sections, by subsystem name.
 fn subsystems(cmap: &Cmap) -> BTreeMap<String, Subsystem> {
     let mut all: BTreeMap<String, Subsystem> = BTreeMap::new();
     for (rest, entry) in cmap.under("logging.logger_subsys.") {

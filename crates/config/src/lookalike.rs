@@ -1,4 +1,7 @@
-//! Characters that look like others or are invisible, as copied from web pages or word processors. corosync only handles ASCII.
+//! Detects Unicode characters that look like ASCII or are invisible, such as no-break spaces copied from a web page.
+//!
+//! corosync only understands ASCII, so a line that looks right can be rejected or misread. The parser uses this module to name the
+//! offending character, and `--fix` uses it to replace the character.
 
 use std::fmt;
 use std::ops::Range;
@@ -11,21 +14,26 @@ type Character = Result<char, u8>;
 /// The appearance of a character.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Appearance {
+    /// The character looks like this ASCII character.
     Like(char),
+    /// The character isn't displayed at all.
     Invisible,
 }
 
 /// Look-alike characters in a part of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Lookalikes {
-    /// Location from the first to the last one.
+    /// The range from the first look-alike character to the last.
     pub(crate) span: Span,
-    /// Column of the last one.
-    last: usize,
+    /// The column of the last look-alike character.
+    last_column: usize,
+    /// The first look-alike character.
     first: Character,
+    /// What the first look-alike character looks like.
     appearance: Appearance,
+    /// The number of look-alike characters.
     count: usize,
-    /// True if all of them are the same character.
+    /// True if all look-alikes are the same character.
     uniform: bool,
 }
 
@@ -47,14 +55,14 @@ pub(crate) fn find(bytes: &[u8], place: Span) -> Option<Lookalikes> {
         };
         let all = found.get_or_insert(Lookalikes {
             span: here,
-            last: 0,
+            last_column: 0,
             first: character,
             appearance,
             count: 0,
             uniform: true,
         });
         all.span.end = here.end;
-        all.last = here.column;
+        all.last_column = here.column;
         all.count += 1;
         all.uniform &= all.first == character;
     }
@@ -99,6 +107,7 @@ pub(crate) fn masked(line: &[u8]) -> Vec<u8> {
     masked
 }
 
+/// Decodes `bytes` as UTF-8, and returns each character or invalid byte with its byte range.
 fn characters(bytes: &[u8]) -> impl Iterator<Item = (Range<usize>, Character)> {
     let pieces = bytes.utf8_chunks().flat_map(|chunk| {
         let valid = chunk.valid().chars().map(|c| (c.len_utf8(), Ok(c)));
@@ -111,8 +120,9 @@ fn characters(bytes: &[u8]) -> impl Iterator<Item = (Range<usize>, Character)> {
     })
 }
 
-/// Cyrillic and Greek letters, with the Latin letter that each resembles below.
+/// Cyrillic and Greek letters that look like Latin letters.
 const LETTERS: &str = "аеорсухіјѕһԁАВЕКМНОРСТХІЈЅοΑΒΕΖΗΙΚΜΝΟΡΤΥΧ";
+/// The Latin letter that each letter of [`LETTERS`] resembles, in the same order.
 const LATIN: &str = "aeopcyxijshdABEKMHOPCTXIJSoABEZHIKMNOPTYX";
 
 /// Returns the appearance of a character, or `None` if it is not a look-alike.
@@ -148,7 +158,7 @@ fn appearance(character: Character) -> Option<Appearance> {
 /// Prints part of a sentence, such as "column 3 has a no-break space (U+00A0), which looks like a blank".
 impl fmt::Display for Lookalikes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (first, last) = (self.span.column, self.last);
+        let (first, last) = (self.span.column, self.last_column);
         let (noun, code) = match self.first {
             Ok('\u{a0}') => ("no-break space", "(U+00A0)".to_owned()),
             Ok(c) => ("character", format!("U+{:04X}", u32::from(c))),

@@ -1,4 +1,7 @@
-//! The section `nodelist`.
+//! The typed contents of the section `nodelist`: each node's id, name, addresses and votes.
+//!
+//! Numeric addresses are known right after parsing. Host names are only resolved when the caller passes a resolver to [`Config::resolve`],
+//! so parsing itself never does I/O.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,7 +17,8 @@ use crate::{Cmap, Config, InvalidConfig, IpVersion, Transport, address};
 pub struct Node {
     /// Position in the nodelist, starting at 0: the N of `nodelist.node.N` in the [`Cmap`].
     pub position: usize,
-    /// `nodeid`, or the id that udp and udpu generate from an IPv4 `ring0_addr`. `None` while that is an unresolved name.
+    /// `nodeid`. If that key is missing, the transports udp and udpu generate the id from an IPv4 `ring0_addr`. `None` if there is no id
+    /// yet, for example because `ring0_addr` is a name that hasn't been resolved.
     pub id: Option<NodeId>,
     /// `name`.
     pub name: Option<String>,
@@ -55,6 +59,7 @@ impl Node {
     }
 }
 
+/// Reads all nodes from the keys `nodelist.node.N.*`, ordered by their position N.
 pub(crate) fn read(cmap: &Cmap) -> Vec<Node> {
     let mut nodes: BTreeMap<usize, Node> = BTreeMap::new();
     for (rest, entry) in cmap.under("nodelist.node.") {
@@ -88,7 +93,7 @@ pub(crate) fn read(cmap: &Cmap) -> Vec<Node> {
 }
 
 impl IpVersion {
-    /// Selects the address that corosync uses from those of a name.
+    /// Selects the address that corosync would use among the addresses of a host name. Returns `None` if none is of an allowed family.
     #[must_use]
     pub fn choose(self, addresses: &[IpAddr]) -> Option<IpAddr> {
         let first = |v4: bool| {
@@ -107,21 +112,26 @@ impl IpVersion {
 }
 
 impl Config {
+    /// Fills in the address and generated id of each node whose `ring0_addr` is numeric.
     pub(crate) fn with_numeric_addresses(mut self) -> Self {
-        self.address_nodes(&mut |text| address::read(text).into_iter().collect());
+        self.assign_addresses(&mut |text| address::parse_numeric(text).into_iter().collect());
         self
     }
 
-    /// Resolves nodes whose `ring0_addr` is a name, and generates the ids that depend on it.
+    /// Resolves each `ring0_addr` that is a host name, and generates the node ids that depend on these addresses.
     ///
-    /// `resolve` returns the addresses of a name in the resolver's order, or none if it does not exist. The error lists all nodes
-    /// without an address or with a duplicate id. The configuration is unusable after an error.
+    /// `resolve` must return the addresses of a name in the resolver's order, or an empty list if the name doesn't exist.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a node has no usable address or no valid, unique id, or if the addresses mix IPv4 and IPv6. The error lists all such nodes,
+    /// and the configuration must not be used afterwards.
     pub fn resolve(
         &mut self,
         mut resolve: impl FnMut(&str) -> Vec<IpAddr>,
     ) -> Result<(), InvalidConfig> {
-        self.address_nodes(&mut |text| {
-            address::read(text).map_or_else(|| resolve(text), |address| vec![address])
+        self.assign_addresses(&mut |text| {
+            address::parse_numeric(text).map_or_else(|| resolve(text), |address| vec![address])
         });
         let mut report = Report::new(&self.file);
         for node in self.nodes.iter().filter(|node| node.address.is_none()) {
@@ -130,7 +140,7 @@ impl Config {
                     format!("`ring0_addr`: \"{name}\" has no address that `ip_version` allows");
                 report.error(
                     "unresolved-address",
-                    self.place(&node.path("ring0_addr")),
+                    self.span_of(&node.path("ring0_addr")),
                     message,
                 );
             }
@@ -144,13 +154,15 @@ impl Config {
         }
     }
 
-    fn address_nodes(&mut self, resolve: &mut dyn FnMut(&str) -> Vec<IpAddr>) {
-        let generates = self.totem.transport != Transport::Knet;
+    /// Sets each node's address from its `ring0_addr`. With udp and udpu, a node without a `nodeid` gets its IPv4 address as its id.
+    fn assign_addresses(&mut self, resolve: &mut dyn FnMut(&str) -> Vec<IpAddr>) {
+        let generates_ids = self.totem.transport != Transport::Knet;
         for node in &mut self.nodes {
             node.address = node
                 .ring0_addr()
                 .and_then(|text| self.totem.ip_version.choose(&resolve(text)));
-            if let (Some(IpAddr::V4(address)), None, true) = (node.address, node.id, generates) {
+            if let (Some(IpAddr::V4(address)), None, true) = (node.address, node.id, generates_ids)
+            {
                 let mask = if self.totem.clear_node_high_bit {
                     0x7fff_ffff
                 } else {

@@ -1,4 +1,7 @@
-//! The section `quorum`.
+//! The typed settings of the section `quorum`.
+//!
+//! This module only translates keys into the options of `ringwright_totem`'s votequorum. Whether the options are consistent is checked in
+//! `checks::quorum`.
 
 use ringwright_totem::quorum::{DeviceOptions, Options, TwoNode};
 
@@ -13,11 +16,12 @@ pub enum Provider {
     Ykd,
 }
 
-/// The section `quorum`. [`Config::quorum_options`] adds the nodes.
+/// The section `quorum`. Use [`Config::quorum_options`] to get its options together with the votes of the nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Quorum {
     /// The provider; `None` if the key is absent, in which case a node is always quorate.
     pub provider: Option<Provider>,
+    /// The options for votequorum, with an empty list of nodes.
     pub(crate) options: Options,
 }
 
@@ -62,9 +66,10 @@ impl Quorum {
 }
 
 impl Config {
-    /// Returns the reason why a node with this file is patient, whatever runs on it; `None` if it may be fast.
+    /// Returns the reason why this file forces patient failure detection (corosync's timeouts), whichever clients run on the node. Returns
+    /// `None` if the file allows fast failure detection.
     #[must_use]
-    pub fn patience(&self) -> Option<ringwright_totem::ring::Cause> {
+    pub fn patient_cause(&self) -> Option<ringwright_totem::ring::Cause> {
         use ringwright_totem::ring::{Cause, FailureDetection};
         let timing = &self.totem.timing;
         let needs_no_majority =

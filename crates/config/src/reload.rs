@@ -1,4 +1,7 @@
-//! Reloading the configuration of a running node.
+//! The rules for reloading the configuration of a running node.
+//!
+//! Some keys can't change while a node runs. [`Config::apply_reload`] keeps their old values and lists them, and
+//! [`Config::check_addresses`] rejects a file that moves a node to another address or id. The daemon calls both on a reload.
 
 use crate::diagnostic::Report;
 use crate::{Cmap, Config, InvalidConfig, Parsed, QUORUM_CONFLICT, Span};
@@ -12,8 +15,8 @@ macro_rules! restart_only {
     };
 }
 
-/// Keys that keep their value until restart. corosync 3.1.7 keeps the same ones, except `clear_node_high_bit`, which changes node
-/// ids, and the keys for logging and the state directory.
+/// Keys that keep their old value until the daemon restarts. corosync 3.1.7 treats the same keys in this way. We add `clear_node_high_bit`,
+/// because it changes node ids, and the keys for logging and the state directory.
 const RESTART_ONLY: &[RestartOnly] = restart_only! { config:
     "totem.transport" => config.totem.transport,
     "totem.cluster_name" => config.totem.cluster_name,
@@ -52,8 +55,12 @@ const RESTART_ONLY: &[RestartOnly] = restart_only! { config:
 };
 
 impl Parsed {
-    /// Returns the configuration for a node that is already running, unless there are errors. Conflicting votequorum options are
-    /// no error here; votequorum reports how it resolves them.
+    /// Returns the configuration for a node that is already running. Unlike at startup, conflicting votequorum options are accepted:
+    /// votequorum resolves the conflict and reports how.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file has any other error.
     pub fn accepted_for_reload(mut self) -> Result<Config, InvalidConfig> {
         self.diagnostics
             .retain(|found| found.code != QUORUM_CONFLICT);
@@ -62,29 +69,38 @@ impl Parsed {
 }
 
 impl Config {
-    /// Returns the configuration of a running node after a reload, and the keys that keep their old values until restart, with
-    /// locations. Node names must be [resolved](Config::resolve) again.
+    /// Merges the reloaded file `new` into the running configuration `self`.
+    ///
+    /// Returns the configuration that is now in effect, and the changed keys that only take effect after a restart, with their locations in
+    /// the new file. The caller must [resolve](Config::resolve) the host names of the result again.
     #[must_use]
     pub fn apply_reload(&self, new: &Self) -> (Self, Vec<(&'static str, Span)>) {
-        let (mut taken, mut later) = (new.clone(), Vec::new());
+        let (mut merged, mut needs_restart) = (new.clone(), Vec::new());
         for (path, value) in RESTART_ONLY {
-            // Values may depend on keys kept earlier, such as the group on the cluster name.
-            if value(self) != value(&taken) {
-                later.push((*path, new.place(path)));
-                keep(&self.cmap, path, &mut taken.cmap);
-                taken = Self::read(&new.file, taken.cmap);
+            // Compare with the merged configuration, not with `new`: a value may be derived from a key that an earlier iteration has
+            // restored. For example, the multicast group is derived from the cluster name.
+            if value(self) != value(&merged) {
+                needs_restart.push((*path, new.span_of(path)));
+                restore_entry(&self.cmap, path, &mut merged.cmap);
+                merged = Self::read(&new.file, merged.cmap);
             }
         }
         let renamed = new.nodes.iter().find(|node| {
             let mut old = self.nodes.iter();
             old.any(|old| old.id == node.id && old.name != node.name)
         });
-        later.extend(renamed.map(|node| ("nodelist.node.name", new.place(&node.path("name")))));
-        (taken, later)
+        needs_restart
+            .extend(renamed.map(|node| ("nodelist.node.name", new.span_of(&node.path("name")))));
+        (merged, needs_restart)
     }
 
-    /// Rejects a newer configuration that changes a node's address, as corosync does, or its id. Remove the node from the
-    /// nodelist first, then add it again. Both configurations must be resolved.
+    /// Checks that the reloaded configuration `new` changes neither the address nor the id of a listed node. Both configurations must be
+    /// [resolved](Config::resolve).
+    ///
+    /// # Errors
+    ///
+    /// Fails if a node keeps its id but has another address (corosync rejects this too), or keeps its address but has another id. To make
+    /// such a change, the operator removes the node from the nodelist, reloads, and adds it again.
     pub fn check_addresses(&self, new: &Self) -> Result<(), InvalidConfig> {
         let mut report = Report::new(&new.file);
         for node in &new.nodes {
@@ -93,7 +109,7 @@ impl Config {
             if let (Some(id), Some(old), Some(address)) = (node.id, before, node.address)
                 && old != address
             {
-                let place = new.place(&node.path("ring0_addr"));
+                let place = new.span_of(&node.path("ring0_addr"));
                 let message =
                     format!("node {id} cannot move from {old} to {address} while it is listed");
                 report
@@ -107,7 +123,7 @@ impl Config {
                 (node.id, before.and_then(|old| old.id), node.address)
                 && old != id
             {
-                let place = new.place(&node.path("nodeid"));
+                let place = new.span_of(&node.path("nodeid"));
                 let message = format!(
                     "the node at {address} cannot change its id from {old} to {id} while it runs"
                 );
@@ -126,7 +142,7 @@ impl Config {
 }
 
 /// Replaces the new entry with the old one, or removes it if there was none.
-fn keep(old: &Cmap, path: &str, new: &mut Cmap) {
+fn restore_entry(old: &Cmap, path: &str, new: &mut Cmap) {
     match old.get(path) {
         Some(entry) => new.insert(path.into(), entry.clone()),
         None => new.remove(path),

@@ -1,4 +1,6 @@
-//! Process scheduling of the daemon: `system.sched_rr` and `system.priority`.
+//! The CPU scheduling that the daemon requests from the kernel: `system.sched_rr` and `system.priority`.
+//!
+//! A node that waits too long for the CPU holds up the token and is taken for failed, so the default is real-time scheduling.
 
 use crate::Cmap;
 

@@ -1,6 +1,8 @@
-//! Table of the sections and keys of corosync.conf with their types.
+//! The schema of corosync.conf: tables of all known sections and keys, with their types.
 //!
-//! Source: corosync.conf(5) and votequorum(5); types, ranges and words as observed with corosync 3.1.7.
+//! The module `store` looks up each key here to parse its value, and `unknown` uses the tables to warn about misspelt and obsolete names.
+//!
+//! Source: corosync.conf(5) and votequorum(5). Types, ranges and allowed values are those observed with corosync 3.1.7.
 
 use ringwright_totem::ring::FailureDetection;
 
@@ -11,15 +13,21 @@ use crate::words::{CompressionModel, LinkMode, LinkProtocol};
 /// The type of a key's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
+    /// Any text.
     Text,
+    /// An unsigned 8-bit integer.
     U8,
+    /// An unsigned 16-bit integer.
     U16,
+    /// An unsigned 32-bit integer.
     U32,
+    /// A signed 32-bit integer.
     I32,
+    /// An unsigned 64-bit integer.
     U64,
     /// One of these words, checked at every occurrence of the key.
     Word(&'static [&'static str]),
-    /// One of these words, checked only at the last occurrence of the key.
+    /// One of these words. If the key is repeated, only its last value is checked, as in corosync.
     LastWord(&'static [&'static str]),
     /// Like `LastWord`, but case-insensitive.
     LastWordAnyCase(&'static [&'static str]),
@@ -36,10 +44,12 @@ impl Kind {
     }
 }
 
+/// The description of a known key.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Key {
-    /// Path of sections and key; `ringN_addr` stands for all links.
+    /// The dotted path of the key, such as `totem.token`. `ringN_addr` stands for the address keys of all links.
     pub(crate) path: &'static str,
+    /// The type of the key's value.
     pub(crate) kind: Kind,
     /// Set if the key has no effect in corosync 3.
     pub(crate) obsolete: Option<Obsolete>,
@@ -48,7 +58,9 @@ pub(crate) struct Key {
 /// The reason why a key has no effect, and the first corosync version in which this is the case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Obsolete {
+    /// The explanation that is shown in the warning.
     pub(crate) reason: &'static str,
+    /// The first corosync version that ignores the key.
     pub(crate) since: CorosyncVersion,
 }
 
@@ -77,16 +89,19 @@ const fn obsolete_in_3(path: &'static str, kind: Kind, reason: &'static str) -> 
     }
 }
 
+/// The description of a known section.
 #[derive(Debug)]
 pub(crate) struct Section {
+    /// The dotted path of the section, such as `totem.interface`.
     pub(crate) path: &'static str,
+    /// How the keys in the section are checked.
     pub(crate) kind: SectionKind,
 }
 
 /// How the keys of a section are checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SectionKind {
-    /// The keys are in the table of keys.
+    /// All valid keys of the section are in [`KEYS`], so any other key gets a warning.
     Listed,
     /// The keys are checked elsewhere or belong to another program, such as a quorum device.
     Unchecked,
@@ -94,7 +109,8 @@ pub(crate) enum SectionKind {
     Obsolete(&'static str),
 }
 
-pub(crate) const TOP: &[&str] = &[
+/// The names of the sections that belong at the top level of the file.
+pub(crate) const TOP_LEVEL_SECTIONS: &[&str] = &[
     "totem",
     "nodelist",
     "quorum",
@@ -106,10 +122,11 @@ pub(crate) const TOP: &[&str] = &[
     "service",
 ];
 
-/// Returns true for the name of a section by which a text is recognised as a corosync.conf, or as a part of one.
+/// Returns true if `name` is a typical section of corosync.conf, ignoring case. Tools use this to recognise a text as a corosync.conf, or
+/// as an excerpt from one.
 #[must_use]
 pub fn is_section(name: &str) -> bool {
-    let mut all = TOP.iter().chain(&["node", "interface"]);
+    let mut all = TOP_LEVEL_SECTIONS.iter().chain(&["node", "interface"]);
     all.any(|section| section.eq_ignore_ascii_case(name))
 }
 
@@ -212,6 +229,7 @@ const FACILITIES: &[&str] = &[
     "uucp", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7",
 ];
 
+/// All known keys.
 pub(crate) const KEYS: &[Key] = &[
     key("totem.version", Kind::U32),
     key("totem.transport", Kind::LastWord(&["knet", "udpu", "udp"])),
@@ -248,7 +266,7 @@ pub(crate) const KEYS: &[Key] = &[
     key("totem.max_messages", Kind::U32),
     key("totem.miss_count_const", Kind::U32),
     key("totem.threads", Kind::U32),
-    // Specific to this program; corosync only stores them.
+    // These keys are specific to ringwright. corosync stores them but doesn't use them.
     key(
         "totem.failure_detection",
         Kind::LastWord(FailureDetection::WORDS),
@@ -406,7 +424,7 @@ pub(crate) const KEYS: &[Key] = &[
 /// Values that corosync 2 accepted and corosync 3 rejects.
 const OLD_WORDS: &[(&str, &str)] = &[("totem.transport", "iba"), ("totem.crypto_cipher", "3des")];
 
-/// Returns the first corosync version that rejects a value rejected by 3.1.7.
+/// Given a value `text` that corosync 3.1.7 rejects for the key at `path`, returns the first version that rejects it.
 pub(crate) fn rejected_since(path: &str, text: &str) -> CorosyncVersion {
     if OLD_WORDS.contains(&(path, text)) {
         CorosyncVersion::KNET

@@ -1,4 +1,7 @@
-//! Converts a document to the flat map that corosync's parser would store.
+//! The second stage of parsing: converts a [`Document`] to the flat [`Cmap`] that corosync's parser would store.
+//!
+//! It walks the lines with a stack of open sections, parses each value according to the schema, and reproduces corosync's special cases,
+//! such as numbering the nodes by their position.
 
 use crate::cmap::{Cmap, Entry};
 use crate::diagnostic::Report;
@@ -9,6 +12,7 @@ use crate::{Span, Value, lookalike, value};
 /// The path of a section or key, including all enclosing sections, must be shorter than this.
 pub(crate) const PATH_BYTES_LIMIT: usize = 255;
 
+/// Returns the map of all valid keys in `document`, and reports the invalid ones.
 pub(crate) fn store(document: &Document, report: &mut Report) -> Cmap {
     let mut store = Store {
         document,
@@ -21,62 +25,82 @@ pub(crate) fn store(document: &Document, report: &mut Report) -> Cmap {
     };
     for line in document.lines() {
         match line.kind {
-            LineKind::Open { name, .. } => store.open(name),
-            LineKind::Pair { key, value } => store.pair(Pair { key, value }),
-            LineKind::Close => store.close(),
+            LineKind::Open { name, .. } => store.open_section(name),
+            LineKind::Pair { key, value } => store.handle_pair(Pair { key, value }),
+            LineKind::Close => store.close_section(),
             LineKind::OneLineSection { name } => store.unparsed_section(name),
             LineKind::Blank | LineKind::Comment | LineKind::Invalid => {}
         }
     }
+    // A missing `}` has already been reported. Close the remaining sections, so that their buffered keys are stored too.
     while !store.open.is_empty() {
-        store.close();
+        store.close_section();
     }
     store.cmap
 }
 
+/// The location of a `key: value` line in the document.
 #[derive(Clone, Copy)]
 struct Pair {
+    /// The location of the key.
     key: Span,
+    /// The location of the value.
     value: Span,
 }
 
+/// A section that has been opened but not closed yet.
 struct Scope {
+    /// The dotted path of the section.
     path: String,
+    /// The location of the section's name.
     name: Span,
+    /// How the keys in the section are stored.
     role: Role,
 }
 
-/// How the keys of a section are stored.
+/// The kind of a section, which determines the paths under which its keys are stored.
 enum Role {
-    /// Under the section's path.
+    /// An ordinary section. Its keys are stored under the section's path.
     Plain,
-    /// Like `Plain`, but also counts the nodes closed so far.
-    Nodelist { nodes: usize },
-    /// Under the node count. A nested section belongs to the node, and closing it also increments the count.
+    /// The section `nodelist`. Its own keys are stored as for `Plain`.
+    Nodelist {
+        /// The number of `node` sections that have been closed so far.
+        nodes: usize,
+    },
+    /// A section `node`. Its keys are stored under `nodelist.node.N`, where N is the number of nodes closed so far. As in corosync, a
+    /// section nested in a node also has this role, so closing it increments N too.
     Node,
-    /// When it is closed, under the `linknumber`.
+    /// A section `interface`. Its keys are buffered until it is closed, because their paths contain the `linknumber`, which may come last.
     Interface {
+        /// The buffered keys, each with its name.
         pairs: Vec<(String, Pair)>,
+        /// The buffered `memberaddr` keys of the nested `member` sections.
         members: Vec<Pair>,
     },
-    /// With the enclosing interface.
+    /// A section `member`. Its keys are buffered in the enclosing `Interface`.
     Member,
-    /// When it is closed, under the `subsys`.
+    /// A section `logger_subsys`. Its keys are buffered until it is closed, and then stored under the value of `subsys`.
     Subsys(Vec<Pair>),
-    /// When it is closed, under the `name`.
+    /// A section `logging_daemon`. Its keys are buffered until it is closed, and then stored under the value of `name`.
     Daemon(Vec<Pair>),
-    /// As permissions.
+    /// The section `uidgid`. Each key grants a user or group access to the daemon.
     Uidgid,
-    /// Not stored: the path is too long, which has already been reported.
+    /// A section whose path is too long, which has already been reported. Its keys aren't stored.
     Dropped,
 }
 
+/// The state of the conversion.
 struct Store<'a> {
+    /// The document that is being converted.
     document: &'a Document,
+    /// Receives the errors and warnings.
     report: &'a mut Report,
+    /// The keys stored so far.
     cmap: Cmap,
+    /// The stack of open sections, outermost first.
     open: Vec<Scope>,
-    /// Names of open sections with look-alike characters. corosync accepts these and rejects the first key inside.
+    /// The look-alike characters in the names of open sections, each with the section's depth. They are only reported at the first key
+    /// inside, because corosync accepts such a section but rejects its keys.
     lookalike_sections: Vec<(usize, lookalike::Lookalikes)>,
     /// True if a `ringnumber` was seen. Interfaces then overwrite each other, which is reported separately.
     has_ringnumber: bool,
@@ -85,17 +109,18 @@ struct Store<'a> {
 }
 
 impl Store<'_> {
-    fn open(&mut self, name: Span) {
-        let text = self.document.word(name);
+    /// Handles a line that opens a section.
+    fn open_section(&mut self, name: Span) {
+        let text = self.document.displayed_text(name);
         if let Some(lookalikes) = lookalike::find(self.document.bytes(name), name) {
             self.lookalike_sections.push((self.open.len(), lookalikes));
         }
-        let (outer, lost) = match self.open.last() {
+        let (outer, is_in_dropped_section) = match self.open.last() {
             Some(scope) => (scope.path.as_str(), matches!(scope.role, Role::Dropped)),
             None => ("", false),
         };
-        if lost || outer.len() + text.len() + 1 >= PATH_BYTES_LIMIT {
-            if !lost {
+        if is_in_dropped_section || outer.len() + text.len() + 1 >= PATH_BYTES_LIMIT {
+            if !is_in_dropped_section {
                 self.path_too_long(name);
             }
             return self.open.push(Scope {
@@ -106,20 +131,21 @@ impl Store<'_> {
         }
         let path = join(outer, &text);
         let role = self.role(&path, name);
-        self.cmap.open(path.clone(), name);
+        self.cmap.record_section(path.clone(), name);
         self.open.push(Scope { path, name, role });
     }
 
     /// Records a section whose content could not be read.
     fn unparsed_section(&mut self, name: Span) {
         let outer = self.open.last().map_or("", |scope| scope.path.as_str());
-        let path = join(outer, &self.document.word(name));
+        let path = join(outer, &self.document.displayed_text(name));
         if path.len() < PATH_BYTES_LIMIT {
-            self.cmap.open(path.clone(), name);
+            self.cmap.record_section(path.clone(), name);
             self.cmap.mark_invalid(path);
         }
     }
 
+    /// Determines the role of the section that is being opened, from its path and the enclosing section.
     fn role(&mut self, path: &str, name: Span) -> Role {
         let outer = self.open.last().map(|scope| &scope.role);
         match (path, outer) {
@@ -130,9 +156,10 @@ impl Store<'_> {
             }
             ("nodelist", _) => Role::Nodelist { nodes: 0 },
             ("nodelist.node", _) => {
-                let position = self.nodes().map_or(0, |nodes| *nodes);
-                self.second_nodelist(position);
-                self.cmap.open(format!("nodelist.node.{position}"), name);
+                let position = self.node_count().map_or(0, |nodes| *nodes);
+                self.warn_if_second_nodelist(position);
+                self.cmap
+                    .record_section(format!("nodelist.node.{position}"), name);
                 Role::Node
             }
             ("totem.interface", _) => Role::Interface {
@@ -149,7 +176,7 @@ impl Store<'_> {
     }
 
     /// Warns once about a second nodelist, whose nodes overwrite those of the first.
-    fn second_nodelist(&mut self, position: usize) {
+    fn warn_if_second_nodelist(&mut self, position: usize) {
         let Some(Scope {
             name,
             role: Role::Nodelist { .. },
@@ -173,7 +200,7 @@ impl Store<'_> {
     }
 
     /// Returns the node count of the open nodelist.
-    fn nodes(&mut self) -> Option<&mut usize> {
+    fn node_count(&mut self) -> Option<&mut usize> {
         self.open
             .iter_mut()
             .rev()
@@ -197,23 +224,24 @@ impl Store<'_> {
         }
     }
 
-    fn pair(&mut self, pair: Pair) {
+    /// Handles a `key: value` line: stores it, or buffers it until its section is closed.
+    fn handle_pair(&mut self, pair: Pair) {
         self.reject_lookalikes(pair.key);
-        let mut key = self.document.word(pair.key);
+        let mut key = self.document.displayed_text(pair.key);
         if key.is_empty() {
-            key.push(':'); // as corosync stores it
+            key.push(':'); // corosync stores an empty key under this name.
         }
         let section = self.open.last().map_or("", |scope| &scope.path);
         if section.len() + key.len() + 1 >= PATH_BYTES_LIMIT {
             return self.path_too_long(pair.key);
         }
         let Some(scope) = self.open.last_mut() else {
-            return self.plain("", &key, pair);
+            return self.store_plain_key("", &key, pair);
         };
         match &mut scope.role {
             Role::Plain | Role::Nodelist { .. } => {
                 let section = scope.path.clone();
-                self.plain(&section, &key, pair);
+                self.store_plain_key(&section, &key, pair);
             }
             Role::Interface { pairs, .. } => {
                 self.has_ringnumber |= key == "ringnumber";
@@ -222,17 +250,18 @@ impl Store<'_> {
                     row => self.put(format!("totem.interface.{key}"), row, pair),
                 }
             }
-            Role::Node => self.node(&key, pair),
-            Role::Member => self.member(&key, pair),
+            Role::Node => self.store_node_key(&key, pair),
+            Role::Member => self.buffer_member(&key, pair),
             Role::Subsys(pairs) | Role::Daemon(pairs) => pairs.push(pair),
-            Role::Uidgid => self.permission(&key, pair),
+            Role::Uidgid => self.store_permission(&key, pair),
             Role::Dropped => {}
         }
     }
 
-    fn plain(&mut self, section: &str, key: &str, pair: Pair) {
+    /// Stores a key of an ordinary section.
+    fn store_plain_key(&mut self, section: &str, key: &str, pair: Pair) {
         let path = join(section, key);
-        // `totem.token: 5` at the top level is stored at the path of totem's token, but as text.
+        // corosync stores a dotted key, such as `totem.token: 5` at the top level, under the expected path but as text.
         let row = if key.contains('.') {
             None
         } else {
@@ -241,13 +270,14 @@ impl Store<'_> {
         self.put(path, row, pair);
     }
 
-    fn node(&mut self, key: &str, pair: Pair) {
+    fn store_node_key(&mut self, key: &str, pair: Pair) {
         let row = schema::key_at(&format!("nodelist.node.{key}"));
-        let position = self.nodes().map_or(0, |nodes| *nodes);
+        let position = self.node_count().map_or(0, |nodes| *nodes);
         self.put(format!("nodelist.node.{position}.{key}"), row, pair);
     }
 
-    fn member(&mut self, key: &str, pair: Pair) {
+    /// Buffers a `memberaddr` in the enclosing interface, and rejects any other key.
+    fn buffer_member(&mut self, key: &str, pair: Pair) {
         if key != "memberaddr" {
             let message =
                 format!("`{key}` is not allowed in a `member` section: only `memberaddr` is");
@@ -268,8 +298,8 @@ impl Store<'_> {
     }
 
     /// Stores `uid: 5` as `uidgid.config.uid.5`. Names are stored as they are and resolved later.
-    fn permission(&mut self, key: &str, pair: Pair) {
-        let name = self.document.word(pair.value);
+    fn store_permission(&mut self, key: &str, pair: Pair) {
+        let name = self.document.displayed_text(pair.value);
         if let Some(lookalikes) = lookalike::find(self.document.bytes(pair.value), pair.value) {
             let message = format!("{lookalikes}: no user or group has such a name");
             self.report.error("look-alike", lookalikes.span, message);
@@ -285,7 +315,7 @@ impl Store<'_> {
                     value: Value::U8(1),
                     key_span: pair.key,
                     span: pair.value,
-                    row: None,
+                    schema_key: None,
                 };
                 self.cmap.insert(path, entry);
             }
@@ -297,28 +327,30 @@ impl Store<'_> {
         }
     }
 
-    fn close(&mut self) {
+    /// Handles a `}`: stores the keys that the section has buffered, or advances to the next node.
+    fn close_section(&mut self) {
         let Some(scope) = self.open.pop() else { return };
         self.lookalike_sections
             .pop_if(|(depth, _)| *depth == self.open.len());
         match scope.role {
             Role::Node => {
-                if let Some(nodes) = self.nodes() {
+                if let Some(nodes) = self.node_count() {
                     *nodes += 1;
                 }
             }
-            Role::Interface { pairs, members } => self.interface(&pairs, &members),
-            Role::Subsys(pairs) => self.subsys(scope.name, &pairs),
-            Role::Daemon(pairs) => self.daemon(scope.name, &pairs),
+            Role::Interface { pairs, members } => self.store_interface(&pairs, &members),
+            Role::Subsys(pairs) => self.store_subsystem(scope.name, &pairs),
+            Role::Daemon(pairs) => self.store_logging_daemon(scope.name, &pairs),
             Role::Plain | Role::Nodelist { .. } | Role::Member | Role::Uidgid | Role::Dropped => {}
         }
     }
 
-    fn interface(&mut self, pairs: &[(String, Pair)], members: &[Pair]) {
+    /// Stores the buffered keys of an `interface` section under its link number, which is 0 by default.
+    fn store_interface(&mut self, pairs: &[(String, Pair)], members: &[Pair]) {
         let mut link = 0;
         for (key, pair) in pairs.iter().filter(|(key, _)| key == "linknumber") {
             let row = schema::key_at("totem.interface.linknumber");
-            if let Some(Value::U8(number)) = self.typed(row, key, *pair) {
+            if let Some(Value::U8(number)) = self.parse_value(row, key, *pair) {
                 link = number;
             }
         }
@@ -326,7 +358,7 @@ impl Store<'_> {
             let row = schema::key_at(&format!("totem.interface.{key}"));
             self.put(format!("totem.interface.{link}.{key}"), row, *pair);
         }
-        // The last member comes first.
+        // corosync numbers the members in reverse order.
         for (position, pair) in members.iter().rev().enumerate() {
             self.put(
                 format!("totem.interface.{link}.member.{position}"),
@@ -336,44 +368,49 @@ impl Store<'_> {
         }
     }
 
-    fn subsys(&mut self, section: Span, pairs: &[Pair]) {
+    /// Stores the buffered keys of a `logger_subsys` section under the name of its subsystem.
+    fn store_subsystem(&mut self, section: Span, pairs: &[Pair]) {
         let Some(subsys) = self.last_value(pairs, "subsys") else {
             let message = "`logger_subsys` needs a key `subsys` that names the subsystem";
             self.report.error("logger-subsys", section, message);
             return;
         };
-        self.logging(&format!("logging.logger_subsys.{subsys}"), pairs);
+        self.store_logging_keys(&format!("logging.logger_subsys.{subsys}"), pairs);
     }
 
-    /// The daemon `corosync` is equivalent to `logging` and its subsystems; other daemons are stored separately.
-    fn daemon(&mut self, section: Span, pairs: &[Pair]) {
+    /// Stores the buffered keys of a `logging_daemon` section. Those for the daemon `corosync` are stored as if they were in `logging` or
+    /// `logger_subsys`; those for other daemons are stored under the daemon's name.
+    fn store_logging_daemon(&mut self, section: Span, pairs: &[Pair]) {
         let Some(name) = self.last_value(pairs, "name") else {
             let message = "`logging_daemon` needs a key `name` that names the daemon";
             self.report.error("logging-daemon", section, message);
             return;
         };
-        let is_name = |pair: &&Pair| self.document.word(pair.key) == "name";
+        let is_name = |pair: &&Pair| self.document.displayed_text(pair.key) == "name";
         let unnamed: Vec<Pair> = pairs
             .iter()
             .filter(|pair| !is_name(pair))
             .copied()
             .collect();
         match (name.as_str(), self.last_value(pairs, "subsys")) {
-            ("corosync", None) => self.logging("logging", &unnamed),
+            ("corosync", None) => self.store_logging_keys("logging", &unnamed),
             ("corosync", Some(subsys)) => {
-                self.logging(&format!("logging.logger_subsys.{subsys}"), &unnamed);
+                self.store_logging_keys(&format!("logging.logger_subsys.{subsys}"), &unnamed);
             }
-            (other, None) => self.logging(&format!("logging.logging_daemon.{other}"), pairs),
+            (other, None) => {
+                self.store_logging_keys(&format!("logging.logging_daemon.{other}"), pairs);
+            }
             (other, Some(subsys)) => {
-                self.logging(&format!("logging.logging_daemon.{other}.{subsys}"), pairs);
+                self.store_logging_keys(&format!("logging.logging_daemon.{other}.{subsys}"), pairs);
             }
         }
     }
 
-    fn logging(&mut self, section: &str, pairs: &[Pair]) {
+    /// Stores logging keys under the path `section`. Keys for other daemons aren't type-checked.
+    fn store_logging_keys(&mut self, section: &str, pairs: &[Pair]) {
         let ours = !section.starts_with("logging.logging_daemon.");
         for &pair in pairs {
-            let key = self.document.word(pair.key);
+            let key = self.document.displayed_text(pair.key);
             let row = if ours {
                 schema::logging_key(&key)
             } else {
@@ -386,7 +423,7 @@ impl Store<'_> {
     fn last_value(&self, pairs: &[Pair], key: &str) -> Option<String> {
         let pair = pairs
             .iter()
-            .rfind(|pair| self.document.word(pair.key) == key)?;
+            .rfind(|pair| self.document.displayed_text(pair.key) == key)?;
         Some(self.document.text(pair.value).into_owned())
     }
 
@@ -399,12 +436,12 @@ impl Store<'_> {
             self.report.error("key-name", pair.key, message);
             return;
         }
-        if let Some(value) = self.typed(row, &path, pair) {
+        if let Some(value) = self.parse_value(row, &path, pair) {
             let entry = Entry {
                 value,
                 key_span: pair.key,
                 span: pair.value,
-                row,
+                schema_key: row,
             };
             self.warn_if_overridden(&path, &entry);
             self.cmap.insert(path, entry);
@@ -415,7 +452,7 @@ impl Store<'_> {
     fn warn_if_overridden(&mut self, path: &str, new: &Entry) {
         let reported = path.starts_with("nodelist.node.") && self.has_second_nodelist
             || path.starts_with("totem.interface.") && self.has_ringnumber;
-        let known = new.row.is_some_and(|row| row.obsolete.is_none());
+        let known = new.schema_key.is_some_and(|row| row.obsolete.is_none());
         if let Some(old) = self.cmap.get(path)
             && old.value != new.value
             && known
@@ -430,14 +467,19 @@ impl Store<'_> {
         }
     }
 
-    fn typed(&mut self, row: Option<&Key>, path: &str, pair: Pair) -> Option<Value> {
+    /// Parses a value according to the type of its key. Reports an invalid value and returns `None`, unless the value is only invalid
+    /// because of look-alike characters: then it reports these, and returns the intended value.
+    fn parse_value(&mut self, row: Option<&Key>, path: &str, pair: Pair) -> Option<Value> {
         let text = self.document.text(pair.value);
         let kind = row.map_or(Kind::Text, |row| row.kind);
         let key = path.rsplit('.').next().unwrap_or(path);
         let lookalikes = lookalike::find(self.document.bytes(pair.value), pair.value);
         let expected = match value::read(kind, &text) {
             Ok(value) if kind == Kind::Text && row.is_some() => {
-                return Some(self.text(path, pair, lookalikes).unwrap_or(value));
+                return Some(
+                    self.check_text_value(path, pair, lookalikes)
+                        .unwrap_or(value),
+                );
             }
             Ok(value) => return Some(value),
             Err(expected) => expected,
@@ -445,7 +487,7 @@ impl Store<'_> {
         let seen = lookalikes.and_then(|lookalikes| {
             Some((
                 lookalikes,
-                value::read(kind, &self.document.word(pair.value)).ok()?,
+                value::read(kind, &self.document.displayed_text(pair.value)).ok()?,
             ))
         });
         if let Some((lookalikes, value)) = seen {
@@ -457,15 +499,16 @@ impl Store<'_> {
         let message = format!("`{key}` must be {expected}, found \"{text}\"");
         let found = self.report.error("wrong-value", pair.value, message);
         found.since(schema::rejected_since(path, &text));
-        if let Some(help) = value::help(key, kind, &text) {
+        if let Some(help) = value::suggest_correction(key, kind, &text) {
             found.help(help);
         }
         self.cmap.mark_invalid(path.to_owned());
         None
     }
 
-    /// Reports look-alike characters, quotes and comments in text values, where they matter.
-    fn text(
+    /// Reports look-alike characters, quotes and trailing comments in a text value, all of which corosync takes literally. Returns the
+    /// intended value if it should replace the literal one, which is only the case for addresses.
+    fn check_text_value(
         &mut self,
         path: &str,
         pair: Pair,
@@ -476,7 +519,7 @@ impl Store<'_> {
             if schema::ring_number(key).is_some() {
                 let message = format!("{lookalikes}: an address cannot contain this");
                 self.report.error("look-alike", lookalikes.span, message);
-                return Some(Value::Str(self.document.word(pair.value)));
+                return Some(Value::Str(self.document.displayed_text(pair.value)));
             }
             let message = format!("{lookalikes}: this is part of the value of `{key}`");
             self.report
@@ -491,7 +534,7 @@ impl Store<'_> {
             let found = self.report.warn("quotes", pair.value, message);
             found.help(format!("write `{key}: {inside}`"));
         } else if ["name", "cluster_name"].contains(&key)
-            && let text = self.document.word(pair.value)
+            && let text = self.document.displayed_text(pair.value)
             && let Some((before, comment)) = text.split_once(" #")
         {
             let message = format!("`#{comment}` is not a comment but part of the value of `{key}`");
@@ -538,7 +581,7 @@ mod tests {
                 has_ringnumber: false,
                 has_second_nodelist: false,
             };
-            store.open(name);
+            store.open_section(name);
             let codes: Vec<_> = report.finish().iter().map(|found| found.code).collect();
             assert_eq!(codes, ["section-in-logger"]);
         }

@@ -1,4 +1,7 @@
-//! The section `totem`.
+//! The typed settings of the section `totem`: the transport, the encryption, and the timeouts of the ring.
+//!
+//! This module reads the timing keys as they are written. `ringwright_totem` derives the effective timeouts from them and from the number
+//! of nodes.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -107,6 +110,7 @@ pub struct Interface {
 }
 
 impl Totem {
+    /// Reads the section. `nodes` is the size of the nodelist, on which the token timeout depends.
     pub(crate) fn read(cmap: &Cmap, nodes: usize) -> Self {
         let text = |key: &str| cmap.text(&format!("totem.{key}"));
         let transport = match text("transport") {
@@ -141,6 +145,7 @@ impl Totem {
     }
 }
 
+/// Reads the timing keys as they are written, without applying defaults.
 fn timing_keys(cmap: &Cmap) -> TimingKeys {
     let choice = cmap.text("totem.failure_detection");
     let mut keys = TimingKeys {
@@ -166,7 +171,10 @@ impl Interface {
         let mcastaddr = match (text("mcastaddr"), cmap.text("totem.cluster_name")) {
             _ if broadcast => None,
             (Some(address), _) => address.parse().ok(),
-            (None, Some(cluster)) => Some(group_of(cluster, ip_version == IpVersion::V6)),
+            (None, Some(cluster)) => Some(default_multicast_group(
+                cluster,
+                ip_version == IpVersion::V6,
+            )),
             (None, None) => None,
         };
         Self {
@@ -183,7 +191,7 @@ impl Interface {
 }
 
 /// Derives the default multicast group, 239.192.x.y or `ff15::x`, from a 16-bit hash of the cluster name.
-fn group_of(cluster: &str, v6: bool) -> IpAddr {
+fn default_multicast_group(cluster: &str, v6: bool) -> IpAddr {
     // C's char is signed on the platform where corosync was observed.
     let hash = cluster.bytes().fold(0i32, |hash, byte| {
         hash.wrapping_shl(1)
@@ -211,9 +219,15 @@ mod tests {
             ("h\u{ff}per", "239.192.10.46"),
         ];
         for (cluster, group) in groups {
-            assert_eq!(group_of(cluster, false).to_string(), group);
+            assert_eq!(default_multicast_group(cluster, false).to_string(), group);
         }
-        assert_eq!(group_of("lbcluster", true).to_string(), "ff15::d134");
-        assert_eq!(group_of("h\u{ff}per", true).to_string(), "ff15::a24");
+        assert_eq!(
+            default_multicast_group("lbcluster", true).to_string(),
+            "ff15::d134"
+        );
+        assert_eq!(
+            default_multicast_group("h\u{ff}per", true).to_string(),
+            "ff15::a24"
+        );
     }
 }

@@ -1,4 +1,7 @@
-//! Unused sections and keys: misspelt or left over from older versions.
+//! Warns about sections and keys that have no effect, because they are misspelt or left over from older versions.
+//!
+//! corosync ignores such names silently. This pass compares every name in the document with the schema, and suggests the closest known
+//! name.
 
 use crate::Span;
 use crate::diagnostic::Report;
@@ -8,7 +11,7 @@ use crate::schema::{self, KEYS, Obsolete, SECTIONS, SectionKind, join};
 /// Longer names are not checked for misspellings.
 const NAME_BYTES_MAX: usize = 48;
 
-/// Names that people write, and the paths that they mean.
+/// Common wrong names for keys and sections, each with the path that was probably meant.
 const MISTAKES: [(&str, &str); 9] = [
     ("id", "nodelist.node.nodeid"),
     ("node_id", "nodelist.node.nodeid"),
@@ -24,8 +27,9 @@ const MISTAKES: [(&str, &str); 9] = [
 /// How to treat the contents of a section.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Contents {
+    /// Unknown keys and subsections get a warning.
     Checked,
-    /// Nothing in it is reported.
+    /// Nothing inside the section is reported.
     Unchecked,
 }
 
@@ -42,22 +46,23 @@ pub(crate) fn check(document: &Document, report: &mut Report) {
                 open.push((String::new(), Contents::Unchecked));
             }
             LineKind::Open { name, .. } => {
-                let path = join(outer, &document.word(name));
-                let inside = section(&path, name, report);
+                let path = join(outer, &document.displayed_text(name));
+                let inside = check_section(&path, name, report);
                 open.push((path, inside));
             }
             LineKind::Close => {
                 open.pop();
             }
             LineKind::Pair { key: name, .. } if inside == Contents::Checked => {
-                key(outer, &document.word(name), name, report);
+                check_key(outer, &document.displayed_text(name), name, report);
             }
             _ => {}
         }
     }
 }
 
-fn section(path: &str, name: Span, report: &mut Report) -> Contents {
+/// Warns if a section is unknown or obsolete, and returns whether its contents should be checked.
+fn check_section(path: &str, name: Span, report: &mut Report) -> Contents {
     match schema::section_at(path).map(|section| section.kind) {
         Some(SectionKind::Listed) => Contents::Checked,
         Some(SectionKind::Unchecked) => Contents::Unchecked,
@@ -69,6 +74,7 @@ fn section(path: &str, name: Span, report: &mut Report) -> Contents {
             );
             Contents::Unchecked
         }
+        // A section without a name has already been reported as a syntax error.
         None if name.range().is_empty() => Contents::Unchecked,
         None => {
             let near = nearest(path, SECTIONS.iter().map(|section| section.path));
@@ -79,9 +85,11 @@ fn section(path: &str, name: Span, report: &mut Report) -> Contents {
     }
 }
 
-fn key(section: &str, name: &str, place: Span, report: &mut Report) {
+/// Warns if the key `name` in `section` is unknown, obsolete or misplaced.
+fn check_key(section: &str, name: &str, place: Span, report: &mut Report) {
     let path = logging_path(&join(section, name));
     if !schema::can_store(&path) {
+        // The invalid name has already been reported as an error.
         return;
     }
     let row = schema::key_at(&path);
@@ -117,12 +125,14 @@ fn key(section: &str, name: &str, place: Span, report: &mut Report) {
     }
 }
 
-/// Maps keys in the subsections of `logging`, which accept the keys of `logging` and their own names.
+/// Translates the path of a key in a subsection of `logging` to the path under which the schema lists it. These subsections accept the same
+/// keys as `logging` itself.
 fn logging_path(path: &str) -> String {
     match path
         .strip_prefix("logging.")
         .and_then(|rest| rest.split_once('.'))
     {
+        // The keys that name a subsection aren't in the schema. Any known key serves to suppress the warning.
         Some(("logger_subsys", "subsys") | ("logging_daemon", "name" | "subsys")) => {
             "logging.debug".into()
         }
@@ -153,7 +163,7 @@ fn nearest<'a>(path: &str, known: impl Iterator<Item = &'a str> + Clone) -> Opti
     if let Some(meant) = mistakes.find_map(|(_, meant)| known.clone().find(|it| it == meant)) {
         return Some(meant);
     }
-    // Short names are close to too many others. The intended name may be the longer of the two.
+    // Allow only one edit for short names, which are close to too many other names. Use the longer of the two names to decide.
     let allowed = |other: &str| {
         let meant = other.rsplit('.').next().unwrap_or(other);
         if name.len().max(meant.len()) < 6 {

@@ -1,4 +1,6 @@
-//! Parsing of typed values, as in corosync.
+//! Parses the text of a value into the type that the schema gives its key, accepting the same forms as corosync.
+//!
+//! For an invalid value, it also describes what was expected and suggests a correction.
 
 use crate::schema::Kind;
 use crate::{Value, scheduling};
@@ -26,7 +28,8 @@ pub(crate) fn read(kind: Kind, text: &str) -> Result<Value, String> {
             Value::I32(i32::try_from(whole(i32::MIN.into(), i32::MAX.into())?).expect(fits))
         }
         Kind::U64 => Value::U64(
-            wrapping(text).ok_or_else(|| format!("a whole number from 0 to {}", u64::MAX))?,
+            parse_wrapping_u64(text)
+                .ok_or_else(|| format!("a whole number from 0 to {}", u64::MAX))?,
         ),
     })
 }
@@ -49,7 +52,7 @@ pub(crate) fn invalid_word(kind: Kind, text: &str) -> Option<String> {
 
 /// Suggests an obvious replacement for an invalid value: without quotes, unit or comment, in lower case, or another word for yes
 /// or no.
-pub(crate) fn help(key: &str, kind: Kind, text: &str) -> Option<String> {
+pub(crate) fn suggest_correction(key: &str, kind: Kind, text: &str) -> Option<String> {
     let (value, comment) = text.split_once('#').unwrap_or((text, ""));
     let bare = value
         .trim()
@@ -74,6 +77,7 @@ pub(crate) fn help(key: &str, kind: Kind, text: &str) -> Option<String> {
     })
 }
 
+/// Lists the allowed words for a message, separated by commas and a final "or".
 fn one_of(words: &[&str]) -> String {
     match words {
         [] => "nothing".into(),
@@ -102,7 +106,7 @@ fn integer(text: &str) -> Option<i128> {
 }
 
 /// Parses an unsigned 64-bit number; negative numbers wrap around.
-fn wrapping(text: &str) -> Option<u64> {
+fn parse_wrapping_u64(text: &str) -> Option<u64> {
     let number = integer(text)?;
     let magnitude = u64::try_from(number.unsigned_abs()).ok()?;
     Some(if number < 0 {
@@ -187,10 +191,14 @@ mod tests {
             (Kind::LastWord(&["udpu"]), "UDPU;", "write `k: udpu`"),
         ];
         for (kind, text, expected) in table {
-            assert_eq!(help("k", kind, text).as_deref(), Some(expected), "{text}");
+            assert_eq!(
+                suggest_correction("k", kind, text).as_deref(),
+                Some(expected),
+                "{text}"
+            );
         }
-        assert_eq!(help("k", Kind::U8, "300"), None);
-        assert_eq!(help("k", switch, "maybe"), None);
+        assert_eq!(suggest_correction("k", Kind::U8, "300"), None);
+        assert_eq!(suggest_correction("k", switch, "maybe"), None);
     }
 
     #[test]

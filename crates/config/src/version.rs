@@ -1,4 +1,6 @@
-//! Versions of corosync.
+//! Version numbers of corosync, and the versions at which its behaviour changed.
+//!
+//! Diagnostics and lint rules use them to report only what applies to the version that a cluster runs.
 
 use std::fmt;
 use std::str::FromStr;
@@ -17,11 +19,11 @@ impl CorosyncVersion {
     pub(crate) const KNET: Self = Self([3, 0, 0]);
 
     /// The first version whose libknet refuses ping timeouts below [`PING_TIMEOUT_MIN`](Self::PING_TIMEOUT_MIN).
-    pub(crate) const PING_FLOOR: Self = Self([3, 1, 8]);
-    /// The shortest ping timeout since [`PING_FLOOR`](Self::PING_FLOOR).
+    pub(crate) const PING_TIMEOUT_LIMITED: Self = Self([3, 1, 8]);
+    /// The shortest ping timeout that libknet accepts since [`PING_TIMEOUT_LIMITED`](Self::PING_TIMEOUT_LIMITED).
     pub(crate) const PING_TIMEOUT_MIN: Duration = Duration::from_millis(200);
-    /// The releases after 3.1.10: unless built otherwise, they have neither udpu nor udp, nor knet without encryption.
-    pub(crate) const ENCRYPTED: Self = Self([3, 1, 11]);
+    /// The first version after 3.1.10. Unless it is built with special options, it supports only knet with encryption.
+    pub(crate) const ENCRYPTION_REQUIRED: Self = Self([3, 1, 11]);
 
     /// Returns the default token timeout for this number of nodes, in milliseconds.
     ///

@@ -1,7 +1,7 @@
-//! Reduced versions of files that users asked about, with the right answer to each. Whether they start was observed with corosync 3.1.7 and
-//! corosync-qdevice 3.0.3.
+//! Tests the checker on reduced versions of files that users have asked about, each with the findings that answer the question. Whether
+//! corosync starts with each file was observed with corosync 3.1.7 and corosync-qdevice 3.0.3.
 
-use ringwright_config::lint::{Cluster, Finding, fix, lint};
+use ringwright_config::lint::{ClusterConfigs, Finding, fix, lint};
 use ringwright_config::{Severity, parse};
 
 const QUORUM: &str = "provider: corosync_votequorum\n";
@@ -32,7 +32,7 @@ fn findings(files: &[&str]) -> Vec<Finding> {
         .iter()
         .zip(names)
         .map(|(text, name)| parse(name, *text));
-    let mut found = lint(&Cluster::new(parsed));
+    let mut found = lint(&ClusterConfigs::new(parsed));
     found.retain(|found| {
         let everywhere = ["unencrypted", "even-votes"].contains(&found.rule.name);
         found.rule.severity < Severity::Info && !everywhere

@@ -277,7 +277,12 @@ fn subsystems_override_the_general_logging() {
 #[test]
 fn missing_keys_are_located_at_their_section() {
     let parsed = parse("test.conf", udpu(&["10.0.0.1"], ""));
-    let text = |path: &str| parsed.document.text(parsed.config.place(path)).into_owned();
+    let text = |path: &str| {
+        parsed
+            .document
+            .text(parsed.config.span_of(path))
+            .into_owned()
+    };
     assert_eq!(text("totem.transport"), "udpu");
     assert_eq!(text("totem.token"), "totem");
     assert_eq!(text("nodelist.node.0.nodeid"), "node");

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use ringwright_config::lint::{
-    Cluster, CorosyncVersion, Finding, Host, KeyFile, RULES, Rule, fix, lint, rule,
+    ClusterConfigs, CorosyncVersion, Finding, KeyFile, LocalHost, RULES, Rule, fix, lint, rule,
 };
 use ringwright_config::{Severity, parse};
 
@@ -39,12 +39,12 @@ fn files(folder: &Path, start: &str) -> Vec<PathBuf> {
 }
 
 /// Returns the cluster of these files, with the machine and names from their directory.
-fn cluster(files: &[PathBuf]) -> Cluster {
+fn cluster(files: &[PathBuf]) -> ClusterConfigs {
     let parsed = files.iter().map(|path| {
         let name = path.file_name().expect("a file").to_string_lossy();
         parse(&name, fs::read(path).expect("a readable case"))
     });
-    let mut cluster = Cluster::new(parsed);
+    let mut cluster = ClusterConfigs::new(parsed);
     let folder = files.first().and_then(|file| file.parent()).expect("files");
     if let Ok(hosts) = fs::read_to_string(folder.join("hosts")) {
         cluster = cluster.with_names(|name| {
@@ -69,7 +69,7 @@ fn cluster(files: &[PathBuf]) -> Cluster {
             .into_iter()
             .map(|ip| ip.parse().expect(ip))
             .collect();
-        cluster = cluster.on_host(Host {
+        cluster = cluster.on_host(LocalHost {
             name,
             addresses,
             missing_dirs,
@@ -94,7 +94,7 @@ fn key_file(file: &Path) -> Option<KeyFile> {
 }
 
 /// Formats a finding with its locations.
-fn show(cluster: &Cluster, finding: &Finding) -> String {
+fn show(cluster: &ClusterConfigs, finding: &Finding) -> String {
     let (rule, severity) = (finding.rule.name, finding.rule.severity);
     let mut text = format!("{severity}[{rule}]: {}\n", finding.message);
     for place in &finding.places {
@@ -114,7 +114,7 @@ fn show(cluster: &Cluster, finding: &Finding) -> String {
     text
 }
 
-fn found_by(rule: &Rule, cluster: &Cluster) -> String {
+fn found_by(rule: &Rule, cluster: &ClusterConfigs) -> String {
     let findings = lint(cluster);
     let own = findings.iter().filter(|found| found.rule.name == rule.name);
     own.map(|found| show(cluster, found)).collect()
@@ -230,7 +230,7 @@ fn fixes_resolve_their_findings_and_nothing_else() {
                 continue;
             }
             fixes += 1;
-            let again = Cluster::new([parse("fixed.conf", outcome.bytes.clone())]);
+            let again = ClusterConfigs::new([parse("fixed.conf", outcome.bytes.clone())]);
             assert_eq!(found_by(rule, &again), "", "{}", rule.name);
             let text = String::from_utf8(outcome.bytes).expect("text");
             compare(&folder.join("fixed.snap"), &text);
@@ -300,7 +300,8 @@ fn a_key_missing_on_one_node_is_reported() {
             mode: 0o400,
         };
         let files = names.map(|name| parse(name, text.clone()));
-        let cluster = Cluster::new(files).with_keys(with.map(|with| with.then_some(key)).into());
+        let cluster =
+            ClusterConfigs::new(files).with_keys(with.map(|with| with.then_some(key)).into());
         let findings = lint(&cluster);
         let missing = findings
             .iter()
@@ -326,7 +327,7 @@ fn two_node_with_a_tie_breaker_is_reported_as_in_corosync() {
             "totem {{\nversion: 2\ntransport: udpu\n}}\nnodelist {{\n{nodes}}}\n\
              quorum {{\nprovider: corosync_votequorum\ntwo_node: 1\n{keys}\n}}\n"
         );
-        let found = lint(&Cluster::new([parse("f", file)]));
+        let found = lint(&ClusterConfigs::new([parse("f", file)]));
         let names = found.iter().map(|found| found.rule.name);
         names
             .filter(|name| name.starts_with("two-node") || *name == "quorum-option")
@@ -351,7 +352,7 @@ fn each_name_is_looked_up_once() {
         )
     };
     let mut asked = Vec::new();
-    let _ = Cluster::new([file("a"), file("b")]).with_names(|name| {
+    let _ = ClusterConfigs::new([file("a"), file("b")]).with_names(|name| {
         asked.push(name.to_owned());
         Vec::<IpAddr>::new()
     });
@@ -362,12 +363,12 @@ fn each_name_is_looked_up_once() {
 fn this_machine_must_be_listed() {
     let file = "nodelist {\nnode {\nname: alpha\nring0_addr: 10.0.0.1\n}\n}\n";
     let found = |name: &str, ip: &str| -> Vec<&str> {
-        let host = Host {
+        let host = LocalHost {
             name: name.into(),
             addresses: vec!["127.0.0.1".parse().expect("ip"), ip.parse().expect("ip")],
             missing_dirs: Vec::new(),
         };
-        let found = lint(&Cluster::new([parse("f", file)]).on_host(host));
+        let found = lint(&ClusterConfigs::new([parse("f", file)]).on_host(host));
         let names = found.iter().map(|found| found.rule.name);
         names
             .filter(|name| ["not-listed", "address-not-here"].contains(name))
@@ -386,7 +387,7 @@ fn bindnetaddr_does_not_identify_the_node() {
             "totem {{\nversion: 2\ntransport: udpu\ninterface {{\nbindnetaddr: {address}\n}}\n}}\n\
              nodelist {{\nnode {{\nring0_addr: 10.0.0.1\n}}\n}}\n"
         );
-        let found = lint(&Cluster::new([parse("f", file)]));
+        let found = lint(&ClusterConfigs::new([parse("f", file)]));
         assert!(
             found
                 .iter()
@@ -417,7 +418,7 @@ fn one_line_sections_are_not_reported_as_missing() {
     for section in sections {
         let one_line = section.trim_end().replace('\n', " ") + "\n";
         let file = sections.concat().replace(section, &one_line);
-        let found = lint(&Cluster::new([parse("f", file)]));
+        let found = lint(&ClusterConfigs::new([parse("f", file)]));
         let errors = found
             .iter()
             .filter(|found| found.rule.severity == Severity::Error);
@@ -431,7 +432,7 @@ fn one_line_sections_are_not_reported_as_missing() {
 fn a_byte_order_mark_is_one_fixable_finding() {
     let healthy = fs::read(data().join("lint/healthy.conf")).expect("a case");
     let marked = [b"\xef\xbb\xbf".as_slice(), &healthy].concat();
-    let found = lint(&Cluster::new([parse("f", marked.clone())]));
+    let found = lint(&ClusterConfigs::new([parse("f", marked.clone())]));
     let names: Vec<_> = found.iter().map(|found| found.rule.name).collect();
     assert_eq!(names, ["byte-order-mark"]);
     assert_eq!(fix("f", &marked, None, |_| true).bytes, healthy);
@@ -448,7 +449,7 @@ fn the_least_common_value_is_reported_first() {
         let text = format!("totem {{\ninterface {{\nmcastport: {port}\n}}\n}}\n");
         parse(name, text)
     };
-    let cluster = Cluster::new([file("a", 5406), file("b", 5405), file("c", 5405)]);
+    let cluster = ClusterConfigs::new([file("a", 5406), file("b", 5405), file("c", 5405)]);
     let found = lint(&cluster);
     let differs = found.iter().find(|found| found.rule.name == "port-differs");
     let differs = differs.expect("a finding");
@@ -462,7 +463,7 @@ fn the_least_common_value_is_reported_first() {
 #[test]
 fn findings_match_the_version() {
     let rules = |conf: &str, version: Option<&str>| -> Vec<&str> {
-        let mut cluster = Cluster::new([parse("a.conf", conf)]);
+        let mut cluster = ClusterConfigs::new([parse("a.conf", conf)]);
         if let Some(version) = version {
             cluster = cluster.for_version(version.parse().expect("a version"));
         }
@@ -510,7 +511,7 @@ fn findings_match_the_version() {
 #[test]
 fn corosync_3_findings_do_not_apply_to_corosync_2() {
     let found = |conf: &str, version: &str| -> Vec<&str> {
-        let cluster = Cluster::new([parse("a.conf", conf)]);
+        let cluster = ClusterConfigs::new([parse("a.conf", conf)]);
         let found = lint(&cluster.for_version(version.parse().expect("a version")));
         let names = found.iter().map(|found| found.rule.name);
         names.collect()

@@ -1,7 +1,7 @@
 //! Arbitrary input is printed back unchanged and parsed without a panic, and all findings are inside the file.
 
 use proptest::prelude::*;
-use ringwright_config::lint::{Cluster, Host, KeyFile, fix, lint};
+use ringwright_config::lint::{ClusterConfigs, KeyFile, LocalHost, fix, lint};
 use ringwright_config::{Document, LineKind, Severity, parse};
 
 /// Generates typical lines with words that are significant to the parser.
@@ -179,9 +179,9 @@ proptest! {
         asked in any::<bool>(),
     ) {
         let parsed = files.iter().map(|bytes| parse("any", bytes.clone()));
-        let mut cluster = Cluster::new(parsed);
+        let mut cluster = ClusterConfigs::new(parsed);
         if asked {
-            let host = Host { name: "alpha".into(), addresses: vec!["10.0.0.9".parse().expect("ip")], missing_dirs: Vec::new() };
+            let host = LocalHost { name: "alpha".into(), addresses: vec!["10.0.0.9".parse().expect("ip")], missing_dirs: Vec::new() };
             cluster = cluster.with_names(|_| vec!["127.0.1.1".parse().expect("ip")]).on_host(host);
         }
         for found in lint(&cluster) {
@@ -203,7 +203,7 @@ proptest! {
         prop_assert_eq!(&twice.bytes, &once.bytes);
         prop_assert!(twice.findings.is_empty());
         let errors = |bytes: &[u8]| {
-            let found = lint(&Cluster::new([parse("any", bytes)]));
+            let found = lint(&ClusterConfigs::new([parse("any", bytes)]));
             let errors = found.iter().filter(|found| found.rule.severity == Severity::Error);
             errors.count()
         };

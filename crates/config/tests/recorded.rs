@@ -1,4 +1,4 @@
-//! Recorded findings, each beside its input.
+//! A helper that compares findings with their snapshot, which is stored beside the input file.
 
 use std::path::Path;
 

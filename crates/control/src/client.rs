@@ -1,4 +1,4 @@
-//! The client side: plain blocking sockets.
+//! The client of the control socket, as used by the `ringwright` command. It uses blocking sockets, so that commands need no async runtime.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::Shutdown;
@@ -25,7 +25,9 @@ pub struct Control {
 
 /// A connection to the daemon.
 pub struct Connection {
+    /// The path of the control socket, for error messages.
     path: PathBuf,
+    /// The socket, buffered so that answers can be read line by line.
     input: BufReader<UnixStream>,
 }
 
@@ -60,7 +62,7 @@ impl Control {
     /// Returns the cluster's resources once its members agree and nothing is in progress. Fails if that takes longer than
     /// `limit`.
     pub fn wait_idle(&self, limit: Duration) -> Result<Resources, Failure> {
-        // Members may be fenced meanwhile, or join.
+        // Accept any number of members, because nodes may be fenced or may join during the wait.
         let wait_members = Some(0);
         self.ask_within(
             &Request::Resources { wait_members },
@@ -80,7 +82,7 @@ impl Control {
         Ok(key.map(|key| key.value))
     }
 
-    /// Sends a request that has several answers or more input.
+    /// Sends a request and returns the open connection. Use this if the request has several answers, or more input follows.
     pub fn connect(&self, request: &Request) -> Result<Connection, Failure> {
         let stream =
             UnixStream::connect(&self.path).map_err(|error| connect_error(&self.path, &error))?;
@@ -156,7 +158,7 @@ impl Connection {
         }
     }
 
-    /// Returns the error for a daemon that hung up.
+    /// Returns the error to report if the daemon has closed the connection without an answer.
     pub fn hung_up(&self) -> Failure {
         Failure::new(format!(
             "{}: the daemon closed the connection",
@@ -170,7 +172,9 @@ fn connect_error(path: &Path, error: &io::Error) -> Failure {
         io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
             "no daemon runs there (`ringwright node` starts one)".into()
         }
-        io::ErrorKind::PermissionDenied => "only root and the daemon's own user may ask".into(),
+        io::ErrorKind::PermissionDenied => {
+            "only root and the daemon's own user may use the control socket".into()
+        }
         _ => error.to_string(),
     };
     Failure::new(format!("{}: {why}", path.display()))

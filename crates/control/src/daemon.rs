@@ -1,4 +1,4 @@
-//! The daemon's command line, which `ringwright node` passes on.
+//! The command line of the daemon. It is defined here because both `ringwrightd` and `ringwright node` accept it.
 
 use std::path::PathBuf;
 
@@ -55,7 +55,7 @@ pub struct Options {
     /// Record the node's inputs for `ringwright replay`: in FILE, and completed parts in FILE.N
     #[arg(long, value_name = "FILE")]
     pub journal: Option<PathBuf>,
-    /// The most that the journal takes
+    /// The maximum total size of the journal's files.
     #[arg(long, value_name = "SIZE", requires = "journal", value_parser = size, default_value_t = Size(JOURNAL_SIZE_DEFAULT),
         help = format!("Maximum total size of the journal's parts, with K, M or G, at least {}: the oldest are deleted", Size(JOURNAL_SIZE_MIN)))]
     pub journal_size: Size,
@@ -74,6 +74,7 @@ impl std::fmt::Display for Size {
     }
 }
 
+/// Parses the value of `--journal-size`: a number of bytes, optionally followed by K, M or G.
 fn size(text: &str) -> Result<Size, String> {
     let (digits, shift) = match text.char_indices().next_back() {
         Some((at, 'k' | 'K')) => (&text[..at], 10),

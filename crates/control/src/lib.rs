@@ -1,9 +1,10 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! The daemon's control protocol: requests, answers, and a client.
+//! The protocol of the daemon's control socket: requests, answers, and a blocking client. The `ringwright` command uses it to query and
+//! change a running node, and `ringwright-daemon` implements the server.
 //!
-//! A connection carries one request, which is a line of JSON, and its answer: one line, or a line per event for a client that
-//! follows them.
+//! Each connection carries one [`Request`], as a line of JSON. The daemon replies with one line that holds an [`Answer`], or with one line
+//! per event if the request subscribes to events.
 
 pub mod client;
 pub mod daemon;
@@ -19,22 +20,23 @@ use serde::{Deserialize, Serialize};
 /// Maximum number of simultaneous clients. The remaining file descriptors are for leases, stores and agents.
 pub const CLIENTS_MAX: usize = 100;
 
-/// Maximum number of clients that stay connected to follow events, so that there is always room for an operator's command.
-pub const FOLLOWERS_MAX: usize = 80;
+/// Maximum number of clients with a long-lived connection, such as subscribers to events. It is below [`CLIENTS_MAX`], so that an
+/// operator's command can always connect.
+pub const STREAMING_CLIENTS_MAX: usize = 80;
 
-/// Maximum length of a request in bytes: the longest configuration with every byte escaped in JSON, and some room.
+/// Maximum length of a request in bytes. It is enough for the largest configuration, even if JSON has to escape every byte.
 pub const REQUEST_MAX: u64 = 8 << 20;
 
-/// Maximum length of an answer in bytes: a configuration with the status of many nodes.
+/// Maximum length of an answer in bytes. It is enough for a configuration together with the status of many nodes.
 pub const ANSWER_MAX: u64 = 64 << 20;
 
 /// A client's request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
-    /// Returns a [`report::Status`] once a synchronised ring has as many members as requested.
+    /// Asks for the node's [`report::Status`].
     Status {
-        /// Wait for this number of members.
+        /// If set, the daemon only answers once its ring is synchronised and has exactly this number of members.
         wait_members: Option<usize>,
     },
     /// Returns a [`report::Quorum`].
@@ -43,44 +45,45 @@ pub enum Request {
     Links,
     /// Returns the [`report::CmapEntry`]s that start with any of the prefixes, or all.
     Cmap {
-        /// The statistics instead of the configuration map.
+        /// True to read the statistics instead of the configuration map.
         stats: bool,
-        /// Starts of the keys; all if empty.
+        /// The prefixes of the keys to return; all keys if this is empty.
         prefixes: Vec<String>,
     },
     /// Changes the expected votes.
     SetExpected {
-        /// The new number.
+        /// The new number of expected votes.
         votes: u32,
     },
     /// Changes a node's votes.
     SetVotes {
         /// The node's id.
         node: u32,
-        /// The new number.
+        /// The node's new number of votes.
         votes: u32,
     },
-    /// Stops waiting for all nodes.
+    /// Ends `wait_for_all`, so that the partition can become quorate although some nodes have never been seen.
     CancelWaitForAll,
-    /// Makes all members reload their corosync.conf. Returns a line with the keys that need a restart, if there are any, or the
-    /// reason why this node's file is not used.
+    /// Makes all members reload their corosync.conf. The answer has the notices about the files, such as keys that need a restart, or the
+    /// reason why a file is not used.
     Reload,
     /// Reports the [`report::GroupEvent`]s of a group until the client hangs up.
     Watch {
         /// The group's name.
         group: String,
     },
-    /// Returns [`resources::Resources`] once as many members as requested agree and no action is in progress.
+    /// Asks for the state of the cluster's [`resources::Resources`].
     Resources {
-        /// Wait for this number of members; 0 stands for any number.
+        /// If set, the daemon only answers once this number of members agree on the state and no action is in progress. 0 accepts any
+        /// number.
         wait_members: Option<usize>,
     },
     /// Returns the [`resources::Nodes`].
     Nodes,
     /// Returns the [`resources::Cib`].
     Cib,
-    /// Returns the CIB as passed to placement: resources that can't be run are unmanaged, and leased resources of lost nodes are
-    /// gone.
+    /// Asks for the CIB as the scheduler sees it. In this version, resources that can't be run are unmanaged, and leased resources are no
+    /// longer listed on lost nodes.
     PlacedCib,
     /// Changes the shared state; returns the new version as text once every member has stored it.
     Change(resources::Change),
@@ -88,7 +91,8 @@ pub enum Request {
     StopResources,
     /// Reports [`resources::DescribedEvent`]s until the client hangs up.
     ResourceEvents,
-    /// Takes one [`report::Payload`] per line until the client shuts down its side; returns the number of delivered messages.
+    /// Sends messages to a process group. The client then writes one [`report::Payload`] per line, and shuts down its side of the
+    /// connection. The answer is the number of delivered messages.
     Send {
         /// The group's name.
         group: String,
@@ -96,8 +100,8 @@ pub enum Request {
 }
 
 impl Request {
-    /// Returns true if the client stays connected until it hangs up.
-    pub fn follows(&self) -> bool {
+    /// Returns true for the requests that keep the connection open until the client closes it.
+    pub fn is_streaming(&self) -> bool {
         matches!(
             self,
             Self::Watch { .. } | Self::Send { .. } | Self::ResourceEvents
@@ -109,9 +113,9 @@ impl Request {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer<T> {
-    /// The answer.
+    /// The request has succeeded, with this result.
     Ok(T),
-    /// An error message; for corosync's calls, only the name of the error.
+    /// The request has failed, with this message. For a call that corosync also has, the message is only the name of corosync's error code.
     Error(String),
 }
 

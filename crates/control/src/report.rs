@@ -1,4 +1,5 @@
-//! The daemon's answers.
+//! The daemon's answers about the ring, its quorum, its links and its process groups. The `ringwright` command formats them as text, or
+//! prints them as they are for `--json`.
 
 use std::fmt::Write;
 
@@ -19,13 +20,13 @@ pub struct Status {
     pub version: String,
     /// `waiting` until the node has its address, then the protocol's phase.
     pub phase: String,
-    /// The ring id in corosync's format; `None` while waiting.
+    /// The ring id in corosync's format; `None` while the node waits for its address.
     pub ring: Option<String>,
-    /// True if this partition may act.
+    /// True if this partition has quorum.
     pub quorate: bool,
-    /// True if the services are synchronised, so that local processes are served.
+    /// True if the services have been synchronised on the current ring, so that local clients are served.
     pub synchronised: bool,
-    /// How the ring judges silence; `None` while waiting.
+    /// The ring's mode of failure detection; `None` while the node waits for its address.
     pub detection: Option<Detection>,
     /// Every node that is or was a member, ascending.
     pub members: Vec<Member>,
@@ -35,14 +36,14 @@ pub struct Status {
     pub notices: Vec<String>,
 }
 
-/// How a ring judges silence.
+/// The mode of failure detection that is in force in a ring.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Detection {
-    /// `fast` or `patient`.
+    /// `fast` (short timeouts) or `patient` (corosync's timeouts).
     pub mode: String,
     /// The mode and its reason, in words.
     pub why: String,
-    /// The longest time for which a host may stand still without losing its place, in milliseconds.
+    /// The longest pause of a host after which it is still a member, in milliseconds.
     pub pause_ms: u64,
 }
 
@@ -72,7 +73,7 @@ pub struct Dropped {
     pub malformed: u64,
     /// Frames from, or naming, nodes outside the nodelist.
     pub unlisted: u64,
-    /// Frames with numbers that no honest peer can send.
+    /// Frames with sequence numbers or other values that no correct peer would send.
     pub implausible: u64,
     /// Datagrams from addresses outside the nodelist.
     pub rejected: u64,
@@ -82,7 +83,7 @@ pub struct Dropped {
     pub unsent: u64,
     /// Unreadable packets and messages from members.
     pub undeliverable: u64,
-    /// Log lines that a blocked or failing output has lost, summed over the outputs.
+    /// Log lines that were lost because an output was blocked or failing, summed over all outputs.
     #[serde(default)]
     pub log_lines: u64,
 }
@@ -90,7 +91,7 @@ pub struct Dropped {
 /// The answer for `ringwright quorum`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quorum {
-    /// `None` if not configured.
+    /// The name of the quorum provider; `None` if none is configured.
     pub provider: Option<String>,
     /// The id of the node that answers.
     pub node: u32,
@@ -98,13 +99,13 @@ pub struct Quorum {
     pub ring: String,
     /// The sequence of the ring id.
     pub ring_seq: u64,
-    /// True if this partition may act.
+    /// True if this partition has quorum.
     pub quorate: bool,
     /// The state of votequorum.
     pub votes: Option<Votes>,
     /// The ring's members, ascending.
     pub members: Vec<Voter>,
-    /// Explains the result, line by line.
+    /// An explanation of why the partition is quorate or not, in several lines.
     pub why: String,
 }
 
@@ -196,7 +197,7 @@ pub struct Link {
     pub latency_us: u64,
     /// Number of times the link has failed.
     pub failures: u64,
-    /// True if the link is down, and the other node sends with another key, cipher or hash.
+    /// True if the link is down, and packets arrive on it that can't be decrypted. The other node then has a different key, cipher or hash.
     pub other_key: bool,
 }
 
@@ -217,9 +218,9 @@ pub struct CmapEntry {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Payload {
-    /// Valid UTF-8.
+    /// A payload that is valid UTF-8.
     Text(String),
-    /// Anything else, two digits per byte.
+    /// Any other payload, as two hexadecimal digits per byte.
     Hex(String),
 }
 

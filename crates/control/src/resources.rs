@@ -1,4 +1,5 @@
-//! The daemon's answers about resources, and the changes it accepts.
+//! The daemon's answers about resources, and the changes that it accepts. They mirror the types of the resource manager, in a form that
+//! serializes to JSON and that clients can use without depending on the manager.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// The cluster's resources as agreed by the members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resources {
-    /// The node that answers.
+    /// The name of the node that answers.
     pub node: String,
     /// True if the members agree on one state; until then, everything else is only this node's view.
     pub settled: bool,
@@ -17,9 +18,9 @@ pub struct Resources {
     pub quorate: bool,
     /// Name of the designated coordinator.
     pub dc: Option<String>,
-    /// `admin_epoch.epoch.num_updates`.
+    /// The version of the configuration, as `admin_epoch.epoch.num_updates`.
     pub version: String,
-    /// The agreed time in seconds since 1970.
+    /// The time on which the members have agreed, in seconds since the Unix epoch.
     pub now: u64,
     /// Every node in the nodelist or the configuration, sorted by id.
     pub nodes: Vec<ClusterNode>,
@@ -37,9 +38,9 @@ pub struct Resources {
     pub warnings: Vec<String>,
     /// Why this partition has no quorum, and what would change that; `None` if it is quorate.
     pub no_quorum: Option<String>,
-    /// Configured resources that can't be run, with the reason.
+    /// The configured resources that can't be run, each with the reason.
     pub standing: BTreeMap<String, String>,
-    /// Nodes that should be fenced but aren't, with the reason.
+    /// The names of the nodes that should be fenced but aren't, each with the reason.
     pub unfenced: BTreeMap<String, String>,
     /// The last 100 fencings that ended while this daemon ran, oldest first.
     pub fencings: Vec<PastFencing>,
@@ -52,11 +53,11 @@ pub struct Resources {
 pub struct PastFencing {
     /// Name of the node to fence.
     pub node: String,
-    /// Name of the member that asked the devices, or where an operator confirmed that the node is off.
+    /// The name of the member that ran the fence agents, or on which an operator confirmed that the node is off.
     pub by: String,
-    /// True if no device reported it, but an operator confirmed it.
+    /// True if an operator confirmed that the node is off, instead of a fence device.
     pub confirmed: bool,
-    /// The end, in seconds since 1970 by this host's clock.
+    /// When the fencing ended, in seconds since the Unix epoch by this host's clock.
     pub at: u64,
     /// The reason if it failed.
     pub failure: Option<String>,
@@ -80,15 +81,15 @@ pub struct ClusterNode {
     pub id: u32,
     /// The name.
     pub name: String,
-    /// The members' view of it.
+    /// The node's state, as the members see it.
     pub state: NodeState,
-    /// True if it runs no resources for now.
+    /// True if the node is on standby, and so runs no resources.
     pub standby: bool,
-    /// True if its resources are left as they are.
+    /// True if the node is in maintenance mode, so that its resources are left as they are.
     pub maintenance: bool,
     /// Fail counts and other transient attributes, which last until the node leaves.
     pub attributes: BTreeMap<String, String>,
-    /// Private attributes of agents: rules can't test them.
+    /// Attributes that agents have set as private. Rules can't test them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub private: BTreeMap<String, String>,
     /// Why it isn't in the ring, if the node that answers can tell.
@@ -118,12 +119,12 @@ pub enum NodeState {
     VotingOnly,
     /// In the ring with Pacemaker, which manages its own resources.
     Pacemaker,
-    /// Left cleanly, or was never seen.
+    /// The node has left cleanly, or has never been seen.
     #[default]
     Offline,
-    /// Disappeared without leaving.
+    /// The node has disappeared without leaving cleanly.
     Lost,
-    /// Lost and fenced since.
+    /// The node was lost, and has been fenced since.
     Fenced,
 }
 
@@ -138,7 +139,7 @@ pub struct Resource {
     pub role: String,
     /// Members that report running it.
     pub nodes: Vec<String>,
-    /// Lost nodes that may still be running it.
+    /// The names of lost nodes on which the resource may still be running.
     pub maybe: Vec<String>,
     /// True if its `target-role` stops it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -146,7 +147,7 @@ pub struct Resource {
     /// The action that is changing its state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changing: Option<Changing>,
-    /// Why it doesn't run, and what would change that. Determined by the client.
+    /// Why the resource doesn't run, and what would change that. The client fills this in, not the daemon.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
 }
@@ -173,7 +174,7 @@ pub struct Failure {
     pub code: u8,
     /// The `op-status`, as in a CIB.
     pub status: u8,
-    /// The action's number on its node.
+    /// The action's call id, which orders the actions on its node.
     pub call: u32,
     /// The agent's message.
     pub reason: String,
@@ -191,7 +192,7 @@ pub struct Failure {
 pub struct Lease {
     /// The resource held.
     pub resource: String,
-    /// Remaining time in milliseconds; `None` before the first renewal.
+    /// The time until the lease expires, in milliseconds; `None` before its first renewal.
     pub left_ms: Option<u64>,
 }
 
@@ -200,43 +201,44 @@ pub struct Lease {
 pub struct Cib {
     /// `admin_epoch.epoch.num_updates`.
     pub version: String,
-    /// `admin_epoch` and `epoch`: the base version for changes.
+    /// The `admin_epoch` and `epoch` of the configuration, to be passed as `base` in [`Change::Replace`].
     pub base: (u64, u64),
     /// The complete document as XML, with its status.
     pub xml: String,
 }
 
-/// A change; the answer is the new version, once every member has stored it.
+/// A change to the cluster's resources. The answer is the new version of the configuration, once every member has stored it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
-    /// Replaces the configuration. With `base`, fails if the current version is a different one, so that the client can read it
-    /// again.
+    /// Replaces the whole configuration.
     Replace {
         /// The whole document.
         xml: String,
-        /// `admin_epoch` and `epoch` of the configuration that it was made from.
+        /// The `admin_epoch` and `epoch` of the configuration on which this one is based. If set, the change fails when someone else has
+        /// changed the configuration since, so that the client can read it again.
         base: Option<(u64, u64)>,
     },
     /// Clears histories and failures.
     Cleanup {
-        /// The resource, or all.
+        /// The id of the resource; `None` for all resources.
         resource: Option<String>,
-        /// The node's name, or all nodes.
+        /// The node's name; `None` for all nodes.
         node: Option<String>,
     },
     /// Sets or removes a transient attribute, which lasts until the node leaves.
     Attribute {
-        /// The node's name, or all nodes.
+        /// The name of the node whose attribute is changed.
         node: String,
         /// The attribute's name.
         name: String,
         /// The value; `None` removes the attribute.
         value: Option<String>,
-        /// True if only agents use it.
+        /// True if the attribute is only for agents, and hidden from rules.
         #[serde(default)]
         private: bool,
-        /// How long the value must stay before the cluster reacts, in milliseconds; without it, as last time.
+        /// The dampening delay in milliseconds: the time before the cluster learns of the new value. `None` keeps the attribute's previous
+        /// delay.
         #[serde(default)]
         delay_ms: Option<u64>,
     },
@@ -257,7 +259,7 @@ pub enum Change {
 /// A resource event with its text, as shown by `events`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DescribedEvent {
-    /// The event, for programs.
+    /// The event in structured form.
     #[serde(flatten)]
     pub event: ResourceEvent,
     /// The event in the words of the daemon's log, with nodes by their names.
@@ -270,9 +272,9 @@ pub struct DescribedEvent {
 pub enum ResourceEvent {
     /// The members agree on one state.
     Settled {
-        /// The ids of these nodes.
+        /// The node ids of the members.
         members: Vec<u32>,
-        /// True if they may act.
+        /// True if the members have quorum.
         quorate: bool,
         /// The configuration's version.
         version: String,
@@ -317,11 +319,11 @@ pub enum ResourceEvent {
         /// The agent's message.
         reason: String,
     },
-    /// A start waits until other nodes cannot hold the resource any more.
+    /// The start of a resource is delayed until the leases of its previous holders have certainly expired.
     Waits {
         /// The resource.
         resource: String,
-        /// The ids of these nodes.
+        /// The ids of the nodes that may still hold the resource.
         holders: Vec<u32>,
     },
     /// A resource failed repeatedly, and is tried again after a pause.
@@ -333,12 +335,12 @@ pub enum ResourceEvent {
         /// The pause in milliseconds.
         pause_ms: u64,
     },
-    /// A host was made to release its addresses.
+    /// The leases of a node were revoked, so that its host has released its addresses.
     Revoked {
         /// The node's id.
         node: u32,
     },
-    /// A lease of this node ran out.
+    /// A lease of this node has expired.
     Lapsed {
         /// The resource.
         resource: String,
@@ -357,12 +359,12 @@ pub enum ResourceEvent {
         /// Why it could not be.
         failure: Option<String>,
     },
-    /// Nothing can be planned.
+    /// The scheduler can't make a plan.
     NotPlaced {
         /// The reason.
         why: String,
     },
-    /// An event without a variant of its own yet.
+    /// An event for which this protocol has no variant.
     Other,
     /// Events were lost because the reader was too slow.
     Missed {

@@ -1,4 +1,7 @@
-//! Node attributes set by agents, with a dampening delay as in Pacemaker's attrd: a value that changes back has no effect.
+//! Sets the transient node attributes that agents report, such as the result of a health check.
+//!
+//! As in Pacemaker's attrd, an attribute can have a dampening delay. A new value is only sent to the other members after that delay, so
+//! that a brief flap moves no resources.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -12,8 +15,9 @@ use tokio::task::spawn_local;
 use tokio::time::sleep;
 use tracing::warn;
 
-/// Time between attempts while the members can't agree, and the number of attempts.
+/// The time between attempts to send a value while the cluster can't accept changes, for example without quorum.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of attempts after which the value is discarded.
 const ATTEMPTS: u32 = 60;
 
 /// A node's name and an attribute's name.
@@ -22,22 +26,29 @@ type Key = (String, String);
 /// Values not yet sent to the other members, and the delay of each attribute.
 #[derive(Debug, Default)]
 pub(crate) struct Attributes {
+    /// The newest value of each attribute that is still waiting to be sent. It is shared with the tasks that send the values.
     pending: Rc<RefCell<BTreeMap<Key, String>>>,
+    /// The last dampening delay that was given for each attribute name.
     delays: RefCell<BTreeMap<String, Duration>>,
 }
 
-/// A value for an attribute; an empty one removes it.
+/// A request to set an attribute.
 pub(crate) struct Setting {
+    /// The name of the node.
     pub(crate) node: String,
+    /// The name of the attribute.
     pub(crate) name: String,
+    /// The new value; an empty value removes the attribute.
     pub(crate) value: String,
+    /// True if the attribute is only for agents, and hidden from rules.
     pub(crate) is_private: bool,
     /// The attribute's new delay; `None` keeps the last one.
     pub(crate) delay: Option<Duration>,
 }
 
 impl Attributes {
-    /// Sets an attribute after its delay. Without a delay, all members have the value when this returns, if they can agree.
+    /// Sets an attribute after its dampening delay. Without a delay, all members have the value when this returns, unless the cluster can't
+    /// accept changes now; a background task then retries.
     pub(crate) async fn set(&self, handle: &Node, setting: Setting) -> Result<(), Refused> {
         let Setting {
             node,
@@ -79,7 +90,7 @@ impl Attributes {
         }
         self.pending.borrow_mut().insert(key.clone(), value);
         if is_pending {
-            // The pending task sends the latest value.
+            // A task is already waiting to send this attribute, and will pick up the new value.
             return Ok(());
         }
         if delay.is_zero() && try_set(handle, &self.pending, &key).await? {
@@ -112,7 +123,7 @@ impl Attributes {
         delays.get(name).copied().unwrap_or_default()
     }
 
-    /// Adds the pending values.
+    /// Adds the values that haven't been sent yet to `nodes`, so that an agent reads back what it has just written.
     pub(crate) fn add_to(&self, nodes: &mut [ClusterNode]) {
         for ((node, name), value) in &*self.pending.borrow() {
             let Some(node) = nodes.iter_mut().find(|it| it.name == *node) else {
@@ -126,7 +137,7 @@ impl Attributes {
     }
 }
 
-/// Sends the pending value. Returns false if the members can't agree now.
+/// Sends the pending value of an attribute. Returns false if the cluster can't accept changes now.
 async fn try_set(
     handle: &Node,
     pending: &RefCell<BTreeMap<Key, String>>,
@@ -149,7 +160,7 @@ async fn try_set(
             }
             Ok(_) => {}
         }
-        // The value may have changed meanwhile.
+        // If the value has changed again while it was being sent, send the new one too.
         let mut pending = pending.borrow_mut();
         if pending.get(key) == Some(&value) {
             pending.remove(key);

@@ -1,4 +1,7 @@
-//! Keeps calls that may wait for a disk or another process away from the main thread, which runs the ring.
+//! Runs blocking calls on other threads.
+//!
+//! The main thread runs the ring, so a call that waits for a disk or another process there would delay the token and could get the node
+//! excluded.
 
 use std::panic::resume_unwind;
 

@@ -1,4 +1,4 @@
-//! The connection to a client of the control socket.
+//! The daemon's end of one connection to the control socket. It reads and writes lines of JSON for the module `server`.
 
 use std::fmt::Display;
 use std::io;
@@ -11,7 +11,9 @@ use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 
 /// A client's connection.
 pub(super) struct Client {
+    /// The reading half of the socket, buffered for reading lines.
     input: BufReader<OwnedReadHalf>,
+    /// The writing half of the socket.
     output: OwnedWriteHalf,
 }
 
@@ -24,13 +26,15 @@ impl Client {
         }
     }
 
+    /// Writes `answer` as one line of JSON.
     pub(super) async fn answer(&mut self, answer: &impl Serialize) -> io::Result<()> {
         let mut line = serde_json::to_vec(answer)?;
         line.push(b'\n');
         self.output.write_all(&line).await
     }
 
-    /// Reads the next line of at most `max` bytes; `None` if the client has shut down its side. Not cancel safe.
+    /// Reads the next line of at most `max` bytes, and parses it as JSON. Returns `None` if the client has shut down its side. Not cancel
+    /// safe.
     pub(super) async fn line<T: serde::de::DeserializeOwned>(
         &mut self,
         max: u64,

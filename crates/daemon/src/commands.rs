@@ -1,4 +1,7 @@
-//! Pacemaker commands that agents call: links to `ringwright` in a directory that is only in the agents' path.
+//! Provides the Pacemaker commands that resource agents call, such as `crm_attribute`.
+//!
+//! They are symbolic links to `ringwright`, in a directory next to the control socket. That directory is only in the agents' `PATH`, so it
+//! doesn't hide an installed Pacemaker.
 
 use std::fs::DirBuilder;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, symlink};
@@ -11,7 +14,7 @@ use ringwright_control::COMMANDS;
 use ringwright_linux::agent::Paths;
 use tracing::warn;
 
-/// Returns the agents' paths, including the directory with their commands, which use this control socket.
+/// Creates the links, and returns the paths with which agents are run. If that fails, agents run without these commands.
 pub(crate) fn paths(control: &Path) -> Paths {
     let directory = control.with_extension("agents");
     match link(&directory) {

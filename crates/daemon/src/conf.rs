@@ -1,4 +1,7 @@
-//! Reads corosync.conf and derives the node's settings.
+//! Reads corosync.conf at startup, and finds this host's entry in its nodelist.
+//!
+//! If the host isn't listed, or doesn't have its address yet, the daemon waits here instead of exiting. This module also derives the cmap
+//! keys from the file. Reloading is in the module `file`.
 
 use std::net::{IpAddr, ToSocketAddrs};
 use std::path::Path;
@@ -22,6 +25,7 @@ use super::{log, status};
 
 /// The settings of this host's node.
 pub(super) struct LocalNode {
+    /// The settings with which the node is started.
     pub(super) settings: Settings,
     /// The configuration in use, with names resolved.
     pub(super) config: Config,
@@ -44,6 +48,7 @@ pub(super) fn read(path: &Path) -> Result<Config, Failure> {
     for found in &parsed.diagnostics {
         log::print(&diagnostic(&source, found));
     }
+    // corosync has a separate exit status for conflicting votequorum options.
     let is_quorum_only = parsed
         .diagnostics
         .iter()
@@ -62,10 +67,10 @@ pub(super) fn read(path: &Path) -> Result<Config, Failure> {
 /// How often a daemon that isn't in the nodelist yet checks the file.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Finds this host in the nodelist like corosync, unless the command line names it.
+/// Finds this host in the nodelist as corosync does, unless the command line names the node.
 ///
-/// If the host's address is not configured yet, or the host is not listed yet, waits for the address, and reloads the file when
-/// `hangups` fires or the file is changed. Only the `first` file that a daemon reads may terminate it.
+/// If no entry matches, this waits for a new address, and reads the file again on SIGHUP or when it is modified. An unusable file only ends
+/// the daemon if it is the `first` that the daemon has read; otherwise the error is logged.
 pub(super) async fn find(
     options: &Options,
     mut config: Config,
@@ -75,7 +80,7 @@ pub(super) async fn find(
 ) -> Result<LocalNode, Failure> {
     let path = options.config.display();
     let mut is_warned = false;
-    // The file may have changed again while the last node left its ring.
+    // Unless this is the first file, read it again at once: it may have changed while the previous node was leaving its ring.
     let mut read = modified(&options.config).filter(|_| first);
     if first {
         resolve(&mut config).await?;
@@ -102,7 +107,7 @@ pub(super) async fn find(
         tokio::select! {
             changed = interfaces.changed() => changed.map_err(|_| Failure::with_status(
                 status::CONFIG,
-                "this host is not in the nodelist, and the kernel tells no more of its addresses",
+                "this host is not in the nodelist, and the kernel has stopped reporting address changes",
             ))?,
             () = async {
                 tokio::select! {
@@ -169,6 +174,7 @@ async fn resolve(config: &mut Config) -> Result<(), Failure> {
     })
 }
 
+/// Returns this host's entry: the one named by `--name` or `--nodeid`, or else the one that matches its host name or addresses.
 fn local<'a>(
     options: &Options,
     config: &'a Config,
@@ -229,7 +235,7 @@ fn notices(config: &Config, me: NodeId) -> Vec<String> {
     };
     let placed = notices.iter().map(|notice| match notice.keys().first() {
         Some(key) => {
-            let place = config.place(key);
+            let place = config.span_of(key);
             format!("{}:{}:{}: {notice}", config.file, place.line, place.column)
         }
         None => notice.to_string(),

@@ -1,4 +1,7 @@
-//! Before a reload, members compare the encryption keys in their files. A member with another key would be cut off and fenced.
+//! Compares the encryption keys in the members' files before a reload.
+//!
+//! A member that switched to a different key would be cut off, and perhaps fenced. So the requesting node first asks all members for a
+//! fingerprint of their new key, through a process group, and refuses the reload if one differs.
 
 use std::time::Duration;
 
@@ -6,7 +9,7 @@ use ringwright::{Node, group};
 use ringwright_node::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::file::File;
+use super::file::ConfigFile;
 use super::reload_results::{collect, others};
 
 /// The process group for requests and answers.
@@ -15,10 +18,12 @@ const GROUP: &str = "ringwright.keys";
 /// Maximum time to wait for answers. A member that runs corosync doesn't answer.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
+/// A message in the process group [`GROUP`].
 #[derive(Debug, Serialize, Deserialize)]
 enum Message {
+    /// Asks all other members for their fingerprints.
     Request,
-    /// The fingerprint of the cipher, hash and key in this node's files. `None` if it can't use them.
+    /// The fingerprint of the cipher, hash and key in the sender's files; `None` if the sender can't use its files.
     Fingerprint(Option<u32>),
 }
 
@@ -27,7 +32,7 @@ fn encode(message: &Message) -> Vec<u8> {
 }
 
 /// Answers other members while the node runs.
-pub(super) async fn answer(handle: &Node, file: &File) {
+pub(super) async fn answer(handle: &Node, file: &ConfigFile) {
     let started = |node: &ringwright_node::Node| node.engine().is_synchronised();
     while handle.until(started).await.is_ok() {
         let Ok(mut session) = handle.join(GROUP).await else {
@@ -40,7 +45,7 @@ pub(super) async fn answer(handle: &Node, file: &File) {
             let is_request = matches!(serde_json::from_slice(&payload), Ok(Message::Request));
             if is_request && from.node != handle.me() {
                 let fingerprint = file.key_fingerprint(handle).await;
-                // The requester only waits for a second.
+                // A failed send isn't retried, because the requester only waits for a second.
                 let _ = session
                     .send(encode(&Message::Fingerprint(fingerprint)))
                     .await;
@@ -50,7 +55,7 @@ pub(super) async fn answer(handle: &Node, file: &File) {
 }
 
 /// Returns the names of members whose key differs from this node's.
-pub(super) async fn differing(handle: &Node, file: &File) -> Vec<String> {
+pub(super) async fn differing(handle: &Node, file: &ConfigFile) -> Vec<String> {
     let Some(own) = file.key_fingerprint(handle).await else {
         return Vec::new();
     };

@@ -1,12 +1,14 @@
-//! The limit of open files and sockets.
+//! Raises the daemon's limit of open files at startup. Each client, lease and agent needs file descriptors, and the default limit is too
+//! low for a busy node.
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tracing::warn;
 
-/// Far more than clients, leases and agents need. Agents inherit the limit, and some close every descriptor below it at startup.
+/// The limit to request. It is far more than the daemon needs, but not unlimited: agents inherit it, and some of them close every possible
+/// descriptor at startup.
 const LIMIT: u64 = 1 << 16;
 
-/// Raises the limit to the system's maximum; the default for a service is 1,024.
+/// Raises the soft limit to [`LIMIT`], or to the hard limit if that is lower. The default for a service is 1,024.
 pub(super) fn raise() {
     let raised = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(soft, hard)| {
         let wanted = hard.min(LIMIT);

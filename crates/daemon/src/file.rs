@@ -1,4 +1,7 @@
-//! The node's corosync.conf, which can be reloaded while the node is running.
+//! The corosync.conf of a running node, and the checks that a changed file must pass before it is applied.
+//!
+//! A reload must never split the cluster or leave the node unable to restart. So a file is rejected if, for example, it changes a node's
+//! address, or changes the key on this node alone. The module `reload` decides when to reload.
 
 use std::cell::RefCell;
 use std::net::IpAddr;
@@ -17,14 +20,18 @@ use super::{blocking, conf, log};
 
 /// The configuration in use, and the result of the last reload.
 #[derive(Debug)]
-pub(crate) struct File {
+pub(crate) struct ConfigFile {
+    /// The path of the file.
     path: PathBuf,
+    /// The id of the local node.
     me: NodeId,
+    /// The configuration that is in effect, with names resolved.
     config: RefCell<Config>,
-    /// The keys of `config`, cached since looking up its users may be slow.
+    /// The cmap keys of `config`. They are cached, because looking up the users in `uidgid` may be slow.
     keys: RefCell<Cmap>,
     /// Notices about the current file: why it is refused, or its warnings and the keys that need a restart.
     notices: RefCell<Option<String>>,
+    /// The log filters, which a reload updates.
     levels: Levels,
     /// The node's transport, whose links can change.
     network: RefCell<Network>,
@@ -32,7 +39,7 @@ pub(crate) struct File {
 
 /// The result of checking the file.
 enum Checked {
-    /// The node can use the file. Includes warnings and the keys that need a restart.
+    /// The node can use the file. The text has the warnings and the keys that need a restart, if there are any.
     Usable(Box<(Config, Settings)>, Option<String>),
     /// The file no longer lists this node.
     Removed(Box<Config>),
@@ -40,15 +47,16 @@ enum Checked {
 
 /// The result of a reload.
 pub(crate) enum Applied {
-    /// The file is in use. Includes warnings and the keys that need a restart.
+    /// The file is now in effect. The text has the warnings and the keys that need a restart, if there are any.
     Now(Option<String>),
-    /// The file no longer lists members of the ring. They must stop their resources first, so it takes effect once they have left.
+    /// The file removes nodes that are still members of the ring. They must stop their resources first, so it only takes effect once they
+    /// have left.
     Later(String),
     /// The file no longer lists this node.
     Removed(Box<Config>),
 }
 
-impl File {
+impl ConfigFile {
     pub(super) fn new(
         path: &Path,
         config: Config,
@@ -119,7 +127,8 @@ impl File {
         reopened.is_ok()
     }
 
-    /// Checks that the node could run with the current file. Otherwise, returns the errors with their places, which `status` shows, too.
+    /// Checks that the node could run with the file as it is on disk now. The error has the problems with their locations, and is also kept
+    /// for `ringwright status`.
     pub(crate) async fn check(&self, handle: &Node) -> Result<(), String> {
         let why = match self.check_file(handle).await {
             Ok(Checked::Usable(..)) => return Ok(()),
@@ -147,8 +156,10 @@ impl File {
         )
     }
 
-    /// Reloads the file and applies it to the node. If it is refused, nothing changes and the reason is logged. This node can
-    /// only be removed if `all` members reload.
+    /// Reads the file and applies it to the node. If the file is refused, nothing changes and the reason is logged.
+    ///
+    /// `all` is true if all members reload together, and false if only this node does, as on SIGHUP. Only a reload of all members may
+    /// remove nodes or change the key.
     pub(crate) async fn apply(&self, handle: &Node, all: bool) -> Result<Applied, String> {
         let applied = match self.try_apply(handle, all).await {
             Ok(Applied::Removed(_)) if !all => Err(self.not_listed()),
@@ -184,7 +195,7 @@ impl File {
         let (me, new) = (self.me, config.clone());
         let keys = blocking::run(move || conf::keys(&new, me)).await;
         let missing = missing_members(handle, &settings.node).await.join(" ");
-        // With a corosync in the ring, waiting is useless: it drops them, and with them the ring, at once.
+        // Waiting for the removed nodes is pointless if a member runs corosync, because that member drops them at once.
         if !missing.is_empty() && all && runs_ringwright(handle).await {
             return Ok(Applied::Later(format!(
                 "{}: {missing}: no longer in the nodelist, but still in the ring: the file takes effect once they have left. If they \
@@ -226,6 +237,7 @@ impl File {
         ))
     }
 
+    /// Reads the file, merges it with the running configuration, and makes the checks that apply to every kind of reload.
     async fn check_file(&self, handle: &Node) -> Result<Checked, String> {
         let name = self.path.display().to_string();
         let path = self.path.clone();
@@ -258,7 +270,8 @@ impl File {
         }
     }
 
-    /// Handles a nodelist without this node: the node was removed, unless no member of its ring is listed.
+    /// Handles a file whose nodelist lacks this node. That counts as a removal, unless it lists no member of this ring at all: then it is
+    /// probably another cluster's file.
     async fn on_unlisted(&self, config: Config, handle: &Node) -> Result<Checked, String> {
         let name = &config.file;
         let listed: Vec<_> = config.nodes.iter().filter_map(|node| node.id).collect();
@@ -282,7 +295,7 @@ async fn settings(config: &Config, me: NodeId) -> Result<Settings, ConfError> {
     blocking::run(move || from_conf::settings(&config, me)).await
 }
 
-/// Returns true if all members of the ring run this program.
+/// Returns true if all members of the ring run ringwright's resource manager.
 async fn runs_ringwright(handle: &Node) -> bool {
     let all_do = |node: &Core| {
         let ring = node.engine().ring().members();
@@ -292,8 +305,8 @@ async fn runs_ringwright(handle: &Node) -> bool {
     handle.query(all_do).await.unwrap_or_default()
 }
 
-/// Returns the names of ring members that the new nodelist lacks. Without them, this node would split off, might be quorate alone,
-/// start their resources, and have them fenced.
+/// Returns the names of the ring's members that the new nodelist lacks. If this node dropped them on its own, it would split off. It might
+/// then be quorate alone, start their resources, and have them fenced.
 async fn missing_members(handle: &Node, new: &ringwright_node::Config) -> Vec<String> {
     let listed: Vec<_> = new.nodes().iter().map(|entry| entry.id).collect();
     let missing = move |node: &Core| {
@@ -309,7 +322,7 @@ async fn missing_members(handle: &Node, new: &ringwright_node::Config) -> Vec<St
     handle.query(missing).await.unwrap_or_default()
 }
 
-/// Rejects a nodelist with a floating address of the cluster, which may be on another machine.
+/// Rejects a nodelist that gives a node one of the cluster's floating addresses, because that address may move to another machine.
 async fn check_floating(handle: &Node, new: &ringwright_node::Config) -> Result<(), String> {
     let new = new.clone();
     let taken = move |node: &Core| node.manager().map(|manager| manager.conflicts(&new));

@@ -1,4 +1,5 @@
-//! Sessions in process groups for `cpg watch` and `cpg send`.
+//! Serves `ringwright cpg watch` and `ringwright cpg send`: joins a process group on behalf of a client of the control socket, and relays
+//! its messages.
 
 use std::io;
 
@@ -12,7 +13,7 @@ use tokio::sync::mpsc;
 use crate::answers::ring::group_event;
 use crate::client::{Client, error};
 
-/// Maximum number of messages read ahead of the ring; after that, the client must wait.
+/// The most messages that are read from the client before the ring has accepted them. Beyond that, the client has to wait.
 const READ_AHEAD: usize = 16;
 
 async fn join(handle: &Node, name: &str) -> Result<GroupSession, String> {
@@ -47,7 +48,7 @@ pub(super) async fn send(handle: &Node, name: &str, mut client: Client) -> io::R
     client.answer(&answer.map_or_else(error, Answer::Ok)).await
 }
 
-/// Returns the number of delivered messages.
+/// Sends all messages of the client and then leaves the group. Returns the number of messages that were delivered.
 async fn send_all(mut session: GroupSession, client: &mut Client) -> Result<u64, String> {
     let (lines, read) = mpsc::channel(READ_AHEAD);
     let feeding = feed(client, lines, session.sender().clone(), read);

@@ -1,6 +1,10 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! The daemon: runs the node of a corosync.conf in the foreground.
+//! The daemon `ringwrightd`, which runs one node of a corosync.conf in the foreground.
+//!
+//! The node itself (ring, quorum and resource manager) comes from the `ringwright` crate. This crate adds what a system service needs: the
+//! control socket (`server`), the sockets for clients of corosync's libraries (`ipc`), reloading, logging, the watchdog, and systemd's
+//! notifications. These all run as tasks on the main thread, which also runs the ring, so calls that may block go through `blocking`.
 
 mod answers;
 mod attributes;
@@ -13,11 +17,11 @@ mod descriptors;
 mod file;
 mod groups;
 mod ipc;
+mod ipc_clients;
 mod lock;
 mod log;
 mod map;
 mod peer;
-mod programs;
 mod reload;
 mod reload_results;
 mod scheduling;
@@ -45,10 +49,10 @@ use tokio::sync::{Notify, watch};
 use tokio::task::LocalSet;
 use tracing::{error, info, warn};
 
-use file::{Applied, File};
+use file::{Applied, ConfigFile};
 use server::Daemon;
 
-/// Exit statuses of the daemon: corosync's where it has one for the same error.
+/// The exit statuses of the daemon. Where corosync has a status for the same error, it is the same number.
 mod status {
     /// The log file can't be opened.
     pub(crate) const LOG: u8 = 7;
@@ -70,14 +74,16 @@ mod status {
     pub(crate) const KILLED: u8 = 255;
 }
 
-/// Time for which the end of the daemon waits for calls that other threads have begun, such as a write to a disk that hangs.
-const CALLS_WAIT: Duration = Duration::from_secs(5);
+/// How long the daemon waits at exit for blocking calls on other threads, such as a write to a disk that hangs.
+const BLOCKING_CALLS_WAIT: Duration = Duration::from_secs(5);
 
-/// Time that systemd has to stop the daemon after it has had the resources stopped. In between it stops other units that need the ring.
+/// How long the daemon waits for SIGTERM after systemd has had its resources stopped. In between, systemd stops other units that need the
+/// ring.
 const STOP_WAIT: Duration = Duration::from_mins(5);
 
 /// Runs the program `ringwrightd`.
 pub fn ringwrightd() -> ExitCode {
+    // The daemon also starts this executable as a helper process, the guard of the floating addresses.
     if address::is_guard() {
         scheduling::follow_parent();
         return address::run_guard().map_or(ExitCode::from(status::FATAL), |()| ExitCode::SUCCESS);
@@ -100,7 +106,7 @@ fn run(options: &Options) -> Outcome {
         .build()
         .map_err(fatal)?;
     let ended = LocalSet::new().block_on(&runtime, start(options));
-    runtime.shutdown_timeout(CALLS_WAIT);
+    runtime.shutdown_timeout(BLOCKING_CALLS_WAIT);
     match ended? {
         Ended::Left | Ended::ConfigTooOld { .. } => Ok(ExitCode::SUCCESS),
         killed @ Ended::Killed { .. } => Err(Failure::with_status(status::KILLED, killed)),
@@ -181,9 +187,11 @@ async fn run_nodes(
     }
 }
 
-/// SIGTERM and SIGINT.
+/// The signals that make the daemon leave the ring and exit.
 struct Stop {
+    /// SIGTERM.
     terminate: Signal,
+    /// SIGINT.
     interrupt: Signal,
 }
 
@@ -206,7 +214,9 @@ impl Stop {
 
 /// Signals for a running node.
 struct Signals<'a> {
+    /// SIGHUP, which reloads the configuration.
     hangups: &'a mut Signal,
+    /// SIGTERM and SIGINT.
     stop: &'a mut Stop,
 }
 
@@ -214,12 +224,13 @@ struct Signals<'a> {
 enum NodeExit {
     /// The daemon exits.
     Ended(Ended),
-    /// This file no longer lists the node.
+    /// The node was removed from the nodelist of this new configuration. The daemon waits until it is listed again.
     Removed(Box<Config>),
     /// The resources were stopped for a stop of the daemon that never came. The daemon fails, so that systemd starts it again.
     StopCancelled,
 }
 
+/// Starts this host's node, and runs it until it ends.
 async fn run_node(
     options: &Options,
     found: conf::LocalNode,
@@ -235,9 +246,9 @@ async fn run_node(
         .map_err(|error| Failure::with_status(status::STATE_DIR, error))?;
     let followed = interfaces.clone();
     let watch = move |ip| ringwright_linux::watch(ip, followed.clone());
-    let address = settings.transport.follow(watch);
+    let address = settings.transport.monitor_addresses(watch);
     let watchdog = watchdog::open(&found.config, &options.control);
-    let file = File::new(
+    let file = ConfigFile::new(
         &options.config,
         found.config,
         me,
@@ -275,6 +286,7 @@ async fn run_node(
     unplugged.abort();
     if let Some((watchdog, feeder)) = watchdog.zip(feeder) {
         feeder.abort();
+        // Only an orderly end disarms the watchdog. After any other, resources may still be running, so the host is reset.
         if matches!(
             exit,
             NodeExit::Removed(_)
@@ -287,7 +299,7 @@ async fn run_node(
     Ok(exit)
 }
 
-/// Determines how leases on floating addresses expire; logs missing privileges.
+/// Determines how precisely the kernel can expire the leases of floating addresses, and logs missing privileges.
 fn expiry() -> Expiry {
     match Privileges::probe() {
         Ok(privileges) if privileges.suffice() => {}
@@ -324,7 +336,8 @@ fn with_resources(
     node.with_resources(Some(settings))
 }
 
-/// Returns the secret of the tickets with which other members revoke this node's leases.
+/// Returns a random secret, from which the nonces are derived that let other members revoke this node's leases. All zeros disables
+/// revocation.
 fn secret() -> [u64; 2] {
     let mut bytes = [0; 16];
     let read =
@@ -367,7 +380,8 @@ async fn run_until_end(
     let handle = daemon.handle.clone();
     let clients = tokio::task::spawn_local(server::serve(listener, Rc::clone(&daemon)));
     let shutdown = Rc::<Notify>::default();
-    let programs = tokio::task::spawn_local(ipc::serve(Rc::clone(&daemon), Rc::clone(&shutdown)));
+    let ipc_clients =
+        tokio::task::spawn_local(ipc::serve(Rc::clone(&daemon), Rc::clone(&shutdown)));
     let answering = Rc::clone(&daemon);
     let answers = tokio::task::spawn_local(async move {
         tokio::join!(
@@ -379,8 +393,8 @@ async fn run_until_end(
         daemon.resources_stopped.notified().await;
         tokio::time::sleep(STOP_WAIT).await;
     };
-    // What follows a clean leave, unless the daemon just exits.
-    let sequel = tokio::select! {
+    // `None` if the daemon exits after it has left the ring; otherwise the reason for which it leaves.
+    let exit_after_leave = tokio::select! {
         ended = handle.ended() => return NodeExit::Ended(ended),
         () = stop.requested() => None,
         () = shutdown.notified() => None,
@@ -390,19 +404,20 @@ async fn run_until_end(
     let leaves = handle.leave();
     tokio::pin!(leaves);
     let ended = tokio::select! {
-        ended = &mut leaves => match (ended, sequel) {
+        ended = &mut leaves => match (ended, exit_after_leave) {
             (Ended::Left, Some(sequel)) => sequel,
             (ended, _) => NodeExit::Ended(ended),
         },
         // A signal while the node is leaving for another reason terminates the daemon.
-        () = stop.requested(), if sequel.is_some() => NodeExit::Ended(leaves.await),
+        () = stop.requested(), if exit_after_leave.is_some() => NodeExit::Ended(leaves.await),
     };
     clients.abort();
-    programs.abort();
+    ipc_clients.abort();
     answers.abort();
     ended
 }
 
+/// Converts an error at the start of the node to a failure with the matching exit status.
 fn refused(error: &StartError) -> Failure {
     let status = match error {
         StartError::Config(ConfigError::Quorum(_)) => status::QUORUM,

@@ -1,4 +1,5 @@
-//! Ensures that there is only one daemon per control socket.
+//! A lock file that ensures that only one daemon uses a control socket. The daemon takes it before it replaces a socket that an earlier
+//! process has left behind.
 
 use std::fs::{File, TryLockError};
 use std::path::Path;

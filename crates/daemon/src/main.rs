@@ -1,4 +1,4 @@
-//! The program `ringwrightd`.
+//! The executable `ringwrightd`. All of its code is in the library part of this crate.
 
 use std::process::ExitCode;
 

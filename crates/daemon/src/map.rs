@@ -1,4 +1,6 @@
-//! The configuration map (cmap): keys of corosync.conf, of the running node, and those set by programs.
+//! The configuration map (cmap): corosync's key-value store, which clients read, change and track.
+//!
+//! Its keys come from corosync.conf, from the running node, and from clients. The statistics are a second instance of the same [`Map`].
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -8,39 +10,43 @@ use std::ops::Bound;
 use ringwright_ipc::message::cmap::change;
 use ringwright_node::{Cmap, CmapValue};
 
-/// Maximum number of keys that programs may add.
+/// Maximum number of keys that clients may add.
 const ADDED_MAX: usize = 4096;
 
 /// Receives a key, its old and its new value.
 type Callback = Box<dyn Fn(&str, Option<&CmapValue>, Option<&CmapValue>)>;
 
-/// A program that tracks changes.
+/// A client's subscription to the changes of a key.
 struct Tracker {
-    /// A key, or a prefix.
+    /// The key, or a prefix if `changes` has the bit `PREFIX`.
     key: String,
-    /// Bits of [`change`].
+    /// The kinds of changes to report, as bits of [`change`].
     changes: u32,
+    /// Sends the notification to the client.
     callback: Callback,
 }
 
 impl Tracker {
-    fn follows(&self, key: &str, change: u32) -> bool {
-        let is_it = if self.changes & change::PREFIX == 0 {
+    fn matches(&self, key: &str, change: u32) -> bool {
+        let is_tracked_key = if self.changes & change::PREFIX == 0 {
             key == self.key
         } else {
             key.starts_with(&self.key)
         };
-        is_it && self.changes & change != 0
+        is_tracked_key && self.changes & change != 0
     }
 }
 
 /// The keys with their values, and their trackers.
 #[derive(Default)]
 pub(crate) struct Map {
+    /// The current value of each key.
     values: Cmap,
-    /// The last values from the file and the node, which programs may have changed since.
+    /// The values that the file and the node supplied at the last refresh. `values` differs from them where clients have made changes.
     own: Cmap,
+    /// The subscriptions, by their handles.
     trackers: BTreeMap<u64, Tracker>,
+    /// The last handle that was given out.
     last_tracker: u64,
 }
 
@@ -55,7 +61,8 @@ impl Map {
         &self.values
     }
 
-    /// Applies the changes in the file and the node since the last call.
+    /// Updates the map with the current keys of the file and the node. Only keys that have changed since the last call are written, so that
+    /// clients' changes to the others remain.
     pub(crate) fn refresh(&mut self, own: Cmap) {
         let before = std::mem::replace(&mut self.own, own.clone());
         for key in before.keys().filter(|key| !own.contains_key(*key)) {
@@ -68,7 +75,7 @@ impl Map {
         }
     }
 
-    /// Sets or deletes a key, and notifies its trackers. Returns false if programs have added too many keys.
+    /// Sets or deletes a key, and notifies its trackers. Returns false if the key is new and clients have already added too many.
     pub(crate) fn put(&mut self, key: &str, value: Option<&CmapValue>) -> bool {
         let old = self.values.get(key).cloned();
         if old.as_ref() == value {
@@ -88,7 +95,7 @@ impl Map {
             None => self.values.remove(key),
         };
         let trackers = self.trackers.values();
-        let mut trackers: Vec<_> = trackers.filter(|it| it.follows(key, change)).collect();
+        let mut trackers: Vec<_> = trackers.filter(|it| it.matches(key, change)).collect();
         // As in corosync, trackers of the key itself come first, then those of its prefixes, longest first.
         trackers.sort_by_key(|tracker| Reverse(tracker.key.len()));
         for tracker in trackers {

@@ -1,4 +1,5 @@
-//! Access control: only root and the daemon's own user may connect.
+//! Decides which local users are always trusted: root, and the user that runs the daemon. Only they may use the control socket; corosync's
+//! sockets also admit the users in `uidgid`.
 
 use nix::unistd::geteuid;
 

@@ -1,4 +1,7 @@
-//! Reloads corosync.conf: on SIGHUP on this node only, or on all members when an operator requests it.
+//! The task that reloads corosync.conf.
+//!
+//! SIGHUP reloads only this node. `ringwright reload` sends a message around the ring, on which every member reloads its own file and
+//! reports the result to the requester. The module `file` checks and applies the file.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,15 +17,16 @@ use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
 use super::Applied;
-use super::reload_results::{Common, MemberResult, common, report};
+use super::reload_results::{ClusterWideKeys, MemberResult, cluster_wide_keys, report};
 use super::server::Daemon;
 
-/// Reloads the file on each request; returns the one that no longer lists this node.
+/// Reloads the file on each request. Returns only when a reloaded file no longer lists this node, with that configuration.
 pub(super) async fn follow(daemon: &Daemon, hangups: &mut Signal) -> Box<Config> {
     let mut events = daemon.handle.events();
     // True while the file can't take effect because removed members must leave first.
     let mut is_waiting = false;
     loop {
+        // The node that has asked all members to reload, or `None` for a SIGHUP.
         let by = tokio::select! {
             _ = hangups.recv() => {
                 info!("SIGHUP: reloading the configuration");
@@ -46,7 +50,7 @@ pub(super) async fn follow(daemon: &Daemon, hangups: &mut Signal) -> Box<Config>
                 if by.is_some_and(|by| by != daemon.handle.me()) {
                     let result = MemberResult {
                         reloaded: Ok(None),
-                        common: Common::new(),
+                        common: ClusterWideKeys::new(),
                     };
                     report(daemon.handle.clone(), result).await;
                 }
@@ -66,14 +70,14 @@ pub(super) async fn follow(daemon: &Daemon, hangups: &mut Signal) -> Box<Config>
         let Some(by) = by else { continue };
         daemon.answer_reload(&reloaded);
         if by != daemon.handle.me() {
-            let common = common(daemon.file.keys());
+            let common = cluster_wide_keys(daemon.file.keys());
             let result = MemberResult { reloaded, common };
             tokio::task::spawn_local(report(daemon.handle.clone(), result));
         }
     }
 }
 
-/// Applies the file. Programs written for corosync see the new values, between these marks of a reload.
+/// Applies the file. Like corosync, it sets cmap keys that tell clients that a reload is in progress, and how it ended.
 async fn apply(daemon: &Daemon, on_all: bool) -> Result<Applied, String> {
     let marks = [
         "config.totemconfig_reload_in_progress",
@@ -113,11 +117,11 @@ fn votes(node: &Core) -> impl Iterator<Item = (NodeId, u32)> {
     })
 }
 
-/// Time for other removed nodes to leave first.
-const OTHERS_LEAVE: Duration = Duration::from_secs(3);
+/// How long a removed node waits for the removed nodes with lower ids to withdraw their votes first.
+const OTHER_REMOVED_NODES_WAIT: Duration = Duration::from_secs(3);
 
-/// Removes this node's votes before it leaves for good. Otherwise, if another node is down or also removed, the rest might lose quorum
-/// for a moment, and stop all resources.
+/// Sets this node's votes to 0 and lowers the expected votes, before it leaves for good. Otherwise the remaining nodes might briefly lose
+/// quorum and stop all resources, if another node is down or is removed too.
 async fn withdraw_votes(handle: &Node, new: &Config) {
     let majority = |node: &Core| {
         node.config()
@@ -135,7 +139,7 @@ async fn withdraw_votes(handle: &Node, new: &Config) {
         let mut before = votes(node).filter(|(id, _)| *id < me && !listed.contains(id));
         before.all(|(_, votes)| votes == 0)
     };
-    let _ = timeout(OTHERS_LEAVE, handle.until(others_have_left)).await;
+    let _ = timeout(OTHER_REMOVED_NODES_WAIT, handle.until(others_have_left)).await;
     let votes_left = move |node: &Core| {
         let others = votes(node).filter(|(id, _)| *id != me);
         others.map(|(_, votes)| votes).sum::<u32>()
@@ -146,7 +150,7 @@ async fn withdraw_votes(handle: &Node, new: &Config) {
         0 => listed,
         expected => expected,
     };
-    // A call that would lose the quorum is refused. The second round tries again in case the other call had to come first.
+    // votequorum refuses a call that would lose the quorum. Which of the two calls must come first depends on the votes, so try both twice.
     for _ in 0..2 {
         let calls = [
             QuorumCall::SetExpected(expected.max(left)),

@@ -1,5 +1,7 @@
-//! After a reload, each member reports to the requesting node whether it uses its changed file, since the files may differ. Members
-//! that run corosync report nothing.
+//! Collects the results of a reload from all members, so that `ringwright reload` can report them.
+//!
+//! Each node has its own copy of corosync.conf, which may be invalid or differ from the others. After a reload, each member therefore sends
+//! its result to a process group, on which the requesting node listens. Members that run corosync send nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,10 +23,10 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 pub(crate) type Reloaded = Result<Option<String>, String>;
 
 /// Keys of the configuration map whose values must be the same on all nodes.
-pub(crate) type Common = BTreeMap<String, String>;
+pub(crate) type ClusterWideKeys = BTreeMap<String, String>;
 
 /// Returns the keys of a file whose values must be the same on all nodes.
-pub(crate) fn common(keys: Cmap) -> Common {
+pub(crate) fn cluster_wide_keys(keys: Cmap) -> ClusterWideKeys {
     let is_common = |path: &str| {
         let sections = ["totem.", "quorum.", "nodelist.node."];
         sections.iter().any(|section| path.starts_with(section))
@@ -39,8 +41,10 @@ pub(crate) fn common(keys: Cmap) -> Common {
 /// A member's result, and the common keys that it now uses.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct MemberResult {
+    /// Whether the member uses its file, with its notices or the reason why not.
     pub(crate) reloaded: Reloaded,
-    pub(crate) common: Common,
+    /// The member's values of the keys that must be equal on all nodes; empty if the member is leaving.
+    pub(crate) common: ClusterWideKeys,
 }
 
 /// Reports this node's result to the node that requested the reload.
@@ -56,9 +60,10 @@ pub(crate) async fn report(handle: Node, result: MemberResult) {
     }
 }
 
-/// The results of the other members.
+/// The requesting node's listener for the results of the other members.
 #[derive(Debug)]
 pub(crate) struct MemberResults {
+    /// The membership in the process group [`GROUP`].
     session: GroupSession,
 }
 
@@ -75,7 +80,7 @@ impl MemberResults {
         mut self,
         handle: &Node,
         own: Option<String>,
-        common: &Common,
+        common: &ClusterWideKeys,
     ) -> Reloaded {
         let others = handle.query(others).await.unwrap_or_default();
         let read = |payload: &[u8]| serde_json::from_slice(payload).ok();
@@ -85,7 +90,8 @@ impl MemberResults {
     }
 }
 
-/// Waits until each of these nodes has sent a message that `read` accepts, or the time is up. Returns each node's last one.
+/// Waits until each of `nodes` has sent a message that `read` can parse, but no longer than `time`. Returns the last such message of each
+/// node.
 pub(crate) async fn collect<T>(
     session: &mut GroupSession,
     nodes: &BTreeMap<NodeId, String>,
@@ -120,9 +126,10 @@ pub(crate) fn others(node: &ringwright_node::Node) -> BTreeMap<NodeId, String> {
         .collect()
 }
 
+/// Combines this node's notices with the results of the others. It is an error if any member refused its file or has different values.
 fn summary(
     own: Option<String>,
-    common: &Common,
+    common: &ClusterWideKeys,
     others: &BTreeMap<NodeId, String>,
     results: &BTreeMap<NodeId, MemberResult>,
 ) -> Reloaded {
@@ -163,7 +170,7 @@ fn summary(
 }
 
 /// Describes the first common key whose value differs. A leaving node has no keys.
-fn difference(ours: &Common, theirs: &Common) -> Option<String> {
+fn difference(ours: &ClusterWideKeys, theirs: &ClusterWideKeys) -> Option<String> {
     if theirs.is_empty() {
         return None;
     }
@@ -172,7 +179,8 @@ fn difference(ours: &Common, theirs: &Common) -> Option<String> {
         .into_iter()
         .filter(|path| ours.get(*path) != theirs.get(*path));
     let path = differing.next()?;
-    let value = |keys: &Common| keys.get(path).map_or("not set", String::as_str).to_owned();
+    let value =
+        |keys: &ClusterWideKeys| keys.get(path).map_or("not set", String::as_str).to_owned();
     let more = match differing.count() {
         0 => String::new(),
         more => format!(", and {more} more keys differ"),
@@ -192,13 +200,18 @@ mod tests {
         let others = [(2, "n2"), (3, "n3")].map(|(id, name)| (NodeId(id), name.to_owned()));
         let others = BTreeMap::from(others);
         let verdict = |node, reloaded| {
-            let common = Common::new();
+            let common = ClusterWideKeys::new();
             (NodeId(node), MemberResult { reloaded, common })
         };
         let told = |two: Reloaded, three: Option<Reloaded>| {
             let three = three.map(|three| verdict(3, three));
             let told = [verdict(2, two)].into_iter().chain(three).collect();
-            summary(Some("a key".into()), &Common::new(), &others, &told)
+            summary(
+                Some("a key".into()),
+                &ClusterWideKeys::new(),
+                &others,
+                &told,
+            )
         };
         let same = || Ok(Some("a key".to_owned()));
         assert_eq!(told(same(), Some(Ok(None))), same());
@@ -212,9 +225,10 @@ mod tests {
 
     #[test]
     fn a_differing_value_is_reported() {
-        let common = |token: &str| Common::from([("totem.token".to_owned(), token.to_owned())]);
+        let common =
+            |token: &str| ClusterWideKeys::from([("totem.token".to_owned(), token.to_owned())]);
         assert_eq!(difference(&common("1000"), &common("1000")), None);
-        assert_eq!(difference(&common("1000"), &Common::new()), None);
+        assert_eq!(difference(&common("1000"), &ClusterWideKeys::new()), None);
         assert_eq!(
             difference(&common("1000"), &common("3000")).unwrap(),
             "the files differ: totem.token is 3000 there, 1000 here"

@@ -1,7 +1,7 @@
-//! Scheduling according to `system.sched_rr` and `system.priority`.
+//! Sets the daemon's CPU scheduling according to `system.sched_rr` and `system.priority`.
 //!
-//! Uses two programs from util-linux: `std` has no such call, and with the crates that have one, every child inherits real-time
-//! scheduling.
+//! It runs `chrt` and `renice` from util-linux. `std` has no such call, and with the crates that have one, every child process would
+//! inherit real-time scheduling.
 
 use std::process::Command;
 
@@ -36,7 +36,7 @@ pub(super) fn apply(scheduling: Scheduling) {
     }
 }
 
-/// Gives this process real-time scheduling if its parent has that. After a failure the process keeps ordinary scheduling.
+/// Gives this process real-time scheduling if its parent has it. The address guard calls this to match the daemon. A failure is ignored.
 pub(super) fn follow_parent() {
     let parent = std::os::unix::process::parent_id().to_string();
     let policy = Command::new("chrt").args(["--pid", &parent]).output();

@@ -1,4 +1,7 @@
-//! The control socket, through which the other programs query the daemon.
+//! The server of the control socket, through which the `ringwright` command queries and changes the node.
+//!
+//! The protocol is defined in `ringwright-control`. Each connection gets its own task, which reads one request and answers it. This module
+//! also defines [`Daemon`], the state that all tasks share.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -12,7 +15,7 @@ use std::time::Duration;
 use ringwright::{Node, Refused};
 use ringwright_control::report::{CmapEntry, Dropped, Status};
 use ringwright_control::resources::{Change, DescribedEvent, ResourceEvent, Resources};
-use ringwright_control::{Answer, CLIENTS_MAX, FOLLOWERS_MAX, REQUEST_MAX, Request};
+use ringwright_control::{Answer, CLIENTS_MAX, REQUEST_MAX, Request, STREAMING_CLIENTS_MAX};
 use ringwright_node::manager::{self, ChangeError, Manager};
 use ringwright_node::{GroupName, QuorumCall, Rejected};
 use tokio::net::{UnixListener, UnixStream};
@@ -27,13 +30,14 @@ use crate::attributes::{Attributes, Setting};
 use crate::client::{Client, error};
 use crate::conf::POLL_INTERVAL;
 use crate::crypto_keys;
+use crate::ipc_clients::IpcClients;
 use crate::map::Map;
-use crate::programs::Programs;
-use crate::reload_results::{MemberResults, Reloaded, common};
-use crate::{File, groups, log, peer};
+use crate::reload_results::{MemberResults, Reloaded, cluster_wide_keys};
+use crate::{ConfigFile, groups, log, peer};
 
-/// Time limits for a client to send its request: normally, and when there are too many clients.
+/// How long a client may take to send its request.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
+/// The same limit for a client that will be refused, because there are too many or the daemon isn't ready.
 const TIME_LIMIT_WHEN_FULL: Duration = Duration::from_secs(1);
 
 /// Time that a reload waits for a ring that is forming, beyond the token and consensus timeouts.
@@ -42,23 +46,25 @@ const RING_WAIT: Duration = Duration::from_secs(2);
 /// Maximum number of clients waiting to be refused; any others are disconnected without an answer.
 const REFUSED_MAX: usize = 20;
 
-/// The daemon as seen by its clients: a running node and its configuration file.
+/// The state that the daemon's tasks share: the running node, its configuration file, and its clients.
 #[derive(Debug)]
 pub(crate) struct Daemon {
+    /// The handle of the running node.
     pub(crate) handle: Node,
     /// The corosync.conf in use.
-    pub(crate) file: File,
+    pub(crate) file: ConfigFile,
     /// The configuration map.
     pub(crate) map: RefCell<Map>,
     /// The statistics, as they were last computed.
     pub(crate) stats: RefCell<Map>,
+    /// The node attributes that are waiting for their dampening delay.
     attributes: Attributes,
-    /// Programs written for corosync.
-    pub(crate) programs: Rc<Programs>,
+    /// The clients that are connected through corosync's libraries.
+    pub(crate) ipc_clients: Rc<IpcClients>,
     /// Clients waiting for the node to reload its file.
     reloads: RefCell<Vec<oneshot::Sender<Reloaded>>>,
-    /// Counts the clients that follow events; each has a clone.
-    followers: Rc<()>,
+    /// Counts the clients with a long-lived connection. Each holds a clone, so the reference count is their number plus one.
+    streaming_clients: Rc<()>,
     /// Notified when the resources have stopped ahead of the daemon's own stop.
     pub(crate) resources_stopped: Notify,
 }
@@ -74,9 +80,10 @@ pub(crate) fn listen(path: &Path) -> io::Result<UnixListener> {
     Ok(listener)
 }
 
-/// Refuses every client with a reason while the daemon isn't ready; never returns.
+/// Refuses every client with the reason `why` while the daemon has no node. Never returns.
 ///
-/// A request to reload first waits in `reloading` until the file has been looked at: if that makes the daemon ready, the caller answers it.
+/// A request to reload is first parked in `reloading`, long enough for the daemon to read its file again. If the daemon can then start a
+/// node, the caller drops this future and answers the request.
 pub(crate) async fn refuse_all(
     listener: &UnixListener,
     why: &str,
@@ -107,7 +114,7 @@ pub(crate) async fn confirm_reload(mut client: Client) {
 
 /// Serves clients forever, at most [`CLIENTS_MAX`] at the same time. Must run in a [`task::LocalSet`].
 pub(crate) async fn serve(listener: Rc<UnixListener>, daemon: Rc<Daemon>) -> ! {
-    // Counts the clients; each has a clone.
+    // Each client's task holds a clone, so the reference count tells how many clients there are.
     let connections = Rc::new(());
     let mut is_warned = false;
     loop {
@@ -163,14 +170,14 @@ async fn client(stream: UnixStream, daemon: &Daemon, full: bool) -> io::Result<(
     }
     if !peer::is_trusted(uid) {
         warn!("user {uid} may not use the control socket: only root and the daemon's own user");
-        let refused = "only root and the daemon's own user may ask";
+        let refused = "only root and the daemon's own user may use the control socket";
         return client.answer(&error::<()>(refused)).await;
     }
     match request {
-        Ok(request) if request.follows() => {
-            let _counted = Rc::clone(&daemon.followers);
-            if Rc::strong_count(&daemon.followers) > FOLLOWERS_MAX + 1 {
-                let why = format!("{FOLLOWERS_MAX} clients are already following events");
+        Ok(request) if request.is_streaming() => {
+            let _counted = Rc::clone(&daemon.streaming_clients);
+            if Rc::strong_count(&daemon.streaming_clients) > STREAMING_CLIENTS_MAX + 1 {
+                let why = format!("{STREAMING_CLIENTS_MAX} clients are already following events");
                 return client.answer(&error::<()>(why)).await;
             }
             daemon.serve(request, client).await
@@ -181,22 +188,23 @@ async fn client(stream: UnixStream, daemon: &Daemon, full: bool) -> io::Result<(
 }
 
 impl Daemon {
-    pub(crate) fn new(handle: Node, file: File) -> Self {
+    pub(crate) fn new(handle: Node, file: ConfigFile) -> Self {
         Self {
             handle,
             file,
             map: RefCell::default(),
             stats: RefCell::default(),
             attributes: Attributes::default(),
-            programs: Rc::default(),
+            ipc_clients: Rc::default(),
             reloads: RefCell::default(),
-            followers: Rc::default(),
+            streaming_clients: Rc::default(),
             resources_stopped: Notify::new(),
         }
     }
 
-    /// Makes all members reload their files, unless this node couldn't run with its own; returns their results. A node without a
-    /// ring reloads only its own file, which may be what keeps it out.
+    /// Makes all members reload their files, and returns their combined results. Nothing happens if this node can't use its own file.
+    ///
+    /// A node that is in no ring reloads only its own file, because an error in that file may be what keeps it out.
     pub(crate) async fn reload(&self) -> Reloaded {
         self.file.check(&self.handle).await?;
         if !self.has_ring_soon().await {
@@ -219,7 +227,7 @@ impl Daemon {
         self.reloads.borrow_mut().push(sender);
         self.handle.reload().await.map_err(refused)?;
         let more = reloaded.await.map_err(|_| "the node is leaving")??;
-        let common = common(self.file.keys());
+        let common = cluster_wide_keys(self.file.keys());
         results.join(&self.handle, more, &common).await
     }
 
@@ -250,7 +258,7 @@ impl Daemon {
         let mut keys = runtime.unwrap_or_default();
         let measured = self.handle.statistics().await.unwrap_or_default();
         stats::add(&mut keys, self.handle.me(), &measured);
-        keys.extend(self.programs.stats());
+        keys.extend(self.ipc_clients.stats());
         self.stats.borrow_mut().refresh(keys);
     }
 
@@ -260,7 +268,8 @@ impl Daemon {
         has_resources.await.unwrap_or(false)
     }
 
-    /// Keeps Pacemaker out while resources are configured here: two managers would fight over them.
+    /// Checks whether a client may join a process group. Pacemaker's groups are refused while ringwright has resources, because two
+    /// resource managers would fight over them.
     pub(crate) async fn may_join(&self, group: &GroupName) -> Result<(), &'static str> {
         if resources::is_pacemakers(group) && self.has_resources().await {
             return Err(
@@ -344,7 +353,7 @@ impl Daemon {
         }
     }
 
-    /// Stops this node's resources as for a leave, but stays in the ring.
+    /// Stops this node's resources as if it were leaving, but stays in the ring.
     async fn stop_resources(&self) -> Answer<()> {
         info!("stopping this node's resources, as the daemon is about to be stopped");
         let stopped = self.handle.stop_resources().await;

@@ -1,4 +1,5 @@
-//! Notifies systemd that the node has started, and serves the watchdog.
+//! Sends systemd its notifications: that the daemon is ready, and the keep-alives for the unit's `WatchdogSec`. Nothing is sent unless
+//! systemd has started the daemon.
 
 use std::time::Duration;
 
@@ -19,13 +20,13 @@ async fn send(state: NotifyState<'static>) {
     }
 }
 
-/// Reports the daemon as started after a while, whatever the node waits for.
+/// Reports the daemon as ready after [`READY_TIMEOUT`], so that a node that waits for its address doesn't hold up the boot.
 pub(super) async fn start() {
     sleep(READY_TIMEOUT).await;
     send(NotifyState::Ready).await;
 }
 
-/// Reports the daemon as started once the node is in a ring, then serves the watchdog according to the unit's `WatchdogSec`.
+/// Reports the daemon as ready once the node is in a ring. Then sends keep-alives for as long as the node's loop responds.
 pub(super) async fn follow(handle: &Node) {
     let in_ring = handle.until(|node| node.engine().is_synchronised());
     if let Ok(Ok(())) = timeout(READY_TIMEOUT, in_ring).await {

@@ -1,4 +1,7 @@
-//! Publishes this host's interfaces that are down or unplugged, so that floating addresses leave them.
+//! Tells the cluster which of this host's network interfaces are down or unplugged.
+//!
+//! The list is published as a node attribute. The resource manager then moves floating addresses away from these interfaces, even if the
+//! ring still works over another one.
 
 use std::time::Duration;
 
@@ -10,7 +13,8 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-/// A shorter interruption has no effect. Also the time between attempts while the members can't agree.
+/// The time for which a change must last before it is published. It is also the time between attempts while the cluster can't accept
+/// changes.
 const DEBOUNCE: Duration = Duration::from_secs(2);
 
 async fn is_quorate(node: &Node) -> bool {
@@ -18,9 +22,10 @@ async fn is_quorate(node: &Node) -> bool {
     quorate.await.unwrap_or(false)
 }
 
-/// Returns once an interruption has lasted longer than the ring sits out, and the token has come round since. A report that waited
-/// for the ring would move services after the interface is back.
-async fn lasts(node: &Node) {
+/// Waits until an interruption has lasted longer than the ring tolerates, and the token has made a full rotation since.
+///
+/// Without that rotation, a report could be queued while the ring is down, and would move services after the interface has come back.
+async fn wait_until_lasting(node: &Node) {
     let pause = node.query(|node| node.engine().ring().timing().pause_survived());
     sleep(DEBOUNCE.max(pause.await.unwrap_or_default())).await;
     let last = node.query(|node| Some(node.engine().ring().visits()?.accepted));
@@ -29,11 +34,12 @@ async fn lasts(node: &Node) {
         let visits = node.engine().ring().visits();
         visits.and_then(|visits| visits.previous) > last
     });
-    // A node that doesn't run refuses the report too.
+    // An error means that the node isn't running, and then it refuses the report too.
     let _ = rotated.await;
 }
 
-/// Cleans up addresses that couldn't start here, which would otherwise ban this node for good.
+/// Clears the failed starts of floating addresses on this node. They may have failed because of the interface, and would ban the node for
+/// good.
 async fn forget_failed_starts(node: &Node, name: &str) {
     let me = node.me();
     let failed = node.query(move |node| {
@@ -65,7 +71,8 @@ pub(crate) async fn publish(node: &Node, name: &str, mut interfaces: watch::Rece
         let changed = if found == published {
             Some(interfaces.changed().await)
         } else if found.is_empty() && !is_refused && !is_quorate(node).await {
-            // After an outage of the whole network, services would start on the first node that publishes this, and move again.
+            // Publish the recovery at once, while there is no quorum yet. After an outage of the whole network, services would otherwise
+            // start on the first node that publishes it, and then move again.
             None
         } else if found.is_empty() {
             timeout(DEBOUNCE, interfaces.changed()).await.ok()
@@ -73,7 +80,7 @@ pub(crate) async fn publish(node: &Node, name: &str, mut interfaces: watch::Rece
             tokio::select! {
                 biased;
                 changed = interfaces.changed() => Some(changed),
-                () = lasts(node) => None,
+                () = wait_until_lasting(node) => None,
             }
         };
         match changed {
@@ -158,7 +165,7 @@ mod tests {
         let (store, address) = (MemoryStore::default(), watch::channel(true).1);
         let node = Driver::start_with(config, 1, Nowhere, store, address, NoExecutor).unwrap();
         node.until(ringwright_node::Node::is_quorate).await.unwrap();
-        node.set_followed(is_patient).await.unwrap();
+        node.set_conservative_timeouts(is_patient).await.unwrap();
         let link = Link {
             name: "eth1".into(),
             carrier: Carrier::Lost,
@@ -181,7 +188,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_interruption_that_the_ring_sits_out_moves_nothing() {
+    async fn an_interruption_that_the_ring_survives_moves_nothing() {
         assert!(!is_reported(false, 1).await);
         assert!(is_reported(false, 4).await);
         assert!(!is_reported(true, 4).await);

@@ -1,4 +1,5 @@
-//! The watchdog of `resources.watchdog_device`.
+//! Opens and feeds the hardware watchdog that `resources.watchdog_device` names. If the node's loop hangs, the feeding stops, and the
+//! watchdog resets the host.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,8 +9,8 @@ use ringwright_config::Config;
 use ringwright_linux::Watchdog;
 use tracing::{error, info, warn};
 
-/// Arms the configured watchdog. As with corosync, the node runs without one that can't be opened. Its lease is kept beside the control
-/// socket.
+/// Arms the configured watchdog. If it can't be opened, the node runs without it, as corosync does. The file that records the watchdog's
+/// lease is next to the control socket.
 pub(crate) fn open(config: &Config, control: &Path) -> Option<Arc<Watchdog>> {
     let (device, timeout) = config.watchdog()?;
     let watchdog = Watchdog::open(
@@ -31,7 +32,7 @@ pub(crate) fn open(config: &Config, control: &Path) -> Option<Arc<Watchdog>> {
     Some(Arc::new(watchdog))
 }
 
-/// Feeds the watchdog for as long as the node's loop answers, or the node waits for its address.
+/// Feeds the watchdog for as long as the node's loop responds, which it also does while the node waits for its address.
 pub(crate) async fn feed(watchdog: Arc<Watchdog>, handle: Node) {
     while handle.counters().await.is_ok() {
         watchdog.feed().await;

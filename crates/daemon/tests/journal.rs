@@ -44,7 +44,7 @@ fn kinds(json: &str) -> Vec<String> {
 }
 
 #[test]
-fn replay_tells_the_recorded_story() {
+fn replay_shows_the_recorded_events() {
     let host = Loopback::new(1, "", "");
     let journal = host.path("node.journal");
     run_once(&host, &journal);
@@ -74,7 +74,7 @@ fn replay_tells_the_recorded_story() {
     let (_, all) = replay(&[&journal], &["-vv"]);
     assert!(all.contains("a deadline") && all.lines().count() > output.lines().count());
 
-    // A next life joins the story, and its own part is output alone.
+    // A second run appends to the journal. Replay shows both runs, and the new part can also be replayed alone.
     run_once(&host, &journal);
     let (status, both) = replay(&[&journal], &[]);
     assert_eq!(status, Some(0), "{both}");

@@ -100,7 +100,7 @@ fn clients_are_limited() {
     let (soft, hard) = (next(), next());
     assert_eq!(soft, hard.min(65536));
 
-    // Subscribers leave connections for an operator's commands.
+    // Clients that stream events can't use up all connections, so an operator's commands still work.
     let mut events: Vec<_> = (0..80)
         .map(|_| daemon.connect(&json!("resource_events")))
         .collect();

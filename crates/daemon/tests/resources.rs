@@ -8,12 +8,12 @@ use std::thread;
 use ringwright_testbed::{Daemon, Loopback, program};
 use serde_json::{Value, json};
 
-struct Cluster {
+struct ResourceCluster {
     daemons: [Option<Daemon>; 3],
     files: Loopback,
 }
 
-impl Cluster {
+impl ResourceCluster {
     /// Starts three daemons and waits until they agree.
     fn start() -> Self {
         let files = Loopback::new(3, "  token: 1000\n", "");
@@ -71,7 +71,7 @@ fn replace(xml: &str, base: &Value) -> Value {
 
 #[test]
 fn changes_are_replicated_and_durable() {
-    let mut cluster = Cluster::start();
+    let mut cluster = ResourceCluster::start();
     let xml = configuration("stonith-enabled", "false", "");
     let version = cluster.ask(2, &replace(&xml, &Value::Null));
     assert_eq!(version, "0.1.0");
@@ -121,7 +121,7 @@ fn changes_are_replicated_and_durable() {
 
 #[test]
 fn invalid_configurations_are_refused() {
-    let cluster = Cluster::start();
+    let cluster = ResourceCluster::start();
     let dummy = "<primitive id=\"d\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\"/>";
     let refused = |xml: &str| {
         let answer = cluster.daemon(1).ask(&replace(xml, &Value::Null));
@@ -147,7 +147,7 @@ fn invalid_configurations_are_refused() {
 
 #[test]
 fn acknowledged_changes_survive_killing_all_nodes() {
-    let mut cluster = Cluster::start();
+    let mut cluster = ResourceCluster::start();
     for round in 1..=4 {
         let acknowledged = format!("round {round}");
         let xml = configuration("word", &acknowledged, "");
@@ -171,7 +171,7 @@ fn acknowledged_changes_survive_killing_all_nodes() {
     }
 }
 
-impl Cluster {
+impl ResourceCluster {
     /// Runs a command against a daemon.
     fn command(&self, id: usize, words: &[&str]) -> std::process::Output {
         let control = &self.daemon(id).control;
@@ -206,7 +206,7 @@ impl Cluster {
 
 #[test]
 fn commands_change_the_shared_configuration() {
-    let cluster = Cluster::start();
+    let cluster = ResourceCluster::start();
     cluster.run(1, "property set stonith-enabled=false");
     // It stays disabled, as starting it would need root.
     cluster.run(
@@ -254,7 +254,7 @@ fn commands_change_the_shared_configuration() {
 
 #[test]
 fn status_has_the_parts_of_pcs() {
-    let cluster = Cluster::start();
+    let cluster = ResourceCluster::start();
     cluster.run(
         2,
         "resource create ClusterIP ocf:heartbeat:IPaddr2 ip=192.168.56.56 cidr_netmask=24 --disabled",
@@ -274,7 +274,7 @@ fn status_has_the_parts_of_pcs() {
 
 #[test]
 fn refused_commands_change_nothing() {
-    let cluster = Cluster::start();
+    let cluster = ResourceCluster::start();
     cluster.run(1, "property set stonith-enabled=false");
     let cases = [
         ("resource delete ClusterIP", "no resource `ClusterIP`"),
@@ -344,7 +344,7 @@ fn refused_commands_change_nothing() {
 
 #[test]
 fn documents_are_checked_like_commands() {
-    let cluster = Cluster::start();
+    let cluster = ResourceCluster::start();
     let file = cluster.files.path("cib.xml");
     let path = file.to_str().unwrap();
     std::fs::write(&file, cluster.run(1, "cib show --configuration")).unwrap();
@@ -372,7 +372,7 @@ fn creating_a_fence_device_fences_no_node() {
         println!("skipped: Debian's package fence-agents is not installed");
         return;
     }
-    let cluster = Cluster::start();
+    let cluster = ResourceCluster::start();
     cluster.run(1, "stonith create power fence_dummy");
     cluster.run(2, "stonith level add 1 n3 power");
     let levels = cluster.run(3, "stonith level list");
@@ -393,7 +393,7 @@ fn creating_a_fence_device_fences_no_node() {
 
 #[test]
 fn concurrent_changes_are_all_applied() {
-    let cluster = Cluster::start();
+    let cluster = ResourceCluster::start();
     thread::scope(|scope| {
         for id in 1..=3 {
             let cluster = &cluster;
@@ -410,7 +410,7 @@ fn concurrent_changes_are_all_applied() {
 
 #[test]
 fn events_report_changes_on_other_nodes() {
-    let cluster = Cluster::start();
+    let cluster = ResourceCluster::start();
     let control = cluster.files.control(2);
     let mut events = Command::new(program("ringwright"))
         .args(["events", "--json", "--control"])
@@ -447,7 +447,7 @@ fn events_report_changes_on_other_nodes() {
 
 #[test]
 fn status_reads_every_spelling_as_the_scheduler_does() {
-    let cluster = Cluster::start();
+    let cluster = ResourceCluster::start();
     let daemon = cluster.daemon(1);
     let mut recorded = String::new();
     for (standby, maintenance) in [("TRUE", "Off"), ("0", "y"), ("No", "FALSE")] {

@@ -1,4 +1,7 @@
-//! An answer in five lines: the cause, how to check it, what to do, how sure it is, and why.
+//! The answer that `explain` gives, and how it is printed.
+//!
+//! Each rule in `causes` produces an [`Answer`]. It is printed as five lines: the cause, how to check it, what to do, how certain it is,
+//! and the evidence.
 
 use std::io::{self, Write};
 
@@ -6,9 +9,10 @@ use anstyle::{AnsiColor, Style};
 use ringwright_term::{width, wrapped};
 use serde::Serialize;
 
+/// The number of columns that answers are written for.
 const WIDTH: usize = 80;
 
-/// Other causes that are shown without `-v`.
+/// The maximum number of less likely causes that are shown without `-v`.
 const ALTERNATIVES_MAX: usize = 4;
 
 const BOLD: Style = Style::new().bold();
@@ -25,7 +29,7 @@ pub(crate) enum Confidence {
     Likely,
     /// One of several explanations.
     Possible,
-    /// The next best to the answer before it, whose check tells the two apart.
+    /// Almost as likely as the preceding answer, and printed with it. The check of the preceding answer tells the two apart.
     Rival,
 }
 
@@ -42,15 +46,16 @@ impl Confidence {
 /// An answer. Each part but `more` fits a line of 80 columns, if names are short.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Answer {
+    /// How certain the cause is.
     #[serde(rename = "sure")]
     pub(crate) confidence: Confidence,
-    /// The fault, and its place.
+    /// What is wrong, and on which node or link.
     pub(crate) cause: String,
-    /// A command to paste; after `#` the host, and what to look for.
+    /// A shell command that confirms the cause. A trailing `#` comment says where to run it and what to look for.
     pub(crate) check: String,
-    /// The remedy.
+    /// What to do about the cause.
     pub(crate) remedy: String,
-    /// The evidence.
+    /// The evidence, with its file and line.
     pub(crate) why: String,
     /// Further details; may be empty.
     pub(crate) more: String,
@@ -62,6 +67,7 @@ impl Answer {
         self.write_beside(None, out, verbose)
     }
 
+    /// Like [`Self::write`], but adds the cause of `rival` in a line that starts with "Or".
     fn write_beside(
         &self,
         rival: Option<&Self>,
@@ -123,6 +129,7 @@ pub(crate) fn others(out: &mut dyn Write, answers: &[Answer], verbose: bool) -> 
     }
 }
 
+/// Writes one part of an answer: its `name` in the first 7 columns, and the wrapped `text` beside it.
 fn part(out: &mut dyn Write, name: &str, text: &str, style: Style) -> io::Result<()> {
     let text = wrapped(text, width(WIDTH).saturating_sub(7));
     let text = text.replace('\n', "\n       ");

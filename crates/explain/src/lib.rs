@@ -1,14 +1,13 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! This crate finds out why a cluster split or stopped.
+//! This crate implements `ringwright explain`, which finds out why a cluster split or stopped. It has three sources of evidence:
 //!
-//! ```text
-//! logs and tools' output ─ logs ─────┐
-//! a capture or a journal ─ evidence ─┼─ causes ─ report
-//! corosync.conf ────────── simulate ─┘
-//! ```
+//! - logs and the output of tools, which the crate `ringwright-logs` parses;
+//! - a packet capture or one of our journals, from which the module `evidence` extracts facts;
+//! - the corosync.conf files, on which the module `simulate` tries faults in a simulation.
 //!
-//! Each source yields what it has observed. `causes` is the one catalogue of what that may mean, and `report` shows the answers.
+//! The module `causes` is the catalogue of what these observations may mean. The module `report` handles the command line and prints the
+//! answers.
 
 mod answer;
 mod cause;

@@ -1,4 +1,7 @@
-//! One fault, and the details that have to be the same wherever it is caused.
+//! One drawn [`Fault`]: its kind, its hosts, its time and its parameters.
+//!
+//! The methods here work out the details, such as which paths are cut, so that the same fault has the same effect in every simulator and on
+//! real hosts.
 
 use std::fmt;
 use std::ops::Range;
@@ -9,12 +12,12 @@ use crate::{FaultKind, Rng};
 /// The rate of a [narrow link](FaultKind::NarrowLink), in kbit/s.
 pub const NARROW_KBIT: u32 = 2000;
 
-/// The time of a sync on a [slow disk](FaultKind::SlowDisk).
+/// How long each sync takes on a [slow disk](FaultKind::SlowDisk).
 pub const SLOW_SYNC: Duration = Duration::from_secs(2);
 
-/// The turns of a fault that comes and goes.
+/// The on and off times of an intermittent fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rhythm {
+pub struct DutyCycle {
     /// How long the fault is present each time.
     pub present: Duration,
     /// How long it is then absent.
@@ -26,19 +29,19 @@ pub struct Rhythm {
 pub struct Fault {
     /// What happens.
     pub kind: FaultKind,
-    /// The host.
+    /// The host that the fault hits.
     pub host: u32,
     /// The second host of the kinds that concern two hosts. Other kinds ignore it.
     pub other: u32,
-    /// The time from its beginning to its end.
+    /// When the fault begins and ends, counted from the start of the run.
     pub time: Range<Duration>,
-    /// Its turns, if it comes and goes.
-    pub rhythm: Option<Rhythm>,
-    /// The time that it adds to a packet's way, or the longest wait of a [busy](FaultKind::Busy) process.
+    /// The on and off times, if the fault is intermittent.
+    pub duty_cycle: Option<DutyCycle>,
+    /// The delay that the fault adds to each packet, or the longest time that a [busy](FaultKind::Busy) process waits for the processor.
     pub delay: Duration,
-    /// The packets per thousand that it loses or reorders.
-    pub share: u32,
-    /// The source of its further details.
+    /// How many packets in a thousand the fault loses or reorders.
+    pub permille: u32,
+    /// The seed from which further details of the fault are derived, such as the sides of a partition.
     pub seed: u64,
 }
 
@@ -51,17 +54,17 @@ impl Fault {
             host,
             other: host,
             time,
-            rhythm: None,
+            duty_cycle: None,
             delay: Duration::ZERO,
-            share: 0,
+            permille: 0,
             seed: 0,
         }
     }
 
-    /// Returns the times in which it is present, in order.
+    /// Returns the periods in which the fault is present, in order. There is more than one period if the fault is intermittent.
     #[must_use]
-    pub fn spells(&self) -> Vec<Range<Duration>> {
-        let Some(Rhythm { present, absent }) = self.rhythm else {
+    pub fn active_periods(&self) -> Vec<Range<Duration>> {
+        let Some(DutyCycle { present, absent }) = self.duty_cycle else {
             return vec![self.time.clone()];
         };
         let starts =
@@ -72,7 +75,7 @@ impl Fault {
             .collect()
     }
 
-    /// Returns true if it changes what happens to the packets from one host to another.
+    /// Returns true if the fault affects the packets from host `from` to host `to`.
     #[must_use]
     pub fn hits(&self, from: u32, to: u32) -> bool {
         use FaultKind as K;
@@ -82,8 +85,8 @@ impl Fault {
         let side = |it: u32| it == host || it != other && coin(it.into());
         from != to
             && match self.kind {
-                K::Deaf | K::Queue => to == host,
-                K::Mute => from == host,
+                K::SendOnly | K::Queue => to == host,
+                K::ReceiveOnly => from == host,
                 K::OneWayCut | K::LossyPath | K::SmallMtu => (from, to) == (host, other),
                 K::CutFromOne => is_own && (from == other || to == other),
                 K::ManyCuts => is_own && coin(u64::from(from) << 32 | u64::from(to)),
@@ -102,7 +105,7 @@ impl Fault {
             }
     }
 
-    /// Returns the senders and receivers of all paths that it [hits](Self::hits) among this many hosts.
+    /// Returns the sender and the receiver of each path that the fault [affects](Self::hits), in a cluster with this many hosts.
     #[must_use]
     pub fn paths(&self, hosts: u32) -> Vec<(u32, u32)> {
         let all = (1..=hosts).flat_map(|from| (1..=hosts).map(move |to| (from, to)));
@@ -132,9 +135,10 @@ impl fmt::Display for Fault {
         let [host, other] = [self.host, self.other].map(|it| format!("n{it}"));
         let what = self.kind.describe(&host, &other);
         write!(f, "{from:6.3} s to {to:6.3} s  {what}")?;
-        self.rhythm.map_or(Ok(()), |Rhythm { present, absent }| {
-            write!(f, ", for {present:?} of each {:?}", present + absent)
-        })
+        self.duty_cycle
+            .map_or(Ok(()), |DutyCycle { present, absent }| {
+                write!(f, ", for {present:?} of each {:?}", present + absent)
+            })
     }
 }
 
@@ -154,8 +158,8 @@ mod tests {
     #[test]
     fn cuts_have_their_direction() {
         for (kind, paths) in [
-            (FaultKind::Deaf, &[(1, 2), (3, 2)][..]),
-            (FaultKind::Mute, &[(2, 1), (2, 3)]),
+            (FaultKind::SendOnly, &[(1, 2), (3, 2)][..]),
+            (FaultKind::ReceiveOnly, &[(2, 1), (2, 3)]),
             (FaultKind::OneWayCut, &[(2, 3)]),
             (FaultKind::CutFromOne, &[(2, 3), (3, 2)]),
             (FaultKind::Pause, &[]),
@@ -195,11 +199,11 @@ mod tests {
         let ms = Duration::from_millis;
         let (present, absent) = (ms(300), ms(100));
         let limping = Fault {
-            rhythm: Some(Rhythm { present, absent }),
+            duty_cycle: Some(DutyCycle { present, absent }),
             ..fault(FaultKind::Pause, 0)
         };
         assert_eq!(
-            limping.spells(),
+            limping.active_periods(),
             [ms(0)..ms(300), ms(400)..ms(700), ms(800)..ms(1000)]
         );
     }

@@ -1,6 +1,8 @@
-//! The kinds of fault.
+//! The list of all kinds of fault, each with the sentence that describes it in a test's report.
+//!
+//! A test chooses the kinds that it can cause, and passes them to a [`FaultGenerator`](crate::FaultGenerator).
 
-/// Declares each kind together with its sentence, in which `{host}` and `{other}` stand for names.
+/// Declares each kind together with its description, in which `{host}` and `{other}` stand for the names of the hosts.
 macro_rules! catalogue {
     ($($(#[$attribute:meta])* $kind:ident => $sentence:literal,)*) => {
         /// What happens to a host for a while.
@@ -14,7 +16,7 @@ macro_rules! catalogue {
     };
 }
 
-// `ringwright-turmoil` exports this type. The kinds that its search can't cause are hidden from its users.
+// `ringwright-turmoil` exports this type. The kinds that its `Search` can't cause are hidden from its documentation.
 catalogue! {
     // Machines and processes.
 
@@ -24,7 +26,7 @@ catalogue! {
     Blackout => "all hosts are without power",
     /// The host's process is paused, while its kernel goes on.
     Pause => "the process on {host} is paused",
-    /// The whole machine stands still, and its packets wait.
+    /// The whole machine stalls, as a virtual machine does, and packets to it are queued.
     Stall => "{host} stands still, and its packets wait",
     /// The host's process hardly gets the processor. In a search, it runs for 10 ms in every 50.
     Busy => "the process on {host} hardly gets the processor",
@@ -37,7 +39,7 @@ catalogue! {
     /// The process is killed just before or just after its next write to the disk.
     #[doc(hidden)]
     KillAtStore => "the process on {host} is killed when it next writes",
-    /// When the host enters a phase of a change of membership, the other host is killed, paused or cut off.
+    /// When the host enters a phase of a membership change, the other host is killed, paused or cut off.
     #[doc(hidden)]
     DuringChange => "{other} fails while {host} changes its ring",
     /// One kind of system call doesn't return.
@@ -46,7 +48,7 @@ catalogue! {
     /// The program that embeds the node does nothing, while the node goes on.
     #[doc(hidden)]
     Hang => "the program on {host} hangs",
-    /// The program drops its leadership and its shards, and offers again at the end.
+    /// The program drops its handles for leaderships and shards, and becomes a candidate again at the end of the fault.
     #[doc(hidden)]
     DroppedHandles => "the program on {host} drops its handles",
     /// An address is moved to the host, whose process is then paused.
@@ -59,13 +61,13 @@ catalogue! {
     Cut => "{host} is cut off from the other hosts",
     /// The host is cut off from one other host.
     CutFromOne => "{host} is cut off from {other}",
-    /// The host receives nothing from the other hosts.
-    Deaf => "{host} receives nothing from the other hosts",
-    /// The other hosts receive nothing from the host.
-    Mute => "the other hosts receive nothing from {host}",
+    /// The host can send to the other hosts, but receives nothing from them.
+    SendOnly => "{host} receives nothing from the other hosts",
+    /// The host receives from the other hosts, but they receive nothing from it.
+    ReceiveOnly => "the other hosts receive nothing from {host}",
     /// One other host receives nothing from the host.
     OneWayCut => "{other} receives nothing from {host}",
-    /// Each path to or from the host is cut with a probability of one half, in each direction by itself.
+    /// Each path to or from the host is cut with a probability of one half, independently for each direction.
     ManyCuts => "about half of the paths to and from {host} are cut",
     /// The hosts are split into two sides of any size.
     Partition => "the hosts are split into a side with {host} and a side with {other}",
@@ -85,7 +87,7 @@ catalogue! {
     /// Another machine answers for the host's address.
     #[doc(hidden)]
     DuplicateAddress => "another machine has the address of {host}",
-    /// One of the host's links of knet is cut.
+    /// One of the host's redundant knet links is cut.
     #[doc(hidden)]
     OneLink => "one link of {host} is cut",
     /// A share of the host's packets is lost, in both directions.
@@ -115,7 +117,7 @@ catalogue! {
     /// All of the host's paths in one direction share a narrow link, whose queue drops the end of each burst.
     #[doc(hidden)]
     ShortQueue => "the packets of {host} pass a short queue",
-    /// A scanner takes a millisecond for the host's datagrams, and a second for the long datagrams.
+    /// A packet scanner delays the host's short datagrams by a millisecond, and its long datagrams by a second.
     #[doc(hidden)]
     LatePackets => "the long packets of {host} are late",
 
@@ -129,35 +131,36 @@ catalogue! {
     FailingDisk => "each sync on {host} fails",
     /// The host crashes, and a bit on its disk flips.
     FlippedBit => "{host} is off, and a bit on its disk flips",
-    /// The host crashes, and a file loses an end that was synced.
+    /// The host crashes, and the end of one file is lost although it was synced.
     LostEnd => "{host} is off, and a file loses its end",
 
     // Operators.
 
-    /// The host crashes, and boots with a backup from the first seconds.
+    /// The host crashes, and boots with a backup of its disk from the first seconds of the run.
     OldBackup => "{host} is off, and gets an old backup",
-    /// The host crashes, and boots with its disk from another installation: an earlier run of the same test.
-    ForeignDisk => "{host} is off, and gets a disk of another installation",
+    /// The host crashes, and boots with a disk from another cluster, namely from an earlier run of the same test.
+    ForeignDisk => "{host} is off, and gets a disk of another cluster",
     /// The host crashes, and boots with an empty disk.
     Wiped => "{host} is off, and gets an empty disk",
     /// The host boots with an empty disk, and later with its old disk again. In a search, that happens halfway through, and an operator
     /// wipes the old disk at the end.
     OldDiskReturns => "{host} gets an empty disk, then its old disk, then an empty disk",
-    /// The host dies, and a machine with an empty disk and another address takes over its name and its program. Halfway through, the
-    /// dead machine boots again, and both run. At the end, an operator switches the new machine off, and wipes the old machine.
+    /// The host dies, and a machine with an empty disk and another address takes over its name and runs its program. Halfway through the
+    /// fault, the dead machine boots again, so that both run. At the end, an operator switches the new machine off, and wipes the old
+    /// machine.
     Twin => "an empty machine replaces {host}, which boots again halfway through",
-    /// The host is off, and its name leads to a machine of another installation, which runs the same program with the same key.
-    Neighbour => "{host} is off, and its name leads to another installation",
+    /// The host is off, and its name resolves to a machine of another cluster, which runs the same program with the same key.
+    Neighbour => "{host} is off, and its name leads to another cluster",
     /// The host's program is started again, and the old process only ends after a while. A search then calls the test's closure twice
     /// for each boot.
     SecondProcess => "the new process on {host} runs beside the old one",
     /// The last two hosts are removed from the list of members, and later added again. Each time, the other hosts are restarted one
     /// after the other. With fewer than five hosts, only the last host is removed.
     Resize => "the cluster shrinks and grows again, by rolling restarts",
-    /// A machine of a clone of the whole cluster stands in the host's place.
+    /// The host is replaced by a machine from a clone of the whole cluster.
     #[doc(hidden)]
     Cloned => "a machine of a cloned cluster replaces {host}",
-    /// The process is stopped in order, and started again at the end.
+    /// The process is shut down cleanly, and started again at the end.
     #[doc(hidden)]
     Stop => "the process on {host} is stopped",
     /// The host runs corosync instead of ringwright.
@@ -165,7 +168,7 @@ catalogue! {
     Corosync => "{host} runs corosync",
     /// A machine without the cluster's key runs in the host's place.
     #[doc(hidden)]
-    Stranger => "{host} has another key",
+    WrongKey => "{host} has another key",
     /// The timers are changed in all files, and the host reloads its file.
     #[doc(hidden)]
     Reload => "{host} reloads other timers",
@@ -184,8 +187,8 @@ impl FaultKind {
         Self::Busy,
         Self::Cut,
         Self::CutFromOne,
-        Self::Deaf,
-        Self::Mute,
+        Self::SendOnly,
+        Self::ReceiveOnly,
         Self::NarrowLink,
         Self::FilteredPings,
         Self::SlowDisk,
@@ -193,13 +196,13 @@ impl FaultKind {
         Self::FailingDisk,
     ];
 
-    /// Further cuts, after which the hosts may disagree about who can be reached.
+    /// Partial cuts, after which the hosts may disagree about which hosts are reachable.
     pub const PARTIAL_CUTS: &[Self] = &[Self::OneWayCut, Self::ManyCuts, Self::Partition];
 
     /// Damage to data that was synced.
     pub const DAMAGE: &[Self] = &[Self::FlippedBit, Self::LostEnd];
 
-    /// What operators do.
+    /// Actions and mistakes of operators.
     pub const OPERATORS: &[Self] = &[
         Self::OldBackup,
         Self::ForeignDisk,
@@ -207,7 +210,7 @@ impl FaultKind {
         Self::Resize,
     ];
 
-    /// Machines and disks that take the place of others.
+    /// Faults in which a machine or a disk is replaced by another.
     pub const REPLACEMENTS: &[Self] = &[
         Self::Wiped,
         Self::OldDiskReturns,
@@ -245,7 +248,7 @@ impl FaultKind {
         names.split(',').map(find).collect()
     }
 
-    /// Says what happens to the hosts with these names.
+    /// Describes a fault of this kind in one sentence, with the names of the two hosts.
     #[doc(hidden)]
     #[must_use]
     pub fn describe(self, host: &str, other: &str) -> String {
@@ -253,14 +256,14 @@ impl FaultKind {
         sentence.replace("{host}", host).replace("{other}", other)
     }
 
-    /// Returns true if no packet passes the [paths](crate::Fault::hits) that a fault of this kind hits.
+    /// Returns true if a fault of this kind drops all packets on the [paths that it affects](crate::Fault::hits).
     #[doc(hidden)]
     #[must_use]
     pub fn cuts(self) -> bool {
         use FaultKind as K;
         matches!(
             self,
-            K::Cut | K::CutFromOne | K::Deaf | K::Mute | K::OneLink
+            K::Cut | K::CutFromOne | K::SendOnly | K::ReceiveOnly | K::OneLink
         ) || K::PARTIAL_CUTS.contains(&self)
     }
 

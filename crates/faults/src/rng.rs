@@ -1,8 +1,9 @@
-//! The only source of randomness: everything random in a run derives from its seed.
+//! The random number generator of all random tests. Everything random in a run derives from its seed, so a failing run can be repeated.
 
 use std::time::Duration;
 
-/// `SplitMix64`: small, and its output never changes between platforms or versions.
+/// The `SplitMix64` generator. It is implemented here because its output must never change between platforms or versions, or recorded seeds
+/// would name other runs.
 #[derive(Clone, Debug)]
 pub struct Rng(u64);
 

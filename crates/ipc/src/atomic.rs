@@ -46,7 +46,7 @@ impl MappedHeader {
         for _ in 0..LOAD_ATTEMPTS {
             let mut bytes = [0; 4];
             self.file.read_exact_at(&mut bytes, at as u64)?;
-            // This operation wakes and moves no waiter. It only compares the word, atomically, with what we have read.
+            // The kernel answers `WouldBlock` if the word differs from the value that was read, which may then be torn. Read it again.
             match self.futex(at, libc::FUTEX_CMP_REQUEUE, 0, i32::from_le_bytes(bytes)) {
                 Ok(()) => return Ok(Some(u32::from_le_bytes(bytes))),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
@@ -130,6 +130,7 @@ impl MappedHeader {
     }
 }
 
+/// Converts a number to the type of a futex operand.
 fn operand(number: usize) -> i32 {
     i32::try_from(number).expect("at most OPERAND_MAX")
 }

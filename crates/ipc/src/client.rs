@@ -1,4 +1,8 @@
-//! A client's connection: requests, responses and events.
+//! The server's end of one client's connection, after the handshake.
+//!
+//! A connection has two halves, so that the daemon can wait on them separately: [`Requests`] receives requests and sends responses, and
+//! [`Events`] queues and sends events. Both work over either transport: ring buffers in shared memory (`ring`), or datagram sockets
+//! (`datagram`).
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
@@ -23,19 +27,24 @@ const BATCH: usize = 64;
 /// it sends its database of up to 128 MiB, and up to as much again in indexes.
 const BYTES_MAX: usize = 512 << 20;
 
-/// Memory that a queued event takes besides its length.
+/// The memory that a queued event is assumed to take in addition to its length, in bytes.
 const OVERHEAD: usize = 256;
 
-/// A client with this much queued is far behind, in bytes.
+/// A client counts as far behind once its queued events take more than this many bytes.
 const BEHIND: usize = 4 << 20;
 
 /// Files and sockets of a transport, created before the client is accepted.
 pub(crate) enum Connection {
+    /// Three ring buffers in shared memory.
     Rings {
+        /// Written by the client.
         requests: Reader,
+        /// The server's responses to the requests.
         responses: Writer,
+        /// The server's events, which the client has not asked for one by one.
         events: Writer,
     },
+    /// Two datagram sockets.
     Sockets(SocketPair),
 }
 
@@ -60,7 +69,7 @@ impl Connection {
         })
     }
 
-    /// Returns the names sent to the client.
+    /// Returns the three file or socket names that the handshake's reply tells the client.
     pub(crate) fn names(&self, base: &Path, service: Service) -> [OsString; 3] {
         let kinds = match self {
             Self::Rings { .. } => ["-request-", "-response-", "-event-"],
@@ -75,7 +84,7 @@ impl Connection {
         kinds.map(|kind| named(base, kind, service))
     }
 
-    /// Returns both halves of the connection. Dropping the last one removes the directory.
+    /// Splits the connection into its two halves. The client's `directory` is removed once both halves have been dropped.
     pub(crate) fn serve(self, stream: UnixStream, directory: TempDir) -> (Requests, Events) {
         let stream = Rc::new(Stream {
             socket: stream,
@@ -114,6 +123,7 @@ impl Connection {
     }
 }
 
+/// Returns the name of one of a connection's files: `base`, `kind` and the service's name, joined.
 fn named(base: &Path, kind: &str, service: Service) -> OsString {
     let mut name = base.as_os_str().to_owned();
     name.push(kind);
@@ -124,20 +134,32 @@ fn named(base: &Path, kind: &str, service: Service) -> OsString {
 /// The socket that both halves share, and the client's directory.
 #[derive(Debug)]
 struct Stream {
+    /// The socket of the handshake. With shared memory, it then carries one wake-up byte for each request and each event.
     socket: UnixStream,
+    /// The directory with the client's files, which is removed when this is dropped.
     _directory: TempDir,
 }
 
+/// The transport for requests and responses.
 #[derive(Debug)]
 enum Incoming {
-    Ring { requests: Reader, responses: Writer },
+    /// Ring buffers in shared memory.
+    Ring {
+        /// Written by the client.
+        requests: Reader,
+        /// Written by the server.
+        responses: Writer,
+    },
+    /// One datagram socket for both directions.
     Socket(DatagramSocket),
 }
 
-/// A client's requests, and the responses to them.
+/// The half of a connection that receives the client's requests and sends the responses.
 #[derive(Debug)]
 pub struct Requests {
+    /// The socket on which the client announces requests, and whose end means that the client has disconnected.
     stream: Rc<Stream>,
+    /// Carries the requests and the responses.
     transport: Incoming,
 }
 
@@ -149,10 +171,12 @@ impl Requests {
     pub async fn recv(&mut self, requests: &mut Vec<Bytes>) -> io::Result<()> {
         match &mut self.transport {
             Incoming::Ring { requests: ring, .. } => {
+                // The client sends one byte on the socket for each request that it has put into the ring buffer.
                 let announced = read(&self.stream.socket).await?;
                 ring.take(announced, requests)
             }
             Incoming::Socket(socket) => {
+                // A datagram socket doesn't report that the client is gone, so the handshake's socket is watched too.
                 tokio::select! {
                     received = socket.recv(requests) => received,
                     closed = read(&self.stream.socket) => closed.map(drop),
@@ -191,28 +215,34 @@ async fn read(socket: &UnixStream) -> io::Result<usize> {
     }
 }
 
+/// The transport for events.
 #[derive(Debug)]
 enum Outgoing {
+    /// A ring buffer in shared memory.
     Ring {
+        /// The writing end of the ring buffer.
         events: Writer,
-        /// Events that the client has not been woken for.
+        /// The number of events in the ring buffer for which the client has not been sent a wake-up byte yet.
         unsignalled: usize,
     },
+    /// A datagram socket.
     Socket(DatagramSocket),
 }
 
-/// A client's events.
+/// The half of a connection that sends events to the client, and queues those that the client has no space for yet.
 #[derive(Debug)]
 pub struct Events {
+    /// The socket on which the client is sent wake-up bytes.
     stream: Rc<Stream>,
+    /// Carries the events.
     transport: Outgoing,
-    /// Events that didn't fit yet.
+    /// Events that did not fit into the transport yet, oldest first.
     waiting: VecDeque<Message>,
-    /// The memory that they take.
+    /// The memory that the events in `waiting` take, in bytes.
     bytes: usize,
 }
 
-/// A socket whose send buffer is full.
+/// A client's socket whose send buffer is too full for wake-up bytes. Returned by [`Events::blocked`].
 #[derive(Debug)]
 pub struct Blocked(Rc<Stream>);
 
@@ -223,7 +253,7 @@ impl Blocked {
     }
 }
 
-/// The client is too slow: its events take more than 512 MiB.
+/// The error for a client that reads too slowly: its queued events would take more than 512 MiB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full;
 
@@ -250,7 +280,7 @@ impl Events {
         self.bytes > BEHIND
     }
 
-    /// Returns the socket if the client couldn't be woken for all its events yet.
+    /// Returns the socket to wait for, if its send buffer was too full to wake the client for all events.
     #[must_use]
     pub fn blocked(&self) -> Option<Blocked> {
         self.is_unsignalled()
@@ -262,10 +292,13 @@ impl Events {
         matches!(self.transport, Outgoing::Ring { unsignalled, .. } if unsignalled > 0)
     }
 
-    /// Sends queued events while there is room; returns true if none is left. Clients don't signal when they have made room.
+    /// Sends as many queued events as the transport takes; returns true if none is left.
+    ///
+    /// Clients don't signal when they have read events, so after `false` the caller has to try again later.
     ///
     /// # Errors
-    /// The client has disconnected, or violates the protocol.
+    ///
+    /// Fails if the client has disconnected, or violates the protocol.
     pub fn flush(&mut self) -> io::Result<bool> {
         let sent = match &mut self.transport {
             Outgoing::Ring {
@@ -295,6 +328,7 @@ impl Events {
         for event in self.waiting.drain(..sent) {
             self.bytes -= event.len() + OVERHEAD;
         }
+        // Give back the memory of a queue that had grown while the client was behind.
         if self.waiting.is_empty() {
             self.waiting.shrink_to(BEHIND / OVERHEAD);
         }
@@ -302,7 +336,8 @@ impl Events {
     }
 }
 
-/// Sends exactly one byte for each event, as clients expect.
+/// Sends the client one wake-up byte for each of `unsignalled` events, and counts `unsignalled` down. Clients expect exactly one byte for
+/// each event. Stops early if the socket's buffer is full.
 fn wake(socket: &UnixStream, unsignalled: &mut usize) -> io::Result<()> {
     while *unsignalled > 0 {
         let bytes = [0; 1024];

@@ -22,16 +22,20 @@ use crate::ring::{Owner, create};
 use crate::service::abstract_address;
 use crate::{MESSAGE_MAX, Message};
 
+/// The length of the control file in bytes.
 const CONTROL_LEN: usize = 24;
 
 /// The sockets of a connection.
 #[derive(Debug)]
 pub(crate) struct SocketPair {
+    /// Receives requests and sends responses.
     pub(crate) requests: DatagramSocket,
+    /// Sends events.
     pub(crate) events: DatagramSocket,
 }
 
 impl SocketPair {
+    /// Creates the control file for `owner`, and binds both sockets under names that begin with `prefix`.
     pub(crate) fn create(control: &OsString, prefix: &OsString, owner: Owner) -> io::Result<Self> {
         create(Path::new(control), CONTROL_LEN, owner)?;
         Ok(Self {
@@ -44,12 +48,14 @@ impl SocketPair {
 /// A datagram socket whose peer may not be bound yet.
 #[derive(Debug)]
 pub(crate) struct DatagramSocket {
+    /// The server's socket.
     socket: UnixDatagram,
     /// The same socket and the client's address, until they are connected.
     unconnected: Option<(StdDatagram, SocketAddr)>,
 }
 
 impl DatagramSocket {
+    /// Binds the name `prefix` + `own`. The client will bind `prefix` + `peer`.
     fn bind(prefix: &OsString, own: &str, peer: &str) -> io::Result<Self> {
         let address = |suffix: &str| {
             abstract_address(&[prefix.as_encoded_bytes(), suffix.as_bytes()].concat())
@@ -73,6 +79,7 @@ impl DatagramSocket {
 
     /// Sends a message; returns false if the buffer is full, or the client hasn't bound its socket yet.
     pub(crate) fn send(&mut self, message: &Message) -> io::Result<bool> {
+        // The client binds its socket only after the handshake, so the server connects when it first sends.
         if let Some((socket, address)) = &self.unconnected {
             match socket.connect_addr(address) {
                 Ok(()) => self.unconnected = None,

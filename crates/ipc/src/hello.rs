@@ -1,4 +1,6 @@
-//! The handshake: 24 bytes from the client, 12328 bytes back.
+//! Encodes and decodes the two messages of libqb's handshake, which `listener` exchanges with each new client.
+//!
+//! The client sends a hello of 24 bytes. The server's reply of 12328 bytes either refuses the client, or names the transport and its files.
 
 use std::ffi::OsString;
 
@@ -8,7 +10,9 @@ use crate::MESSAGE_MAX;
 
 /// Length of the client's hello in bytes.
 pub(crate) const HELLO_LEN: usize = 24;
+/// The length of the server's reply in bytes.
 const REPLY_LEN: u32 = 12328;
+/// The space for each of the three names in the reply, in bytes.
 const NAME_LEN: usize = 4096;
 /// The id of both messages.
 const HANDSHAKE: i32 = -1;
@@ -34,7 +38,7 @@ pub enum Refusal {
     Exhausted = libc::EMFILE as isize,
 }
 
-/// Checks a client's hello. The requested size is ignored: all connections have the same.
+/// Checks a client's hello. The buffer size that the client asks for is ignored, since all connections get the same size.
 pub(crate) fn check(hello: &[u8; HELLO_LEN]) -> Result<(), Malformed> {
     let id = Reader::new(hello).i32()?;
     if id != HANDSHAKE {
@@ -61,6 +65,7 @@ pub(crate) fn refuse(reason: Refusal) -> Vec<u8> {
     )
 }
 
+/// Encodes the server's reply. `error` is 0, or a negated Linux error number.
 fn reply(error: i32, transport: IpcTransport, names: &[OsString; 3]) -> Vec<u8> {
     let mut w = Writer::with_capacity(REPLY_LEN as usize);
     w.i32(HANDSHAKE).zeros(4).padded_u32(REPLY_LEN);

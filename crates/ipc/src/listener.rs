@@ -1,4 +1,7 @@
-//! The services' sockets, and handshakes with new clients.
+//! Accepts new clients of a service.
+//!
+//! The daemon binds one [`Listener`] for each service. Each client that connects becomes a [`Handshake`], which the daemon accepts or
+//! refuses according to the client's user and group.
 
 use std::fs;
 use std::io;
@@ -26,7 +29,9 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// The socket of a service in this network namespace.
 #[derive(Debug)]
 pub struct Listener {
+    /// The listening socket, which has the service's name in the abstract namespace.
     listener: UnixListener,
+    /// The service that clients of this socket want.
     service: Service,
 }
 
@@ -58,9 +63,13 @@ impl Listener {
 /// A client that has connected and waits for the server's reply.
 #[derive(Debug)]
 pub struct Handshake {
+    /// The connection to the client.
     stream: UnixStream,
+    /// The service that the client has connected to.
     service: Service,
+    /// The client's process id, or 0 if the client is in another PID namespace.
     pid: i32,
+    /// The client's effective user and group, who will own its files.
     owner: Owner,
 }
 
@@ -125,7 +134,7 @@ impl Handshake {
             .tempdir_in(DIRECTORY)?;
         let base = directory.path().join("qb");
         let connection = Connection::create(transport, &base, self.service, self.owner)?;
-        // Last, so that the client can't interfere before.
+        // The client gets its directory only now, so that it can't tamper with the files while they are created.
         std::os::unix::fs::chown(directory.path(), Some(self.owner.uid), Some(self.owner.gid))?;
         let names = connection.names(&base, self.service);
         self.reply(&hello::accept(transport, &names))?;
@@ -138,7 +147,7 @@ impl Handshake {
         let _ = self.reply(&hello::refuse(reason));
     }
 
-    /// Sends the reply in one piece, since clients don't wait for the rest. A new socket has room for it.
+    /// Sends the reply in one piece, since clients don't wait for the rest. The buffer of a new socket is large enough for that.
     fn reply(&self, reply: &[u8]) -> io::Result<()> {
         let sent = self.stream.try_write(reply)?;
         if sent < reply.len() {
@@ -157,6 +166,7 @@ pub fn remove_stale_files() {
         let name = entry.file_name();
         let pid = name.to_str().and_then(|name| name.strip_prefix(PREFIX));
         let pid = pid.and_then(|rest| rest.split('-').next()?.parse::<u32>().ok());
+        // The daemon calls this before it has clients, so files with its own process id are from an earlier process.
         let is_stale =
             |pid: u32| pid == process::id() || !Path::new(&format!("/proc/{pid}")).exists();
         if pid.is_some_and(is_stale) {

@@ -1,7 +1,10 @@
-//! A ring of messages in shared memory, written by one process and read by another.
+//! A ring buffer of messages in shared memory, in libqb's format. One process writes it and another reads it. It has nothing to do with the
+//! ring of cluster nodes. `client` uses three of them for each connection.
 //!
-//! `NAME-header`, 8252 bytes: u32 write position, u32 read position, u32 size, all in words of 4 bytes; paths of both files @12 and
-//! @4108, 4096 bytes each; i32 number of users @8204; a semaphore @8208 that counts messages; i32 flow control @8240.
+//! Each buffer consists of two files. In the layouts, `@N` is an offset in bytes.
+//!
+//! `NAME-header`, 8252 bytes: u32 write position, u32 read position, u32 size, all in words of 4 bytes; paths of both files @12 and @4108,
+//! 4096 bytes each; i32 number of users @8204; a semaphore @8208 that counts messages; i32 flow control @8240.
 //!
 //! `NAME-data`: messages, each as u32 length, u32 magic, data, padded to whole words. They wrap at the end.
 
@@ -16,6 +19,7 @@ use nix::fcntl::posix_fallocate;
 use crate::atomic::{MappedHeader, NEW_SEMAPHORE};
 use crate::{MESSAGE_MAX, Message};
 
+/// The length of the header file in bytes. The constants that end in `_AT` are offsets in that file.
 const HEADER_LEN: usize = 8252;
 const WRITE_AT: usize = 0;
 const READ_AT: usize = 4;
@@ -26,37 +30,45 @@ const PATH_MAX: usize = 4096;
 const USERS_AT: usize = 8204;
 const SEMAPHORE_AT: usize = 8208;
 
+/// The unit of positions in the ring buffer, in bytes.
 const WORD: usize = 4;
 /// Length of the header before each message: its length and the magic number.
 const CHUNK_HEADER: usize = 8;
 /// The magic number of a complete message.
 const CHUNK_MAGIC: u32 = 0xA1A1_A1A1;
 
-/// Bytes read per announced message, and at most, in one call.
+/// The assumed length of a request, in bytes. One read fetches this much for each announced request.
 const READ_EACH: usize = 512;
+/// The most bytes that one such read fetches.
 const READ_MAX: usize = 16 << 10;
-/// Longer messages are written without an intermediate copy.
+/// Messages of up to this many bytes are collected in a buffer and written together. Longer messages are written without that copy.
 const COPY_MAX: usize = 4 << 10;
 
 /// Size of the data file: the longest message and its header, rounded up to whole pages.
 pub(crate) const SIZE: usize = (MESSAGE_MAX + 13).next_multiple_of(4096);
+/// The size of the data file in words.
 const WORDS: usize = SIZE / WORD;
 
 /// The owner of the files: the client.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Owner {
+    /// The client's effective user id.
     pub(crate) uid: u32,
+    /// The client's effective group id.
     pub(crate) gid: u32,
 }
 
 /// The files of a ring.
 #[derive(Debug)]
 struct Files {
+    /// `NAME-header`, with the positions and the semaphore.
     header: MappedHeader,
+    /// `NAME-data`, with the messages.
     data: File,
 }
 
-/// Creates a file of `len` zeros owned by the client. All pages are allocated: a page that can't be would kill the client.
+/// Creates a file of `len` zeros that the client owns. All pages are allocated now, because the client would be killed by SIGBUS if it
+/// touched a page that can't be allocated.
 pub(crate) fn create(path: &Path, len: usize, owner: Owner) -> io::Result<File> {
     let mut options = OpenOptions::new();
     let file = options
@@ -101,7 +113,7 @@ impl Files {
     fn read_position(&self) -> io::Result<Option<usize>> {
         let position = self.header.load(READ_AT)?.map(|it| it as usize);
         if position >= Some(WORDS) {
-            return Err(broken("position outside the ring"));
+            return Err(corrupted("position outside the ring"));
         }
         Ok(position)
     }
@@ -113,11 +125,13 @@ impl Files {
     }
 }
 
+/// Converts a length or a position to the 32 bits that the files store.
 fn word(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
-fn broken(why: &'static str) -> io::Error {
+/// Returns the error for a client that has corrupted the ring buffer.
+fn corrupted(why: &'static str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
@@ -129,8 +143,9 @@ fn words(len: usize) -> usize {
 /// The reading end of a ring.
 #[derive(Debug)]
 pub(crate) struct Reader {
+    /// The ring buffer's two files.
     files: Files,
-    /// Position of the next message.
+    /// The position of the next message to read, in words.
     next: usize,
 }
 
@@ -145,16 +160,17 @@ impl Reader {
         let (mut left, start) = (count, self.next);
         while left > 0 {
             let mut read = self.read((left * READ_EACH).min(READ_MAX))?;
-            let taken = left;
+            let left_before_read = left;
             while left > 0 && read.len() >= CHUNK_HEADER {
                 let (len, magic) = (read.get_u32_le(), read.get_u32_le());
                 let len = usize::try_from(len).unwrap_or(usize::MAX);
                 if magic != CHUNK_MAGIC || len > MESSAGE_MAX {
-                    return Err(broken("an announced message is missing"));
+                    return Err(corrupted("an announced message is missing"));
                 }
                 if read.len() >= len {
                     messages.push(read.slice(..len));
-                } else if taken == left {
+                } else if left_before_read == left {
+                    // The first message of this read is longer than the read, so fetch it whole.
                     messages.push(self.read(CHUNK_HEADER + len)?.slice(CHUNK_HEADER..));
                 } else {
                     // The message is incomplete: read it again from its start.
@@ -189,12 +205,13 @@ impl Drop for Reader {
 /// The writing end of a ring.
 #[derive(Debug)]
 pub(crate) struct Writer {
+    /// The ring buffer's two files.
     files: Files,
-    /// Position of the next message.
+    /// The position at which the next message is written, in words.
     next: usize,
-    /// The last known position of the reader.
+    /// The client's read position when it was last fetched, in words.
     read: usize,
-    /// Reused buffer for small messages.
+    /// Bytes that are waiting to be written together: short messages, and the header of a long one.
     small: Vec<u8>,
 }
 
@@ -208,20 +225,21 @@ impl Writer {
         })
     }
 
-    /// Writes messages while there is room; returns their number.
+    /// Writes as many of the messages as fit, and returns their number.
     pub(crate) fn put<'a>(
         &mut self,
         messages: impl IntoIterator<Item = &'a Message>,
     ) -> io::Result<usize> {
         let (mut count, mut end) = (0, self.next);
         for message in messages {
-            if !self.has_room(end, message.len())? {
+            if !self.has_capacity(end, message.len())? {
                 break;
             }
             end = self.write(end, message)?;
             count += 1;
         }
         self.write_small(end)?;
+        // The position moves only after the data is written, so the client never sees half a message.
         if count > 0 {
             self.files.header.advance(WRITE_AT, self.next, end)?;
             self.next = end;
@@ -231,11 +249,12 @@ impl Writer {
     }
 
     /// Returns true if a message fits after `end`. The ring is never completely full: equal positions mean that it is empty.
-    fn has_room(&mut self, end: usize, len: usize) -> io::Result<bool> {
+    fn has_capacity(&mut self, end: usize, len: usize) -> io::Result<bool> {
         let fits = |read: usize| {
             let used = (end + WORDS - read) % WORDS;
             (WORDS - 1 - used) * WORD >= len + CHUNK_HEADER + WORD
         };
+        // Fetching the client's position takes system calls, so the old one is used for as long as it leaves enough space.
         if !fits(self.read) {
             self.read = self.files.read_position()?.unwrap_or(self.read);
         }
@@ -262,6 +281,7 @@ impl Writer {
         Ok(after)
     }
 
+    /// Writes the buffered messages so that they end at position `end`, in words.
     fn write_small(&mut self, end: usize) -> io::Result<()> {
         self.write_until(end * WORD)
     }
@@ -274,6 +294,7 @@ impl Writer {
         written
     }
 
+    /// Writes `bytes` at byte offset `start` of the data file, wrapping around at its end.
     fn write_at(&self, start: usize, bytes: &[u8]) -> io::Result<()> {
         let (first, rest) = bytes.split_at(bytes.len().min(SIZE - start));
         self.files.data.write_all_at(first, start as u64)?;

@@ -1,4 +1,6 @@
-//! The services and the names of their sockets.
+//! The five services that corosync offers to local clients, and the names of their sockets.
+//!
+//! Each service has its own Unix socket in the abstract namespace, and its own client library, such as libcpg or libcmap.
 
 use std::io;
 use std::os::linux::net::SocketAddrExt;
@@ -7,7 +9,7 @@ use std::os::unix::net::SocketAddr;
 /// Length of an abstract name: clients pad names with zeros.
 const NAME_LEN: usize = 107;
 
-/// A service for programs.
+/// A service that the daemon offers to local clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Service {
     /// The configuration map.
@@ -57,7 +59,7 @@ impl Service {
     }
 }
 
-/// Pads an abstract name as libqb does.
+/// Returns the socket address for a name in the abstract namespace, padded with zeros as libqb pads it.
 pub(crate) fn abstract_address(name: &[u8]) -> io::Result<SocketAddr> {
     let mut padded = [0; NAME_LEN];
     let place = padded.get_mut(..name.len());

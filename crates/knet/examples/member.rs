@@ -60,9 +60,13 @@ fn main() -> Result<(), Failure> {
 
 /// The ring, the links below it, and a socket for each link.
 struct Member {
+    /// When the program started, which is the protocols' time zero.
     start: std::time::Instant,
+    /// Totem.
     engine: Engine,
+    /// The links to the other nodes.
     knet: Knet,
+    /// The socket of each link, by its number.
     sockets: Vec<UdpSocket>,
 }
 
@@ -141,7 +145,7 @@ impl Member {
         Ok(())
     }
 
-    /// Carries out what both protocols want done, until they want no more.
+    /// Carries out the outputs of both protocols until neither has any left.
     fn settle(&mut self) -> Result<(), Failure> {
         loop {
             let now = self.now();
@@ -174,7 +178,7 @@ impl Member {
                     }
                     // This example doesn't ping hosts.
                     Output::Relayed(_)
-                    | Output::Trickling(_)
+                    | Output::SlowReassembly(_)
                     | Output::Gone(_)
                     | Output::Restarted(_) => {}
                     Output::Event(event) => println!("{now}: {event:?}"),

@@ -1,11 +1,12 @@
-//! Decompresses received messages. This crate sends messages uncompressed.
+//! Decompresses the messages of corosync nodes that have `knet_compression_model` set. This crate itself always sends messages
+//! uncompressed.
 
 use alloc::vec::Vec;
 
 #[cfg(feature = "all-algorithms")]
 use crate::MESSAGE_LEN_MAX;
 
-/// Models by the number in the packet; from `lzo2` on, only zstd is supported.
+/// The names of the compression models, by their number in a packet. `lzo2`, `lzma` and `bzip2` are not supported.
 const MODELS: [&str; 8] = [
     "none", "zlib", "lz4", "lz4hc", "lzo2", "lzma", "bzip2", "zstd",
 ];
@@ -33,8 +34,10 @@ pub fn is_supported(name: &str) -> bool {
 pub(crate) fn expand(number: u8, bytes: &[u8]) -> Option<Vec<u8>> {
     match number {
         1 => miniz_oxide::inflate::decompress_to_vec_zlib_with_limit(bytes, MESSAGE_LEN_MAX).ok(),
-        2 | 3 => into(|message| lz4_flex::block::decompress_into(bytes, message).ok()),
-        7 => into(|message| {
+        2 | 3 => {
+            expand_into_buffer(|message| lz4_flex::block::decompress_into(bytes, message).ok())
+        }
+        7 => expand_into_buffer(|message| {
             let mut decoder = ruzstd::decoding::FrameDecoder::new();
             decoder.set_max_window_size(ZSTD_WINDOW_MAX);
             decoder.decode_all(bytes, message).ok()
@@ -49,8 +52,9 @@ pub(crate) fn expand(_: u8, _: &[u8]) -> Option<Vec<u8>> {
     None
 }
 
+/// Runs a decompressor that writes into a buffer of the maximum message length, and returns what it has written.
 #[cfg(feature = "all-algorithms")]
-fn into(expand: impl FnOnce(&mut [u8]) -> Option<usize>) -> Option<Vec<u8>> {
+fn expand_into_buffer(expand: impl FnOnce(&mut [u8]) -> Option<usize>) -> Option<Vec<u8>> {
     let mut message = alloc::vec![0; MESSAGE_LEN_MAX];
     let len = expand(&mut message)?;
     message.truncate(len);

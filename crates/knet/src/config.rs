@@ -1,6 +1,6 @@
-//! Configuration: the nodes, their addresses, and corosync's settings for knet.
+//! The configuration of a [`Knet`](crate::Knet): the nodes, their addresses on each link, and corosync's `knet_*` settings with their
+//! defaults.
 
-use core::fmt;
 use core::net::SocketAddr;
 use core::time::Duration;
 
@@ -8,8 +8,8 @@ use ringwright_map::VecMap;
 use ringwright_totem::NodeId;
 
 use crate::LINKS_MAX;
-use crate::crowd::Crowd;
 use crate::identity::Identity;
+use crate::interval_scaling::IntervalScaling;
 
 /// Maximum number of nodes, as in the ring.
 pub const NODES_MAX: usize = 384;
@@ -20,22 +20,27 @@ pub const PORT: u16 = 5405;
 /// `totem.link_mode`: which of the usable links to a node carry a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Mode {
-    /// The one with the highest priority; among equals, the lowest number.
+    /// The link with the highest priority; among equals, the link with the lowest number.
     #[default]
     Passive,
-    /// All of them.
+    /// Every usable link carries each message.
     Active,
-    /// Each in turn.
+    /// The usable links take turns.
     RoundRobin,
 }
 
 /// Settings of a link, `totem.interface`. They apply to its paths to all nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkOptions {
+    /// `knet_link_priority`; `None` for the default.
     priority: Option<u8>,
+    /// `knet_ping_interval`; `None` for the default.
     ping_interval: Option<Duration>,
+    /// `knet_ping_timeout`; `None` for the default.
     ping_timeout: Option<Duration>,
+    /// `knet_ping_precision`; `None` for the default.
     ping_precision: Option<u32>,
+    /// `knet_pong_count`; `None` for the default.
     pong_count: Option<u32>,
 }
 
@@ -68,7 +73,7 @@ impl LinkOptions {
         self
     }
 
-    /// Sets `knet_pong_count`: a link comes up with the pong after this many. Default 2.
+    /// Sets `knet_pong_count`: a link comes up once it has had one pong more than this. Default 2.
     #[must_use]
     pub fn with_pong_count(mut self, count: u32) -> Self {
         self.pong_count = Some(count);
@@ -85,52 +90,67 @@ pub struct LinkTiming {
     pub ping_timeout: Duration,
     /// Number of pongs in the mean latency.
     pub ping_precision: u32,
-    /// The link comes up with the pong after this many.
+    /// The link comes up once it has had one pong more than this.
     pub pong_count: u32,
 }
 
 /// The nodes and settings of a [`Knet`](crate::Knet).
+///
+/// ```
+/// use core::time::Duration;
+/// use ringwright_knet::Config;
+/// use ringwright_totem::NodeId;
+///
+/// // Node 1 reaches node 2 over two links.
+/// let config = Config::new(NodeId(1), Duration::from_secs(3))
+///     .with_path(NodeId(2), 0, "10.0.0.2:5405".parse()?)
+///     .with_path(NodeId(2), 1, "10.1.0.2:5406".parse()?);
+/// assert_eq!(config.timing(0).ping_timeout, Duration::from_millis(1500));
+/// # Ok::<(), core::net::AddrParseError>(())
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
+    /// This node's id.
     pub(crate) me: NodeId,
+    /// The ring's token timeout, from which the default ping timers follow.
     token: Duration,
+    /// Which links carry a message.
     pub(crate) mode: Mode,
+    /// The configured MTU of all paths, in bytes; `None` to discover each path's MTU.
     pub(crate) mtu: Option<u16>,
+    /// The time between two searches for a larger MTU.
     pub(crate) mtu_interval: Duration,
+    /// True if pings from unlisted addresses are ignored.
     pub(crate) block_unlisted: bool,
-    pub(crate) detours: bool,
+    /// True if members relay messages between nodes that can't reach each other.
+    pub(crate) relays: bool,
+    /// True if pings from unknown or unreachable nodes are reported as events.
     pub(crate) reports_callers: bool,
+    /// This node's cluster and disk, which peers check; `None` for a node that behaves like corosync.
     pub(crate) identity: Option<Identity>,
+    /// The options of each link, by its number.
     links: VecMap<u8, LinkOptions>,
+    /// Each node's address on each link.
     pub(crate) nodes: VecMap<NodeId, [Option<SocketAddr>; LINKS_MAX]>,
 }
 
 /// Why a configuration is refused.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConfigError {
     /// Node ids are 1 to 65535 with knet.
+    #[error("node id {0}: knet needs 1 to 65535")]
     NodeId(NodeId),
     /// More than [`NODES_MAX`] nodes.
+    #[error("{0} nodes: at most {NODES_MAX} are possible")]
     Nodes(usize),
-    /// The link's ping interval, timeout, precision or pong count is 0.
+    /// The ping interval, ping timeout, precision or pong count of the link with this number is 0.
+    #[error("link {0}: its timers and counts must not be 0")]
     Zero(u8),
-    /// `knet_mtu` is below 576 bytes, which every network carries.
+    /// `knet_mtu` is below 576 bytes, the size that every network carries.
+    #[error("knet_mtu {0}: at least 576 is needed")]
     Mtu(u16),
 }
-
-impl fmt::Display for ConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NodeId(id) => write!(f, "node id {id}: knet needs 1 to 65535"),
-            Self::Nodes(count) => write!(f, "{count} nodes: at most {NODES_MAX} are possible"),
-            Self::Zero(link) => write!(f, "link {link}: its timers and counts must not be 0"),
-            Self::Mtu(mtu) => write!(f, "knet_mtu {mtu}: at least 576 is needed"),
-        }
-    }
-}
-
-impl core::error::Error for ConfigError {}
 
 impl Config {
     /// Creates node `me`'s configuration without peers. `token`, the token timeout including `token_coefficient`, determines the timers.
@@ -143,7 +163,7 @@ impl Config {
             mtu: None,
             mtu_interval: Duration::from_secs(30),
             block_unlisted: true,
-            detours: true,
+            relays: true,
             reports_callers: false,
             identity: None,
             links: VecMap::new(),
@@ -201,8 +221,8 @@ impl Config {
         self
     }
 
-    /// Sets `block_unlisted_ips`: ignore pings from addresses other than the link's. Messages must always come from a configured
-    /// address of their node. Default true.
+    /// Sets `block_unlisted_ips`: whether to ignore pings that don't come from the sender's address on that link. Messages must always come
+    /// from a configured address of their node. Default true.
     #[must_use]
     pub fn with_block_unlisted(mut self, block: bool) -> Self {
         self.block_unlisted = block;
@@ -212,12 +232,13 @@ impl Config {
     /// Forwards messages between members that can't reach each other, and lets peers do the same for this node. Not a corosync
     /// setting. Default true.
     #[must_use]
-    pub fn with_detours(mut self, detours: bool) -> Self {
-        self.detours = detours;
+    pub fn with_relays(mut self, relays: bool) -> Self {
+        self.relays = relays;
         self
     }
 
-    /// Reports each [caller](crate::Event::Caller), for a cluster whose nodes and addresses change. Not a corosync setting. Default false.
+    /// Reports pings from nodes that aren't configured or aren't reachable, as [`Event::Caller`](crate::Event::Caller). A cluster whose
+    /// nodes and addresses change finds its peers that way. Not a corosync setting. Default false.
     #[must_use]
     pub fn with_callers(mut self, reports: bool) -> Self {
         self.reports_callers = reports;
@@ -253,8 +274,9 @@ impl Config {
         }
     }
 
-    pub(crate) fn crowd(&self) -> Option<Crowd> {
-        Crowd::of(self.nodes.len())
+    /// Returns the longer intervals that apply in a large cluster; `None` for a small cluster.
+    pub(crate) fn scaling(&self) -> Option<IntervalScaling> {
+        IntervalScaling::of(self.nodes.len())
     }
 
     pub(crate) fn priority_of(&self, link: u8) -> u8 {

@@ -1,6 +1,6 @@
-//! Inputs, outputs and errors of a [`Knet`](crate::Knet).
+//! The interface of a [`Knet`](crate::Knet): the inputs that its driver passes in, the outputs that the driver carries out, and the events
+//! and errors that it reports.
 
-use core::fmt;
 use core::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
@@ -27,8 +27,8 @@ pub enum Input<'a> {
         /// The Totem message; its target field is filled in here.
         message: &'a [u8],
     },
-    /// The ring pings this node's host. If it does so again within 20 ms, the host hasn't answered, and the node is also pinged through
-    /// another member: see [`Output::Relayed`].
+    /// The ring's failure detector is pinging the given node's host. A second such input within 20 ms means that the host hasn't answered,
+    /// so the node is also pinged through another member: see [`Output::Relayed`].
     Check(NodeId),
     /// A deadline of [`Knet::poll_timeout`](crate::Knet::poll_timeout) passed.
     Timeout,
@@ -58,8 +58,8 @@ pub enum Input<'a> {
         /// The longest IP packet that the host sends there, in bytes (`ee_info` in the socket's error queue).
         mtu: u16,
     },
-    /// This host didn't send datagrams at the first attempt. Only counted.
-    SendTrouble {
+    /// The kernel didn't accept datagrams at the first attempt. This input only updates the counters.
+    SendFailed {
         /// The link of the socket.
         link: u8,
         /// The address they were meant for.
@@ -97,7 +97,7 @@ pub enum Output {
         link: u8,
         /// Destination.
         to: SocketAddr,
-        /// The packet's type, for [`Input::SendTrouble`].
+        /// The packet's type, for [`Input::SendFailed`].
         kind: PacketType,
         /// The datagram. All copies of a message share their bytes.
         bytes: Bytes,
@@ -109,15 +109,16 @@ pub enum Output {
         /// The message.
         message: Bytes,
     },
-    /// The answer to an [`Input::Check`]: this node is reached through another member, or a long message of it is arriving, so the ring
-    /// must not take its host for dead.
+    /// The answer to an [`Input::Check`]: the given node is reachable through another member, or a long message from it is arriving. So the
+    /// ring must not take its host for dead.
     Relayed(NodeId),
-    /// Full fragments of one message of this node have been arriving for 10 ms. Repeated at most that often.
-    Trickling(NodeId),
-    /// This node's process is gone: its port is reported closed, no link to it is left, and it hasn't answered for at least
+    /// Full fragments of one message from the given node have been arriving for 10 ms, so its path is slow. This is repeated at most every
+    /// 10 ms.
+    SlowReassembly(NodeId),
+    /// The given node's process has ended: its port is reported closed, no link to it is left, and it hasn't answered for at least
     /// [`LinkHint::CHECK_TIME`](ringwright_totem::ring::LinkHint::CHECK_TIME).
     Gone(NodeId),
-    /// A new process of this node has answered, and hasn't sent a message yet. The one before it is gone.
+    /// A new process of the given node has answered, and hasn't sent a message yet. So the node's previous process has ended.
     Restarted(NodeId),
     /// Something to log.
     Event(Event),
@@ -145,16 +146,16 @@ pub enum Event {
     },
     /// The first link to a node came up.
     Reachable(NodeId),
-    /// Neither a link nor a detour leads to a node.
+    /// Neither a link nor a relay route leads to a node.
     Unreachable(NodeId),
     /// No link to a node works, but another member forwards messages.
-    Detour {
+    RelayRoute {
         /// The node.
         node: NodeId,
-        /// The member.
+        /// The member that relays the messages.
         through: NodeId,
     },
-    /// A link to a node works again, and messages no longer need a detour.
+    /// A link to a node works again, so its messages are no longer relayed.
     Direct(NodeId),
     /// A path's MTU changed.
     Mtu {
@@ -165,22 +166,23 @@ pub enum Event {
         /// Bytes of a message that fit into a packet, as `corosync-cfgtool -n` shows them.
         payload: u16,
     },
-    /// The last datagram is a ping with the cluster's credentials, from a node that isn't configured, or to which no link works. It may be
-    /// a replay: only an answer to a ping shows that the node is at its sender's address. See [`Config::with_callers`].
+    /// The datagram just received is a ping with the cluster's key, from a node that isn't configured or to which no link works. It may be
+    /// a replay: only an answer to our own ping shows that the node really is at that address. See [`Config::with_callers`].
     Caller {
         /// The node.
         node: NodeId,
         /// True if its [identity](crate::Identity) has a cluster.
         has_cluster: bool,
     },
-    /// The last datagram is a ping from this retired disk. [`Knet::dismiss`](crate::Knet::dismiss) tells its sender so.
+    /// The datagram just received is a ping from a disk that has lost its vote. [`Knet::dismiss`](crate::Knet::dismiss) tells the sender
+    /// so.
     RetiredCaller {
         /// The node whose vote the disk had.
         node: NodeId,
         /// The disk.
         disk: u64,
     },
-    /// A disk that this node knows as a voter says that this node's disk is retired.
+    /// A known voter says that this node's disk has lost its vote, because another disk has replaced it.
     Retired,
     /// Datagrams were dropped. Each reason is reported at once, then at most once a minute.
     Dropped {
@@ -200,7 +202,7 @@ pub enum Event {
 pub enum Cause {
     /// A ping was unanswered for the ping timeout.
     PingTimeout,
-    /// It carried messages and no pong arrived, while other links to the node answered.
+    /// The link carried messages and no pong arrived, while other links to the node answered.
     OthersAnswer,
     /// The network reported that the node's port is closed, and no answer contradicted it.
     Refused,
@@ -212,27 +214,27 @@ pub enum Cause {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum DropReason {
-    /// It has other credentials: its sender uses another key, cipher or hash, or isn't part of the cluster.
+    /// The datagram couldn't be authenticated: its sender uses another key, cipher or hash, or isn't part of the cluster.
     Credentials,
-    /// It isn't a valid packet, or its fragment contradicts earlier ones.
+    /// The datagram isn't a valid packet, or its fragment contradicts earlier fragments.
     Malformed,
     /// The sender isn't configured.
     Node,
-    /// It came from an address that isn't configured for its sender.
+    /// The datagram came from an address that isn't configured for its sender.
     Address,
-    /// It is a replay of an old datagram.
+    /// The datagram is a replay of an old datagram.
     Replayed,
-    /// It is damaged, or compressed with an unsupported [model](crate::compress::model).
+    /// The message can't be decompressed: it is damaged, or has the unsupported [model](crate::compress::model) with this number.
     Compression(u8),
-    /// It is meant for another node or for a network device.
+    /// The datagram is meant for another node or for a network device.
     Misdirected,
-    /// The link has not answered this node's pings yet.
+    /// The datagram arrived before the sender had answered this node's pings.
     Early,
-    /// Its sender has the cluster's credentials, but the [identity](crate::Identity) of another cluster, or none.
+    /// The sender has the cluster's key, but the [identity](crate::Identity) of another cluster, or none.
     OtherCluster,
-    /// Its sender's disk is retired.
+    /// The sender's disk has lost its vote.
     Retired,
-    /// It says that this node's disk is retired, but this node doesn't know its sender's disk as a voter.
+    /// The datagram says that this node's disk is retired, but this node doesn't know the sender's disk as a voter.
     UnknownVoter,
 }
 
@@ -258,34 +260,22 @@ impl DropReason {
 }
 
 /// The caller's input was invalid. Nothing changed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Rejected {
     /// The message is longer than [`MESSAGE_LEN_MAX`] bytes, or shorter than Totem's header.
+    #[error("a message of {0} bytes: 13 to {MESSAGE_LEN_MAX} are possible")]
     Length(usize),
     /// The node isn't a configured peer.
+    #[error("node {0} isn't among the other nodes")]
     Node(NodeId),
     /// [`Rekey::Switch`] without [`Rekey::Prepare`].
+    #[error("no credentials are prepared")]
     NotPrepared,
     /// The configuration is invalid.
+    #[error("{0}")]
     Config(ConfigError),
     /// The configuration belongs to another node.
+    #[error("the configuration is that of node {0}")]
     Identity(NodeId),
 }
-
-impl fmt::Display for Rejected {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Length(len) => write!(
-                f,
-                "a message of {len} bytes: 13 to {MESSAGE_LEN_MAX} are possible"
-            ),
-            Self::Node(id) => write!(f, "node {id} isn't among the other nodes"),
-            Self::NotPrepared => write!(f, "no credentials are prepared"),
-            Self::Config(error) => error.fmt(f),
-            Self::Identity(id) => write!(f, "the configuration is that of node {id}"),
-        }
-    }
-}
-
-impl core::error::Error for Rejected {}

@@ -1,46 +1,54 @@
-//! Reassembly of fragmented messages.
+//! Reassembles knet's fragments into messages.
 //!
-//! Some fragments may be much later than others, as behind a scanner that holds up long packets, or on the slower of two links. The ring
-//! resends the message meanwhile, and each copy takes a place here. If the oldest always gave way, none would ever be completed. So
-//! one message in four is kept four times as long, one in sixteen sixteen times, and so on: whatever the delay, some outlast it.
+//! Some fragments may arrive much later than others, for example behind a scanner that delays long packets, or on the slower of two links.
+//! The ring resends the message meanwhile, and each copy takes a buffer here. If the oldest buffer were always evicted, no copy would ever
+//! be completed. So one message in four is kept four times as long, one in sixteen sixteen times as long, and so on. Whatever the delay is,
+//! some copies outlast it.
 
 use alloc::vec::Vec;
 
-use ringwright_totem::tuning::REASSEMBLY_PATIENCE;
+use ringwright_totem::tuning::REASSEMBLY_EVICTION_AGE;
 
 use crate::MESSAGE_LEN_MAX;
 use crate::packet::Data;
 
-/// Maximum number of partly received messages for each node, and of their bytes.
+/// The maximum number of partly received messages from each node.
 const UNFINISHED_MAX: usize = 256;
+/// The maximum memory for the partly received messages from each node, in bytes.
 const BYTES_MAX: usize = 32 * MESSAGE_LEN_MAX;
 
-/// 2⁶⁴ divided by the golden ratio. Its multiples have no period, which would favour the same place in each burst of copies.
+/// 2⁶⁴ divided by the golden ratio. Its multiples choose which messages are kept longer. They have no period, so they don't favour the same
+/// position in each burst of copies.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// The patience is multiplied by four at most this often. Older messages expire with their sequence number.
+/// A message's lifetime is multiplied by four at most this many times. Older messages expire with their sequence number anyway.
 const LEVELS_MAX: u32 = 4;
 
 /// A partly received message. All fragments but the last have the same length, which gives each its offset.
 #[derive(Debug)]
 struct Unfinished {
+    /// The message's sequence number.
     seq: u16,
-    /// The count of begun messages until which it should stay; the lowest is dropped first.
+    /// The value of [`Reassembly::begun`] until which the message should be kept. The message with the lowest value is evicted first.
     until: u64,
+    /// The total number of fragments.
     fragments: u8,
+    /// The number of fragments that haven't arrived yet.
     missing: u8,
+    /// One bit for each fragment that has arrived.
     arrived: [u64; 4],
     /// Length of all fragments but the last; 0 until one of them has arrived.
     len: usize,
     /// The last fragment.
     last: Vec<u8>,
-    /// All others.
+    /// All other fragments, each at its offset.
     message: Vec<u8>,
 }
 
 /// The partly received messages of one node.
 #[derive(Debug, Default)]
 pub(crate) struct Reassembly {
+    /// The incomplete messages, in no particular order.
     unfinished: Vec<Unfinished>,
     /// The number of messages begun so far.
     begun: u64,
@@ -68,7 +76,7 @@ impl Reassembly {
         self.unfinished.retain(|message| keep(message.seq));
     }
 
-    /// Adds a fragment. If there are too many messages, drops the one that is most overdue.
+    /// Adds a fragment. If the limits are exceeded, this evicts the message that is furthest beyond its lifetime.
     pub(crate) fn add(&mut self, data: &Data<'_>) -> Progress {
         let found = self
             .unfinished
@@ -104,6 +112,7 @@ impl Reassembly {
         self.unfinished.swap_remove(overdue);
     }
 
+    /// Starts a new message and chooses its lifetime. Returns its index.
     fn begin(&mut self, data: &Data<'_>) -> usize {
         if self.unfinished.len() == UNFINISHED_MAX {
             self.drop_overdue();
@@ -112,7 +121,7 @@ impl Reassembly {
         let level = (self.begun.wrapping_mul(GOLDEN).leading_zeros() / 2).min(LEVELS_MAX);
         self.unfinished.push(Unfinished {
             seq: data.seq,
-            until: self.begun + REASSEMBLY_PATIENCE * 4_u64.pow(level),
+            until: self.begun + REASSEMBLY_EVICTION_AGE * 4_u64.pow(level),
             fragments: data.fragments,
             missing: data.fragments,
             arrived: [0; 4],

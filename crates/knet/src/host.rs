@@ -1,4 +1,5 @@
-//! A peer: its links, its routes, and the state of its messages.
+//! The state that [`Knet`](crate::Knet) keeps for one peer, which libknet calls a host: its links, the routes that it advertises, the relay
+//! route to it, and its incoming and recently sent messages.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -11,11 +12,11 @@ use ringwright_totem::{Instant, NodeId};
 
 use crate::LINKS_MAX;
 use crate::config::Config;
-use crate::fresh::{Numbers, Questions};
 use crate::inbox::Inbox;
 use crate::link::{Link, Redundancy};
 use crate::packet::Route;
 use crate::policy::{LinkSet, choose};
+use crate::replay_protection::{PendingPings, ReplayWindow};
 
 /// Datagrams kept for resending if their link fails: several token visits.
 const RECENT_MAX: usize = 256;
@@ -23,73 +24,82 @@ const RECENT_MAX: usize = 256;
 /// A datagram that may still be in flight.
 #[derive(Clone, Debug)]
 struct Recent {
+    /// When the datagram was sent.
     sent: Instant,
+    /// The links on which it was sent.
     links: LinkSet,
+    /// The encrypted datagram.
     bytes: Bytes,
 }
 
 /// How a node is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reach {
-    /// It is unreachable.
+    /// The node is unreachable.
     None,
-    /// Over another member.
-    Detour(NodeId),
-    /// Over a link.
+    /// The given member relays messages to the node.
+    Relayed(NodeId),
+    /// At least one link to the node works.
     Direct,
 }
 
 /// Another node.
 #[derive(Debug)]
-pub(crate) struct Host {
+pub(crate) struct PeerHost {
+    /// The node's id.
     pub(crate) id: NodeId,
-    /// Ascending.
+    /// The links to the node, in ascending order of their numbers.
     pub(crate) links: Vec<Link>,
-    /// The link that the last message took.
+    /// The link that carried the last message, for round-robin mode.
     turn: u8,
+    /// The node's partly received messages, and the filter for duplicates.
     pub(crate) inbox: Inbox,
-    pub(crate) numbers: Numbers,
-    /// Oldest first; empty unless there are several paths.
+    /// The message numbers that are accepted from the node.
+    pub(crate) numbers: ReplayWindow,
+    /// The datagrams that are resent if their link fails, oldest first. Empty unless there are several paths to the node.
     recent: VecDeque<Recent>,
     /// The routes that the node advertises. Empty for a node that runs corosync.
     pub(crate) routes: VecMap<NodeId, Route>,
-    /// The member that forwards messages to this node, and the whole route.
-    pub(crate) detour: Option<(NodeId, Route)>,
+    /// The member that can relay messages to this node, and the route that it has advertised.
+    pub(crate) relay_route: Option<(NodeId, Route)>,
     /// How the node is reached, and since when.
     pub(crate) reach: (Reach, Instant),
     /// The state that the last event reported.
     pub(crate) reported: Reach,
     /// When the ring last pinged the node's host.
     pub(crate) checked: Option<Instant>,
-    /// True if a part of a long message has arrived since then, even a duplicate or one for another node.
+    /// True if a fragment of a long message has arrived from the node since `checked`, even a duplicate or a fragment for another node.
     pub(crate) is_sending: bool,
-    /// The message that its last full fragment belonged to, and when that began to arrive or was last reported as slow.
+    /// The sequence number of the message whose full fragment arrived last, and when that message began to arrive or was last reported as
+    /// slow.
     pub(crate) arriving: Option<(u16, Instant)>,
-    /// Pings through a relay: those without an answer, when the last one left, and when the last answered one did.
-    pub(crate) relay_questions: Questions,
+    /// The pings through a relay that have no answer yet.
+    pub(crate) relayed_pings: PendingPings,
+    /// When the last ping through a relay was sent.
     pub(crate) relay_asked: Option<Instant>,
+    /// When the last ping through a relay that got an answer was sent.
     pub(crate) relay_answered: Option<Instant>,
-    /// True if the node has sent a message while this one waited to join.
+    /// True if the node has sent a message while we were starting, which shows that its end of a link is up.
     pub(crate) has_sent: bool,
 }
 
-impl Host {
+impl PeerHost {
     pub(crate) fn new(id: NodeId) -> Self {
         Self {
             id,
             links: Vec::new(),
             turn: u8::MAX,
             inbox: Inbox::default(),
-            numbers: Numbers::default(),
+            numbers: ReplayWindow::default(),
             recent: VecDeque::new(),
             routes: VecMap::new(),
-            detour: None,
+            relay_route: None,
             reach: (Reach::None, Instant::ZERO),
             reported: Reach::None,
             checked: None,
             is_sending: false,
             arriving: None,
-            relay_questions: Questions::default(),
+            relayed_pings: PendingPings::default(),
             relay_asked: None,
             relay_answered: None,
             has_sent: false,
@@ -110,7 +120,7 @@ impl Host {
             let (priority, timing) = (config.priority_of(number), config.timing(number));
             let mut link =
                 kept.unwrap_or_else(|| Link::new(now, self.id, number, address, priority, timing));
-            (link.priority, link.timing, link.crowd) = (priority, timing, config.crowd());
+            (link.priority, link.timing, link.scaling) = (priority, timing, config.scaling());
             self.links.push(link);
         }
         former
@@ -127,19 +137,19 @@ impl Host {
 
     /// Returns how the node is reached.
     pub(crate) fn reach(&self) -> Reach {
-        match self.detour {
+        match self.relay_route {
             _ if self.is_direct() => Reach::Direct,
-            Some((through, _)) => Reach::Detour(through),
+            Some((through, _)) => Reach::Relayed(through),
             None => Reach::None,
         }
     }
 
     /// Returns true if a link works, or another member forwards messages.
     pub(crate) fn is_reachable(&self) -> bool {
-        self.is_direct() || self.detour.is_some()
+        self.is_direct() || self.relay_route.is_some()
     }
 
-    /// Returns true if no link that is up has answered for a while, so that messages should also take a detour.
+    /// Returns true if no link that is up has answered for a while, so that messages should also go through a relay.
     pub(crate) fn is_silent(&self, now: Instant) -> bool {
         self.all_up_links(|link| link.is_silent(now))
     }
@@ -158,7 +168,7 @@ impl Host {
         self.links.iter_mut().find(|link| link.number == number)
     }
 
-    /// Returns the link that leads to an address, the one with this number if several do.
+    /// Returns the link that leads to `address`. If several links do, the link with this `number` is preferred.
     pub(crate) fn link_to(&mut self, number: u8, address: IpAddr) -> Option<&mut Link> {
         let leads = |link: &Link| link.address.ip() == address;
         let exact = self
@@ -174,7 +184,7 @@ impl Host {
         let up = || self.links.iter().filter(|link| link.is_up);
         if up().all(|link| link.number != number && link.is_failing()) {
             Redundancy::Unreachable
-        } else if up().all(|link| link.number == number) && self.detour.is_none() {
+        } else if up().all(|link| link.number == number) && self.relay_route.is_none() {
             Redundancy::OnlyLink
         } else {
             Redundancy::Redundant
@@ -182,16 +192,16 @@ impl Host {
     }
 
     /// Returns the longest time that an answer may take on a link that is up.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn answer_timeout(&self) -> Duration {
         let up = self.links.iter().filter(|link| link.is_up);
-        up.map(Link::patience).max().unwrap_or_default()
+        up.map(Link::answer_timeout).max().unwrap_or_default()
     }
 
     /// Returns when the next ping is due on these links, which have just carried a message.
     pub(crate) fn next_ping(&self, links: LinkSet, now: Instant) -> Instant {
         let used = self.links.iter().filter(|link| links.has(link.number));
         let next = used.map(|link| link.next_ping(self.redundancy(link.number)));
-        // A ping that the message makes due isn't late: a late one would count as a pause of this process.
+        // The result is never in the past, because an overdue timer would be taken for a pause of this process.
         next.min()
             .map_or(Instant::from_nanos(u64::MAX), |at| at.max(now))
     }
@@ -203,6 +213,7 @@ impl Host {
 
     /// Keeps a sent datagram for resending.
     pub(crate) fn remember(&mut self, now: Instant, links: LinkSet, bytes: &Bytes) {
+        // A datagram has probably arrived if a later ping on its link was answered.
         let is_known = |old: &Recent| {
             let mut links = self.links.iter().filter(|link| old.links.has(link.number));
             links.any(|link| link.answered() > old.sent)

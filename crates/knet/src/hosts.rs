@@ -1,6 +1,7 @@
-//! All peers, and which of them need attention.
+//! The table of all peers, with a cache of each peer's next deadline.
 //!
-//! Most timeouts concern one link. Looking at all of them each time would make the work of a cluster grow with the cube of its nodes.
+//! Most timeouts concern a single link. Going through all links at each timeout would make the work of a cluster grow with the cube of its
+//! nodes.
 
 use alloc::vec::Vec;
 use core::ops::{Deref, Index, IndexMut};
@@ -8,36 +9,38 @@ use core::slice::IterMut;
 
 use ringwright_totem::{Instant, NodeId};
 
-use crate::host::Host;
+use crate::host::PeerHost;
 
-/// The result of the last look at a host.
+/// The cached summary of one peer's timers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Outlook {
-    /// When its next timer is due.
+pub(crate) struct TimerSummary {
+    /// When the peer's next timer is due.
     pub(crate) due: Instant,
     /// True if several pings in a row are unanswered on a link that is up.
     pub(crate) is_failing: bool,
 }
 
-/// The hosts, ascending. Any access that could change one makes its outlook unknown.
+/// All peers, in ascending order of their ids. Mutable access to a peer drops its cached summary.
 #[derive(Debug, Default)]
-pub(crate) struct Hosts {
-    all: Vec<Host>,
-    /// Apart from the hosts, so that a search touches little memory.
+pub(crate) struct PeerHosts {
+    /// The peers.
+    all: Vec<PeerHost>,
+    /// The peers' ids. They are stored separately so that a search touches little memory.
     ids: Vec<NodeId>,
-    outlooks: Vec<Option<Outlook>>,
+    /// The summary of each peer's timers; `None` if it has to be computed again.
+    summaries: Vec<Option<TimerSummary>>,
 }
 
-impl Hosts {
-    pub(crate) fn new(all: Vec<Host>) -> Self {
+impl PeerHosts {
+    pub(crate) fn new(all: Vec<PeerHost>) -> Self {
         Self {
             ids: all.iter().map(|host| host.id).collect(),
-            outlooks: alloc::vec![None; all.len()],
+            summaries: alloc::vec![None; all.len()],
             all,
         }
     }
 
-    pub(crate) fn into_vec(self) -> Vec<Host> {
+    pub(crate) fn into_vec(self) -> Vec<PeerHost> {
         self.all
     }
 
@@ -45,45 +48,45 @@ impl Hosts {
         self.ids.binary_search(&node).ok()
     }
 
-    pub(crate) fn iter_mut(&mut self) -> IterMut<'_, Host> {
-        self.outlooks.fill(None);
+    pub(crate) fn iter_mut(&mut self) -> IterMut<'_, PeerHost> {
+        self.summaries.fill(None);
         self.all.iter_mut()
     }
 
     /// Returns true if a timer of the host at `index` may be due.
     pub(crate) fn may_be_due(&self, index: usize, now: Instant) -> bool {
-        self.outlooks[index].is_none_or(|it| it.due <= now)
+        self.summaries[index].is_none_or(|it| it.due <= now)
     }
 
-    /// Returns the outlooks of all hosts; `look` finds those that are unknown.
-    pub(crate) fn outlooks(
+    /// Returns the timer summaries of all peers. `summarise` computes the summaries that aren't cached.
+    pub(crate) fn summaries(
         &mut self,
-        look: impl Fn(&Host) -> Outlook,
-    ) -> impl Iterator<Item = Outlook> {
-        let pairs = self.outlooks.iter_mut().zip(&self.all);
-        pairs.map(move |(outlook, host)| *outlook.get_or_insert_with(|| look(host)))
+        summarise: impl Fn(&PeerHost) -> TimerSummary,
+    ) -> impl Iterator<Item = TimerSummary> {
+        let pairs = self.summaries.iter_mut().zip(&self.all);
+        pairs.map(move |(outlook, host)| *outlook.get_or_insert_with(|| summarise(host)))
     }
 }
 
-impl Deref for Hosts {
-    type Target = [Host];
+impl Deref for PeerHosts {
+    type Target = [PeerHost];
 
-    fn deref(&self) -> &[Host] {
+    fn deref(&self) -> &[PeerHost] {
         &self.all
     }
 }
 
-impl Index<usize> for Hosts {
-    type Output = Host;
+impl Index<usize> for PeerHosts {
+    type Output = PeerHost;
 
-    fn index(&self, index: usize) -> &Host {
+    fn index(&self, index: usize) -> &PeerHost {
         &self.all[index]
     }
 }
 
-impl IndexMut<usize> for Hosts {
-    fn index_mut(&mut self, index: usize) -> &mut Host {
-        self.outlooks[index] = None;
+impl IndexMut<usize> for PeerHosts {
+    fn index_mut(&mut self, index: usize) -> &mut PeerHost {
+        self.summaries[index] = None;
         &mut self.all[index]
     }
 }

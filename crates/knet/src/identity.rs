@@ -1,6 +1,6 @@
 //! Checks that a packet's sender belongs to this node's cluster, and doesn't run on a disk that a newer disk has replaced.
 //!
-//! Two installations may share a key, and a retired machine still has its node's id. So nodes that have an [`Identity`] append it to their
+//! Two clusters may share a key, and a retired machine still has its node's id. So nodes that have an [`Identity`] append it to their
 //! pings and pongs, and no link comes up unless the two identities fit. Only ringwright's embedded nodes do this.
 //!
 //! | off | size | field |
@@ -22,7 +22,7 @@ use ringwright_totem::{Instant, NodeId};
 use crate::DropReason;
 use crate::packet::PING_LEN;
 
-/// The offset of a badge: after a pong's number, for which a ping has zeros.
+/// The offset of the sender's identity in a packet, in bytes. It follows the number in a pong, in whose place a ping has zeros.
 const OFFSET: usize = PING_LEN + 4;
 
 /// Who a node is, and which disks have the votes of its cluster. See [`Config::with_identity`](crate::Config::with_identity).
@@ -38,9 +38,9 @@ pub struct Identity {
     pub voters: VecMap<NodeId, (Option<u64>, u128)>,
 }
 
-/// What a ping or a pong says about its sender.
+/// The identity that a ping or a pong carries on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Badge {
+pub(crate) struct WireIdentity {
     /// See [`Identity::cluster`].
     pub(crate) cluster: Option<u64>,
     /// See [`Identity::disk`].
@@ -53,8 +53,8 @@ pub(crate) struct Badge {
     pub(crate) retired: Option<u64>,
 }
 
-impl Badge {
-    /// Returns the badge of a node's packets, without their receiver.
+impl WireIdentity {
+    /// Returns the identity for this node's packets, without a receiver yet.
     pub(crate) fn new(identity: &Identity) -> Self {
         Self {
             cluster: identity.cluster,
@@ -65,7 +65,7 @@ impl Badge {
         }
     }
 
-    /// Appends the badge to a ping or a pong that begins at `start`.
+    /// Appends the identity to the ping or pong that begins at offset `start` of the buffer.
     pub(crate) fn encode(&self, buffer: &mut Vec<u8>, start: usize) {
         buffer.resize(start + OFFSET, 0);
         buffer.extend_from_slice(&self.cluster.unwrap_or(0).to_be_bytes());
@@ -75,7 +75,7 @@ impl Badge {
         buffer.extend_from_slice(&self.retired.unwrap_or(0).to_be_bytes());
     }
 
-    /// Returns the badge of a ping or a pong; `None` if the packet has none.
+    /// Returns the identity in a ping or a pong; `None` if the packet has none.
     pub(crate) fn decode(packet: &[u8]) -> Option<Self> {
         let (cluster, rest) = packet.get(OFFSET..)?.split_first_chunk()?;
         let (disk, rest) = rest.split_first_chunk()?;
@@ -91,13 +91,13 @@ impl Badge {
     }
 }
 
-/// The cluster that a node without one is joining, and when that cluster last answered. Without this rule, such a node would link two
-/// clusters with each other.
+/// The cluster that a node with an empty disk is joining, and when that cluster last answered. The node refuses other clusters meanwhile.
+/// Otherwise it would connect two clusters with each other.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Adoption(Option<(u64, Instant)>);
 
 impl Adoption {
-    /// A node of this cluster has answered at the address that this node has for it.
+    /// Records that a node of this cluster has answered at its configured address.
     pub(crate) fn renew(&mut self, now: Instant, cluster: u64) {
         self.0 = Some((cluster, now));
     }
@@ -109,25 +109,30 @@ impl Adoption {
 }
 
 impl Identity {
-    /// Fails unless the sender of this badge, node `from`, may have a link to this node.
+    /// Checks whether node `from`, which has sent this identity, may have a link to this node. It must belong to the same cluster, and its
+    /// disk must not be retired.
     pub(crate) fn admit(
         &self,
         now: Instant,
         adoption: Adoption,
         from: NodeId,
-        badge: &Badge,
+        sender_identity: &WireIdentity,
     ) -> Result<(), DropReason> {
-        let clusters = self.cluster.or(adoption.cluster(now)).zip(badge.cluster);
+        let clusters = self
+            .cluster
+            .or(adoption.cluster(now))
+            .zip(sender_identity.cluster);
         if clusters.is_some_and(|(own, other)| own != other) {
             return Err(DropReason::OtherCluster);
         }
+        // A disk is retired if its node's vote has changed since the disk got it.
         let voter = self
             .voters
             .get(&from)
-            .filter(|(disk, _)| *disk != Some(badge.disk));
+            .filter(|(disk, _)| *disk != Some(sender_identity.disk));
         let generations = voter
             .map(|(_, generation)| *generation)
-            .zip(badge.generation);
+            .zip(sender_identity.generation);
         if generations.is_some_and(|(latest, own)| latest > own) {
             return Err(DropReason::Retired);
         }

@@ -1,4 +1,5 @@
-//! Receives a peer's messages: deduplicated, reassembled and decompressed.
+//! Turns the data packets from one peer into messages: drops duplicates, reassembles fragments, and decompresses. Both
+//! [`Knet`](crate::Knet) and the tools that read packet captures use it.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -12,9 +13,11 @@ use crate::{DropReason, compress};
 /// Receives the messages of one node. A node has one for each peer; a tool that reads a capture has one for each pair of nodes.
 #[derive(Debug, Default)]
 pub struct Inbox {
+    /// The sequence numbers that have arrived.
     seen: Seen,
-    /// The whole number of the last message; the window knows only the lower half.
+    /// The full 32-bit number of the last message. `seen` only knows the lower 16 bits.
     number: u32,
+    /// The partly received messages.
     reassembly: Reassembly,
 }
 
@@ -82,7 +85,7 @@ impl Inbox {
             self.reassembly
                 .retain(|seq| seq != data.seq && !seen.is_expired(seq));
         } else if !self.reassembly.has(data.seq) {
-            // The rest of a message that was dropped.
+            // This fragment belongs to a message that was evicted.
             return Ok(None);
         }
         match self.reassembly.add(data) {

@@ -80,15 +80,14 @@ extern crate std;
 #[doc(hidden)]
 pub mod compress;
 mod config;
-mod crowd;
 pub mod crypto;
 mod event;
 mod fragment;
-mod fresh;
 mod host;
 mod hosts;
 mod identity;
 mod inbox;
+mod interval_scaling;
 mod knet;
 mod link;
 mod mtu;
@@ -96,6 +95,7 @@ mod outbox;
 #[doc(hidden)]
 pub mod packet;
 mod policy;
+mod replay_protection;
 mod resent;
 mod round_trip;
 mod seen;

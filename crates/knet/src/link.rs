@@ -16,26 +16,28 @@ use core::time::Duration;
 
 use ringwright_totem::ring::LinkHint;
 use ringwright_totem::tuning::{
-    BUSY_MESSAGES, CHECK_INTERVAL, DETOUR_SILENCE, IDLE_CHECK_INTERVAL, LOSSES_IN_A_ROW, MARGIN,
-    MTU_CHECK_INTERVAL, PING_INTERVAL, PROOF_PINGS, REPEATS, SCHEDULING_DELAY, SETUP_INTERVAL,
+    BUSY_MESSAGES, CHECK_INTERVAL, IDLE_CHECK_INTERVAL, LOSSES_IN_A_ROW, MARGIN,
+    MTU_CHECK_INTERVAL, PING_INTERVAL, PROOF_PINGS, RELAY_AFTER_SILENCE, REPEATS, SCHEDULING_DELAY,
+    SETUP_INTERVAL,
 };
 use ringwright_totem::{Instant, NodeId};
 
 use crate::Cause;
 use crate::config::LinkTiming;
-use crate::crowd::Crowd;
-use crate::fresh::Questions;
+use crate::interval_scaling::IntervalScaling;
 use crate::mtu::Discovery;
+use crate::replay_protection::PendingPings;
 use crate::round_trip::RoundTrip;
 use crate::stats::LinkStats;
 
-/// Number of ping timeouts for which a link that fell silent is missed. libknet keeps a new link up for that long.
+/// For this many ping timeouts after a link has fallen silent, it is pinged often, as it may return at any moment. libknet keeps a new link
+/// up for that long.
 const MISSED_TIMEOUTS: u32 = 10;
 
 /// The availability of other paths to a node, apart from one link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Redundancy {
-    /// This link is down, and no other one answers.
+    /// This link is down, and no other link answers.
     Unreachable,
     /// This link is the only path.
     OnlyLink,
@@ -43,19 +45,21 @@ pub(crate) enum Redundancy {
     Redundant,
 }
 
-/// The check of a report that the node's port is closed.
+/// A running check of an ICMP report that the node's port is closed.
 #[derive(Clone, Copy, Debug)]
 struct Refusal {
+    /// When the report arrived.
     since: Instant,
+    /// When the report will be believed, unless the node answers before.
     until: Instant,
 }
 
-/// The reason to check a link in a large cluster.
+/// Whether a link in a large cluster has to be pinged to confirm that it delivers our messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Need {
-    /// No message has left since the last ping, or since the node's last message.
+enum CheckNeed {
+    /// No check is needed: no message was sent since the last ping, or since the node's last message to us.
     None,
-    /// The first such message left at this time.
+    /// The first unconfirmed message was sent at this time.
     Since(Instant),
     /// There are other signs that the path is broken.
     Urgent,
@@ -66,46 +70,62 @@ enum Need {
 pub(crate) struct Link {
     /// The node at its other end.
     pub(crate) node: NodeId,
+    /// The link's number, 0 to 7.
     pub(crate) number: u8,
+    /// The node's address and port on this link.
     pub(crate) address: SocketAddr,
+    /// The link's priority in passive mode; the highest is used first.
     pub(crate) priority: u8,
+    /// The link's ping timers.
     pub(crate) timing: LinkTiming,
-    pub(crate) crowd: Option<Crowd>,
+    /// The longer intervals of a large cluster; `None` in a small cluster.
+    pub(crate) scaling: Option<IntervalScaling>,
+    /// True if the link is believed to work.
     pub(crate) is_up: bool,
     /// Pongs since the link went down.
     pongs: u32,
-    /// When the first ping left, and the last.
+    /// When the very first ping was sent.
     first_ping: Option<Instant>,
+    /// When the last ping was sent.
     pinged: Option<Instant>,
-    /// When the newest answered ping left.
+    /// When the newest answered ping was sent.
     answered: Option<Instant>,
-    questions: Questions,
+    /// The pings that have no answer yet.
+    pending_pings: PendingPings,
+    /// The estimate of the round-trip time.
     round_trip: RoundTrip,
-    /// True if only a new answer can tell whether the node has restarted.
-    is_doubted: bool,
-    /// Until then a link that is down is pinged often, and one pong is enough if there is no other path.
+    /// True if the node may have restarted, so that the next ping is sent early.
+    may_have_restarted: bool,
+    /// Until this time, the link is pinged often while it is down, and a single pong brings it up if there is no other path.
     missed_until: Instant,
+    /// The report of a closed port that is being checked, if any.
     refusal: Option<Refusal>,
-    /// Until then reports of a closed port are ignored.
-    deaf_until: Instant,
+    /// Until this time, reports of a closed port are ignored, because an earlier report was false.
+    refusals_ignored_until: Instant,
     /// When the port was last reported closed.
     reported: Option<Instant>,
     /// When the first answered ping left.
     first_answered: Option<Instant>,
     /// When the last packet arrived.
     heard: Instant,
-    /// Pings since the last answer, and when the first of them left.
+    /// The number of pings since the last answer.
     unanswered: u32,
+    /// When the first of the unanswered pings was sent.
     unanswered_since: Instant,
-    /// When the last message left, and the number of messages since the last ping.
+    /// When the last message was sent on this link.
     carried: Option<Instant>,
+    /// The number of messages that were sent since the last ping.
     load: u32,
-    need: Need,
-    /// True if messages in flight were resent because of this silence.
+    /// Whether the link has to be checked; only used in a large cluster.
+    need: CheckNeed,
+    /// True if the messages in flight have been resent on another path during the present silence.
     pub(crate) is_resent: bool,
-    /// Prompt answers on other links while this one is silent.
+    /// The number of prompt pongs on other links to the node while this link has been silent. Enough of them prove that this link is dead,
+    /// and not the node.
     evidence: u32,
+    /// The search for the path's MTU.
     pub(crate) path: Discovery,
+    /// The link's counters.
     pub(crate) stats: LinkStats,
 }
 
@@ -124,18 +144,18 @@ impl Link {
             address,
             priority,
             timing,
-            crowd: None,
+            scaling: None,
             is_up: false,
             pongs: 0,
             first_ping: None,
             pinged: None,
             answered: None,
-            questions: Questions::default(),
+            pending_pings: PendingPings::default(),
             round_trip: RoundTrip::default(),
-            is_doubted: false,
+            may_have_restarted: false,
             missed_until: Instant::ZERO,
             refusal: None,
-            deaf_until: Instant::ZERO,
+            refusals_ignored_until: Instant::ZERO,
             reported: None,
             first_answered: None,
             heard: now,
@@ -143,7 +163,7 @@ impl Link {
             unanswered_since: now,
             carried: None,
             load: 0,
-            need: Need::None,
+            need: CheckNeed::None,
             is_resent: false,
             evidence: 0,
             path: Discovery::new(now),
@@ -151,8 +171,8 @@ impl Link {
         }
     }
 
-    /// Returns the time after which an answer is late; at most so long that a silence is noticed well before the ping timeout.
-    pub(crate) fn patience(&self) -> Duration {
+    /// Returns the time after which a pong is late. It is capped, so that a silence is noticed well before the ping timeout.
+    pub(crate) fn answer_timeout(&self) -> Duration {
         self.round_trip.limit().min(self.timing.ping_timeout / 4)
     }
 
@@ -167,7 +187,7 @@ impl Link {
             return Instant::ZERO;
         };
         if let Some(Refusal { since, until }) = self.refusal.filter(|_| self.pongs > 0) {
-            // Only one more: a host sends few reports, and the next one may be needed.
+            // While a report is checked, only one more ping is sent. A host sends few ICMP reports, and the next report may be needed.
             let half = since + (until - since) / 2;
             return if pinged < half { half } else { until };
         }
@@ -189,42 +209,45 @@ impl Link {
                 self.retry_after(pinged).min(repeat)
             }
             (true, _) => repeat,
-            // A link that failed beside working ones must prove itself for longer.
+            // A link that has failed beside working links comes back at the normal, slow rate.
             (false, _) if redundancy != Redundancy::Unreachable => interval,
             // A long token timeout needn't delay a node that starts.
             (false, _) if self.heard >= pinged && !self.is_ready() => repeat.min(SETUP_INTERVAL),
-            (false, _) if self.heard >= pinged || self.is_missed(pinged) => repeat,
+            (false, _) if self.heard >= pinged || self.is_expected_back(pinged) => repeat,
             (false, _) => interval,
         };
-        let wait = if self.is_up && self.is_doubted {
+        let wait = if self.is_up && self.may_have_restarted {
             wait.min(CHECK_INTERVAL)
         } else {
             wait
         };
-        let pause = self.crowd.map_or(Duration::ZERO, Crowd::ping_pause);
-        pinged + wait.max(pause).max(self.patience()).min(interval)
+        let pause = self
+            .scaling
+            .map_or(Duration::ZERO, IntervalScaling::ping_pause);
+        pinged + wait.max(pause).max(self.answer_timeout()).min(interval)
     }
 
-    /// Returns the time from the last ping to the check of a link that carries messages: `usual`, except in a large cluster.
+    /// Returns the time from the last ping to the next for a link that carries messages. It is `usual`, except in a large cluster.
     fn check_after(&self, pinged: Instant, usual: Duration) -> Duration {
-        match (self.crowd, self.need) {
-            (None, _) | (_, Need::Urgent) => usual,
-            (Some(crowd), Need::Since(since)) => {
+        match (self.scaling, self.need) {
+            (None, _) | (_, CheckNeed::Urgent) => usual,
+            (Some(scaling), CheckNeed::Since(since)) => {
                 // Under overload, the node's own message is as late as its answers. Pings would only add to the load.
-                let grace = crowd.grace().max(self.patience() * MARGIN);
+                let grace = scaling.grace().max(self.answer_timeout() * MARGIN);
                 usual.max(since + grace - pinged)
             }
-            (Some(_), Need::None) => self.timing.ping_interval,
+            (Some(_), CheckNeed::None) => self.timing.ping_interval,
         }
     }
 
     /// Returns the time between two checks that the path still carries its MTU.
     pub(crate) fn mtu_check_interval(&self) -> Duration {
-        let large = self.crowd.map(|_| self.timing.ping_timeout);
+        let large = self.scaling.map(|_| self.timing.ping_timeout);
         MTU_CHECK_INTERVAL.max(large.unwrap_or_default())
     }
 
-    /// Returns the time between an unanswered ping and the next: as long as the silence so far, or until it becomes significant.
+    /// Returns the time between an unanswered ping and the next. It doubles with the silence, but a ping is also sent at each point where
+    /// the silence has a consequence.
     fn retry_after(&self, pinged: Instant) -> Duration {
         // While other links answer, keep pinging quickly until their answers prove that this link is dead.
         if self.evidence > 0 && self.unanswered <= PROOF_PINGS * MARGIN {
@@ -233,7 +256,7 @@ impl Link {
         let since = self.unanswered_since;
         let marks = [
             self.heard.max(since) + CHECK_INTERVAL,
-            since + DETOUR_SILENCE,
+            since + RELAY_AFTER_SILENCE,
         ];
         let ahead = marks.into_iter().filter(|&mark| mark > pinged);
         let wait = ahead.fold(pinged - since, |wait, mark| wait.min(mark - pinged));
@@ -242,11 +265,12 @@ impl Link {
 
     /// Returns when the link goes down unless a pong arrives.
     pub(crate) fn down_at(&self) -> Option<Instant> {
-        let wait = self.timing.ping_timeout + self.patience() * 2;
+        let wait = self.timing.ping_timeout + self.answer_timeout() * 2;
         (self.is_up && self.unanswered > 0).then(|| self.unanswered_since + wait)
     }
 
-    /// This process didn't run for this long, and neither did the node if they share a machine.
+    /// Records that this process didn't run for `pause`. That time doesn't count as silence: the node didn't run either if it shares our
+    /// machine.
     pub(crate) fn on_pause(&mut self, now: Instant, pause: Duration) {
         self.unanswered_since = now.min(self.unanswered_since + pause);
         self.evidence = 0;
@@ -255,21 +279,23 @@ impl Link {
         }
     }
 
+    /// Records that a ping is sent now.
     pub(crate) fn ping(&mut self, now: Instant) {
         self.first_ping.get_or_insert(now);
         self.pinged = Some(now);
-        self.questions.ask(now);
-        self.is_doubted = false;
-        (self.load, self.need) = (0, Need::None);
+        self.pending_pings.ask(now);
+        self.may_have_restarted = false;
+        (self.load, self.need) = (0, CheckNeed::None);
         if self.unanswered == 0 {
             self.unanswered_since = now;
         }
         self.unanswered = self.unanswered.saturating_add(1);
     }
 
-    /// A pong arrived for the ping that left at `sent`. Returns false if there was no such ping, or a later one has been answered.
+    /// Handles the pong for the ping that was sent at `sent`. Returns false if there was no such ping, or if a later ping has already been
+    /// answered.
     pub(crate) fn pong(&mut self, now: Instant, sent: Instant) -> bool {
-        if !self.questions.answer(sent) {
+        if !self.pending_pings.answer(sent) {
             return false;
         }
         let latency = now - sent;
@@ -294,16 +320,16 @@ impl Link {
         true
     }
 
-    /// The node may have restarted: pings it soon.
+    /// Makes the next ping early, because the node may have restarted.
     pub(crate) fn doubt(&mut self) {
-        self.is_doubted = true;
+        self.may_have_restarted = true;
     }
 
-    /// The node's port is reported closed. Returns true if that starts a check.
+    /// Handles a report that the node's port is closed. Returns true if that starts a check.
     pub(crate) fn refuse(&mut self, now: Instant) -> bool {
         self.reported = Some(now);
-        if now < self.deaf_until {
-            self.turn_deaf(now);
+        if now < self.refusals_ignored_until {
+            self.ignore_refusals(now);
             return false;
         }
         let wait = LinkHint::CHECK_TIME.max(self.round_trip.limit() * 2);
@@ -328,38 +354,42 @@ impl Link {
         self.refusal.map(|refusal| refusal.until)
     }
 
-    /// Ends a check that is due by `until`, and returns when it began.
+    /// Ends the check of a closed port if its deadline is no later than `until`. Returns when the check began.
     pub(crate) fn end_check(&mut self, until: Instant) -> Option<Instant> {
         let ended = self.refusal.take_if(|refusal| refusal.until <= until);
         ended.map(|refusal| refusal.since)
     }
 
-    /// The node has answered the ping that left at `sent`, so earlier reports of a closed port are false.
+    /// Discards the reports of a closed port from before `sent`, because the node has answered the ping that was sent then.
     pub(crate) fn overrule(&mut self, now: Instant, sent: Instant) {
         let overruled = self.refusal.take_if(|refusal| refusal.since <= sent);
-        // Otherwise a stream of them would meet the node in one of its slow moments.
+        // Further reports are ignored for a while. Otherwise one of a stream of forged reports would coincide with a slow moment of the
+        // node.
         if overruled.is_some() && self.is_up {
-            self.turn_deaf(now);
+            self.ignore_refusals(now);
         }
     }
 
-    fn turn_deaf(&mut self, now: Instant) {
+    /// Ignores reports of a closed port for a while.
+    fn ignore_refusals(&mut self, now: Instant) {
         // By corosync's defaults, this product equals `token`. After a false report of a closed port, the ring ignores further reports
         // for the same time.
-        self.deaf_until = now + self.timing.ping_timeout * self.timing.pong_count.max(2);
+        self.refusals_ignored_until =
+            now + self.timing.ping_timeout * self.timing.pong_count.max(2);
     }
 
-    /// The node has restarted, which explains the reports of a closed port.
+    /// Believes reports of a closed port again: the node has restarted, so the earlier reports were true.
     pub(crate) fn on_restart(&mut self) {
-        self.deaf_until = Instant::ZERO;
+        self.refusals_ignored_until = Instant::ZERO;
     }
 
-    /// The link worked until now, and may do so again at any moment.
-    pub(crate) fn miss(&mut self, now: Instant) {
+    /// Pings the link often for a while, because it has worked until now and may do so again at any moment.
+    pub(crate) fn expect_return(&mut self, now: Instant) {
         self.missed_until = now + self.timing.ping_timeout * MISSED_TIMEOUTS;
     }
 
-    pub(crate) fn is_missed(&self, now: Instant) -> bool {
+    /// Returns true if the link is down, but has worked recently.
+    pub(crate) fn is_expected_back(&self, now: Instant) -> bool {
         !self.is_up && now < self.missed_until
     }
 
@@ -375,7 +405,8 @@ impl Link {
 
     /// Returns true if the node has answered a ping, and was heard a moment ago.
     pub(crate) fn is_answering(&self, now: Instant) -> bool {
-        self.pongs > 0 && now - self.heard < self.timing.ping_interval / 4 + self.patience() * 2
+        self.pongs > 0
+            && now - self.heard < self.timing.ping_interval / 4 + self.answer_timeout() * 2
     }
 
     /// Returns true if the node has got enough pongs to bring up its end of the link.
@@ -396,9 +427,9 @@ impl Link {
         if cause == Cause::Refused {
             self.missed_until = now;
         } else {
-            self.miss(now);
+            self.expect_return(now);
         }
-        self.deaf_until = now;
+        self.refusals_ignored_until = now;
         self.is_up = false;
         self.pongs = 0;
         self.unanswered = 0;
@@ -407,34 +438,35 @@ impl Link {
         self.stats.downs += 1;
     }
 
-    /// A packet of any type arrived on this link.
+    /// Records that a packet of any type has arrived on this link.
     pub(crate) fn hear(&mut self, now: Instant) {
         self.heard = now;
         self.evidence = 0;
     }
 
-    /// A message arrived on this link. If only the other direction is broken, the node will notice, and send one on a detour.
+    /// Records that a message has arrived on this link, which makes a check needless. If only the other direction is broken, the node will
+    /// notice, and will send us a message through a relay.
     pub(crate) fn confirm(&mut self) {
-        if self.need != Need::Urgent {
-            self.need = Need::None;
+        if self.need != CheckNeed::Urgent {
+            self.need = CheckNeed::None;
         }
     }
 
-    /// A message leaves on this link.
+    /// Records that a message of this many bytes is sent on this link.
     pub(crate) fn carry(&mut self, now: Instant, bytes: usize) {
-        if self.need == Need::None {
-            self.need = Need::Since(now);
+        if self.need == CheckNeed::None {
+            self.need = CheckNeed::Since(now);
         }
         self.carried = Some(now);
         self.load = self.load.saturating_add(1);
         self.stats.sent.data.add(bytes);
     }
 
-    /// The path may be broken: pings the link like a busy one.
+    /// Pings the link as often as a busy link, because its path may be broken.
     pub(crate) fn check_soon(&mut self, now: Instant) {
         self.carried = Some(now);
         self.load = self.load.max(BUSY_MESSAGES);
-        self.need = Need::Urgent;
+        self.need = CheckNeed::Urgent;
     }
 
     /// Returns when the newest answered ping left: earlier datagrams have probably arrived.
@@ -448,9 +480,9 @@ impl Link {
         self.is_failing() && (is_quiet || self.is_silent(now))
     }
 
-    /// Returns true if messages should also take a detour over another member.
+    /// Returns true if the link has been silent for so long that messages should also go through a relay.
     pub(crate) fn is_silent(&self, now: Instant) -> bool {
-        self.is_silent_for(now, DETOUR_SILENCE)
+        self.is_silent_for(now, RELAY_AFTER_SILENCE)
     }
 
     /// Returns true if several pings in a row are unanswered.
@@ -463,7 +495,7 @@ impl Link {
         self.is_failing() && now - self.unanswered_since >= time
     }
 
-    /// Another link to the node answered promptly. Returns true if this one must be dead.
+    /// Records that another link to the node has answered promptly. Returns true if that proves this link dead.
     pub(crate) fn add_evidence(&mut self, now: Instant) -> bool {
         if self.is_up && self.is_suspect(now) {
             self.evidence += 1;

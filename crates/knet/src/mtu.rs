@@ -1,4 +1,5 @@
-//! Path MTU discovery by probing.
+//! Path MTU discovery. Each link sends probes of different lengths and waits for their replies, so that knet knows how large its fragments
+//! may be. It doesn't rely on ICMP.
 
 use core::time::Duration;
 
@@ -10,8 +11,9 @@ use crate::packet::PING_LEN;
 
 /// Length of IP packets that every path is assumed to carry, in bytes.
 const SIZE_MIN: u16 = 576;
-/// Headers of IP and UDP, in bytes.
+/// The length of the IPv4 and UDP headers together, in bytes.
 const HEADERS_V4: usize = 28;
+/// The length of the IPv6 and UDP headers together, in bytes.
 const HEADERS_V6: usize = 48;
 /// Length of datagrams that fit every path, with the longest headers that libknet allows for.
 const DATAGRAM_MIN: usize = 508;
@@ -32,7 +34,8 @@ pub(crate) fn payload_min(suite: Suite) -> u16 {
     payload_of(suite, DATAGRAM_MIN)
 }
 
-/// Reserves the longest header rather than that of data, as libknet does; detours need the difference.
+/// Returns how many bytes of a message fit into a datagram of this length. Like libknet, this allows for the longest header and not only
+/// for the header of data. Relayed packets need the difference.
 fn payload_of(suite: Suite, datagram: usize) -> u16 {
     let payload = suite.packet_max(datagram).saturating_sub(PING_LEN);
     u16::try_from(payload).expect("less than a datagram")
@@ -50,24 +53,30 @@ pub(crate) fn probe(suite: Suite, is_v6: bool, size: u16) -> (usize, u16) {
 /// The search for one path's MTU.
 #[derive(Clone, Debug)]
 pub(crate) struct Discovery {
-    /// The longest IP packet that has arrived.
+    /// The length of the longest IP packet that has arrived, in bytes.
     good: u16,
-    /// The shortest that has not, in this search.
+    /// The length of the shortest IP packet that has not arrived in the present search.
     bad: Option<u16>,
-    /// The longest that this host sends on the path.
+    /// The length of the longest IP packet that our own kernel sends on the path.
     limit: u16,
     /// True while longer packets are tried, false while the known size is only checked from time to time.
     searching: bool,
+    /// The probe that waits for its reply.
     trial: Option<Pending>,
+    /// When the next search for a larger MTU starts.
     next_search: Instant,
+    /// When the next probe is due.
     next_trial: Instant,
 }
 
+/// A probe size that is being tried.
 #[derive(Clone, Copy, Debug)]
 struct Pending {
+    /// The length of IP packet that is being tested, in bytes.
     aim: u16,
     /// The probe's actual size, since encryption works on blocks.
     size: u16,
+    /// How many probes of this size have been sent.
     attempts: u8,
     /// When the first probe of this size left.
     since: Instant,
@@ -97,8 +106,10 @@ impl Discovery {
         self.next_trial
     }
 
-    /// Returns the size to try if a probe is due. `wait` is the time that a reply may take, `check` and `interval` the times between
-    /// checks and between searches, and `answered` when the newest answered ping left: while pings go unanswered, so do probes of any size.
+    /// Returns the size to try, if a probe is due.
+    ///
+    /// `wait` is the time that a reply may take. `check` is the time between checks of the known size, and `interval` the time between
+    /// searches. `answered` is when the newest answered ping was sent.
     pub(crate) fn poll(
         &mut self,
         now: Instant,
@@ -121,6 +132,7 @@ impl Discovery {
                 self.next_trial = now + wait.max(SETUP_INTERVAL) * (1 << doublings);
                 return Some(trial.aim);
             }
+            // No ping has been answered either, so the loss says nothing about the size.
             if answered <= trial.since {
                 self.next_trial = now + wait.max(SETUP_INTERVAL) * 4;
                 return Some(trial.aim);
@@ -164,7 +176,8 @@ impl Discovery {
         }
     }
 
-    /// A size without a reply is too long; if it got through before, the path has changed.
+    /// Records that a size got no reply, and so is too long. If the size got through before, the path has changed, and the search starts
+    /// from the minimum.
     fn fail(&mut self, size: u16) {
         self.trial = None;
         self.bad = Some(size);
@@ -188,7 +201,7 @@ impl Discovery {
         Some(common.unwrap_or_else(|| self.good.midpoint(bad)))
     }
 
-    /// A reply arrived. Returns false if it matches no pending probe.
+    /// Handles the reply to a probe. Returns false if it matches no pending probe.
     pub(crate) fn reply(&mut self, now: Instant, size: u16, check: Duration) -> bool {
         let Some(trial) = self.trial.take_if(|trial| trial.size == size) else {
             return false;
@@ -202,7 +215,7 @@ impl Discovery {
         true
     }
 
-    /// This host sends no packets longer than `size` on the path.
+    /// Records that our own kernel sends no packets longer than `size` on the path, and searches again.
     pub(crate) fn limit(&mut self, now: Instant, size: u16) {
         self.limit = size.max(SIZE_MIN);
         self.good = self.good.min(self.limit);
@@ -243,7 +256,8 @@ mod tests {
         }
     }
 
-    /// Searches on a path that drops packets longer than `carries`, on a host that refuses those longer than `host_mtu`; returns the time.
+    /// Runs path MTU discovery to its end, and returns the time. The path drops packets longer than `carries` bytes, and the local host
+    /// refuses to send packets longer than `host_mtu` bytes.
     fn search(
         path: &mut Discovery,
         start: Instant,

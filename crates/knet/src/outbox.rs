@@ -1,4 +1,5 @@
-//! Encrypts packets and queues outputs.
+//! Builds outgoing packets, encrypts them, and queues them as outputs. All parts of [`Knet`](crate::Knet) send through the [`Outbox`],
+//! which also has the counters.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -10,7 +11,7 @@ use ringwright_totem::wire::Arena;
 use ringwright_totem::{Instant, NodeId};
 
 use crate::crypto::Slots;
-use crate::identity::Badge;
+use crate::identity::WireIdentity;
 use crate::link::Link;
 use crate::mtu;
 use crate::packet::{Body, Data, HEADER_LEN, Packet, Ping, Probe, REPLY_LEN};
@@ -23,12 +24,16 @@ pub(crate) struct Outbox {
     /// This node's id in packets.
     me: u16,
     /// What pings and pongs say about this node, if it has an identity.
-    pub(crate) badge: Option<Badge>,
+    pub(crate) identity: Option<WireIdentity>,
+    /// The keys, ciphers and hashes.
     pub(crate) slots: Slots,
+    /// The memory for datagrams and delivered messages.
     pub(crate) arena: Arena,
     /// Scratch space for packets.
     buffer: Vec<u8>,
+    /// The outputs that the driver hasn't polled yet.
     pub(crate) outputs: VecDeque<Output>,
+    /// The counters of all links together.
     pub(crate) stats: Stats,
     /// For each [`DropReason`]: when it was last reported, and the count then.
     reports: [(Option<Instant>, u64); DropReason::KINDS],
@@ -38,7 +43,7 @@ impl Outbox {
     pub(crate) fn new(me: NodeId, slots: Slots) -> Self {
         Self {
             me: number(me),
-            badge: None,
+            identity: None,
             slots,
             arena: Arena::default(),
             buffer: Vec::new(),
@@ -49,36 +54,37 @@ impl Outbox {
     }
 
     /// Encrypts a packet. `patch` may change its bytes before that.
-    pub(crate) fn seal(&mut self, body: Body<'_>, patch: impl FnOnce(&mut [u8])) -> Bytes {
+    pub(crate) fn encrypt(&mut self, body: Body<'_>, patch: impl FnOnce(&mut [u8])) -> Bytes {
         let write = encode(self.me, body, patch);
         self.slots
-            .seal_each(&mut self.buffer, [write], &mut self.stats);
+            .encrypt_each(&mut self.buffer, [write], &mut self.stats);
         self.arena.copy(&self.buffer)
     }
 
-    /// Encrypts a ping or a pong for a node, with this node's badge if it has one. The badge may tell the receiver that its disk is `retired`.
-    pub(crate) fn seal_with_badge(
+    /// Encrypts a ping or a pong for node `to`, with this node's identity if it has one. `retired` tells the receiver that this disk of it
+    /// has lost its vote.
+    pub(crate) fn encrypt_with_identity(
         &mut self,
         body: Body<'_>,
         to: NodeId,
         retired: Option<u64>,
     ) -> Bytes {
-        let (node, badge) = (self.me, self.badge);
+        let (node, sender_identity) = (self.me, self.identity);
         let write = |buffer: &mut Vec<u8>| {
             let start = buffer.len();
             Packet { node, body }.encode(buffer);
-            if let Some(mut badge) = badge {
-                (badge.to, badge.retired) = (number(to), retired);
-                badge.encode(buffer, start);
+            if let Some(mut sender_identity) = sender_identity {
+                (sender_identity.to, sender_identity.retired) = (number(to), retired);
+                sender_identity.encode(buffer, start);
             }
         };
         self.slots
-            .seal_each(&mut self.buffer, [write], &mut self.stats);
+            .encrypt_each(&mut self.buffer, [write], &mut self.stats);
         self.arena.copy(&self.buffer)
     }
 
     /// Encrypts the fragments of a message. `patch` may change the bytes of each before that.
-    pub(crate) fn seal_fragments<'a>(
+    pub(crate) fn encrypt_fragments<'a>(
         &mut self,
         fragments: impl Iterator<Item = Data<'a>>,
         patch: impl Fn(&mut [u8], &Data<'_>) + Copy,
@@ -88,7 +94,7 @@ impl Outbox {
             fragments.map(|data| encode(me, Body::Data(data), move |packet| patch(packet, &data)));
         let len = self
             .slots
-            .seal_each(&mut self.buffer, writes, &mut self.stats);
+            .encrypt_each(&mut self.buffer, writes, &mut self.stats);
         let datagrams = self.buffer.chunks(len);
         datagrams.map(|datagram| self.arena.copy(datagram))
     }
@@ -114,19 +120,20 @@ impl Outbox {
             timed,
             number: 0,
         };
-        let bytes = self.seal_with_badge(Body::Ping(ping), link.node, None);
+        let bytes = self.encrypt_with_identity(Body::Ping(ping), link.node, None);
         link.ping(now);
         link.stats.sent.ping.add(bytes.len());
         self.transmit(link, PacketType::Ping, bytes);
     }
 
     pub(crate) fn pong(&mut self, link: &mut Link, ping: Ping, number: u32) {
-        let bytes = self.seal_with_badge(Body::Pong(Ping { number, ..ping }), link.node, None);
+        let bytes =
+            self.encrypt_with_identity(Body::Pong(Ping { number, ..ping }), link.node, None);
         link.stats.sent.pong.add(bytes.len());
         self.transmit(link, PacketType::Pong, bytes);
     }
 
-    /// Sends a packet of the size to try.
+    /// Sends an MTU probe whose IP packet has at most `aim` bytes.
     pub(crate) fn probe(&mut self, link: &mut Link, aim: u16) {
         let (packet, size) = mtu::probe(self.slots.suite(), link.address.is_ipv6(), aim);
         let probe = Probe {
@@ -134,14 +141,14 @@ impl Outbox {
             size: size.to_le_bytes(),
             filler: packet - REPLY_LEN,
         };
-        let bytes = self.seal(Body::Probe(probe), |_| ());
+        let bytes = self.encrypt(Body::Probe(probe), |_| ());
         link.path.sent(size);
         link.stats.sent.mtu.add(bytes.len());
         self.transmit(link, PacketType::Mtu, bytes);
     }
 
     pub(crate) fn reply(&mut self, link: &mut Link, probe: Probe) {
-        let bytes = self.seal(Body::Reply(Probe { filler: 0, ..probe }), |_| ());
+        let bytes = self.encrypt(Body::Reply(Probe { filler: 0, ..probe }), |_| ());
         link.stats.sent.mtu.add(bytes.len());
         self.transmit(link, PacketType::Mtu, bytes);
     }

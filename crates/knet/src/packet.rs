@@ -3,15 +3,15 @@
 //! | off | size | field |
 //! |---|---|---|
 //! | 0 | u8 | version, 1 |
-//! | 1 | u8 | type: 0x00 data, 0x81 ping, 0x82 pong, 0x83 MTU probe, 0x84 its reply; ringwright's own, which libknet ignores: 0x86 routes, 0x87 detour, 0x88 relayed ping |
+//! | 1 | u8 | type: 0x00 data, 0x81 ping, 0x82 pong, 0x83 MTU probe, 0x84 its reply; ringwright's own, which libknet ignores: 0x86 routes, 0x87 relayed data, 0x88 relayed ping |
 //! | 2 | u16 | the node that sends the packet |
 //! | 4 | u8 | 0; newer versions of libknet put the highest protocol version here that they support |
-//! | 5 | u8 | 0; in data and detours, the epoch's high byte |
+//! | 5 | u8 | 0; in data and relayed data, the epoch's high byte |
 //! | 6 | | data: seq u16, compression u8, the epoch's low byte, broadcast u8, fragments u8, fragment u8, channel u8, then the message or a part of it |
 //! | 6 | | ping, pong: link u8, time 16 bytes, seq u16, timed u8; ringwright's pong then has a number u32 |
 //! | 6 | | probe, reply: link u8, size 2 bytes; a probe then has zeros up to the size it tries |
 //! | 6 | | routes: link u8, which libknet checks before it looks at the type, number u32, then for each node its id u16, hops u8, payload u16 |
-//! | 6 | | detour: destination u16, origin u16, hops u8, 0, then as data from offset 6 on |
+//! | 6 | | relayed data: destination u16, origin u16, hops u8, 0, then as data from offset 6 on |
 //! | 6 | | relayed ping: destination u16, origin u16, hops u8, answer u8, time u64, number u32 |
 //!
 //! Numbers are in network byte order, except for `time` and `size`, which only their sender reads. Epochs and numbers are
@@ -54,9 +54,9 @@ pub enum Body<'a> {
     Reply(Probe),
     /// Advertises the nodes that the sender reaches.
     Routes(Routes<'a>),
-    /// Data to be forwarded to a node that its origin can't reach.
-    Detour(Detour<'a>),
-    /// A ping or its answer, to be forwarded like a detour.
+    /// Data that other members forward to a node which its origin can't reach.
+    RelayedData(RelayedData<'a>),
+    /// A ping or its answer that other members forward.
     RelayedPing(RelayedPing),
 }
 
@@ -112,7 +112,7 @@ pub struct Probe {
 pub struct Routes<'a> {
     /// The link's number, 0 to 7.
     pub link: u8,
-    /// Counts with the sender's messages: see [`Data::number`].
+    /// The advertisement's number for replay protection, from the same counter as [`Data::number`].
     pub number: u32,
     /// Routes, encoded by [`Route::encode`].
     pub routes: &'a [[u8; 5]],
@@ -123,7 +123,7 @@ pub struct Routes<'a> {
 pub struct Route {
     /// The other node.
     pub node: u16,
-    /// Number of nodes that send a packet on, the first included; 0 if the node is unreachable.
+    /// The number of hops to the node, where 1 is a direct link; 0 if the node is unreachable.
     pub hops: u8,
     /// Payload bytes that fit into a packet on the whole route.
     pub payload: u16,
@@ -142,7 +142,7 @@ pub struct Relaying {
 
 /// Data that is forwarded by other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Detour<'a> {
+pub struct RelayedData<'a> {
     /// Destination, origin and remaining hops.
     pub relaying: Relaying,
     /// The data as its origin encoded it.
@@ -182,6 +182,10 @@ pub enum Malformed {
 
 impl<'a> Packet<'a> {
     /// Decodes a packet. Bytes after a packet of fixed length are ignored, and so are the filler's contents.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Malformed`] if the packet is too short, or has an unknown version or type, or a field out of range.
     pub fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (&[version, kind, high, low, _, epoch], rest) =
             bytes.split_first_chunk().ok_or(Malformed::Truncated)?;
@@ -199,7 +203,7 @@ impl<'a> Packet<'a> {
             0x83 => Body::Probe(Probe::decode(rest)?),
             0x84 => Body::Reply(Probe::decode(rest)?),
             0x86 => Body::Routes(Routes::decode(rest)?),
-            0x87 => Body::Detour(Detour::decode(epoch, rest)?),
+            0x87 => Body::RelayedData(RelayedData::decode(epoch, rest)?),
             0x88 => Body::RelayedPing(RelayedPing::decode(rest)?),
             _ => return Err(Malformed::Type(kind)),
         };
@@ -216,11 +220,13 @@ impl<'a> Packet<'a> {
             Body::Probe(_) => 0x83,
             Body::Reply(_) => 0x84,
             Body::Routes(_) => 0x86,
-            Body::Detour(_) => 0x87,
+            Body::RelayedData(_) => 0x87,
             Body::RelayedPing(_) => 0x88,
         };
         let [epoch, _] = match self.body {
-            Body::Data(data) | Body::Detour(Detour { data, .. }) => data.epoch.to_be_bytes(),
+            Body::Data(data) | Body::RelayedData(RelayedData { data, .. }) => {
+                data.epoch.to_be_bytes()
+            }
             _ => [0; 2],
         };
         to.extend_from_slice(&[VERSION, kind, high, low, 0, epoch]);
@@ -233,7 +239,7 @@ impl<'a> Packet<'a> {
                 to.extend_from_slice(&routes.number.to_be_bytes());
                 to.extend_from_slice(routes.routes.as_flattened());
             }
-            Body::Detour(detour) => detour.encode(to),
+            Body::RelayedData(relayed) => relayed.encode(to),
             Body::RelayedPing(ping) => ping.encode(to),
         }
     }
@@ -299,7 +305,7 @@ impl Ping {
         let (&time, rest) = rest.split_first_chunk().ok_or(Malformed::Truncated)?;
         let (&[s0, s1, timed], rest) = rest.split_first_chunk().ok_or(Malformed::Truncated)?;
         Ok(Self {
-            link: checked(link)?,
+            link: check_link(link)?,
             time,
             seq: u16::from_be_bytes([s0, s1]),
             timed: timed != 0,
@@ -322,7 +328,7 @@ impl Probe {
     fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let (&[link, s0, s1], rest) = bytes.split_first_chunk().ok_or(Malformed::Truncated)?;
         Ok(Self {
-            link: checked(link)?,
+            link: check_link(link)?,
             size: [s0, s1],
             filler: rest.len(),
         })
@@ -340,7 +346,7 @@ impl<'a> Routes<'a> {
         let (&[link], rest) = bytes.split_first_chunk().ok_or(Malformed::Truncated)?;
         let (&number, rest) = rest.split_first_chunk().ok_or(Malformed::Truncated)?;
         Ok(Self {
-            link: checked(link)?,
+            link: check_link(link)?,
             number: u32::from_be_bytes(number),
             routes: rest.as_chunks().0,
         })
@@ -380,7 +386,7 @@ impl Relaying {
     }
 }
 
-impl<'a> Detour<'a> {
+impl<'a> RelayedData<'a> {
     fn decode(epoch_high: u8, bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (relaying, _, rest) = Relaying::decode(bytes)?;
         let data = Data::decode(epoch_high, rest)?;
@@ -412,7 +418,8 @@ impl RelayedPing {
     }
 }
 
-fn checked(link: u8) -> Result<u8, Malformed> {
+/// Returns a link's number if it is valid.
+fn check_link(link: u8) -> Result<u8, Malformed> {
     if usize::from(link) < LINKS_MAX {
         Ok(link)
     } else {

@@ -1,4 +1,4 @@
-//! Selection of links for a message.
+//! Chooses which of the links to a node carry a message, according to corosync's `link_mode`.
 
 use ringwright_totem::Instant;
 
@@ -26,9 +26,9 @@ impl LinkSet {
     }
 }
 
-/// Returns the links for the next message to a node. `turn` is the link that the last message took.
+/// Returns the links for the next message to a node. `turn` is the link that carried the last message.
 ///
-/// If the chosen link is suspect, the message also takes the best one that isn't: receivers drop duplicates.
+/// If the chosen link is suspect, the message is also sent on the best link that isn't suspect. Receivers drop duplicates.
 pub(crate) fn choose(mode: Mode, links: &[Link], turn: &mut u8, now: Instant) -> LinkSet {
     let up = || links.iter().filter(|link| link.is_up);
     let chosen = match mode {
@@ -47,7 +47,7 @@ pub(crate) fn choose(mode: Mode, links: &[Link], turn: &mut u8, now: Instant) ->
     set
 }
 
-/// Returns the link with the highest priority; among equals, the one with the lowest number.
+/// Returns the link with the highest priority; among equals, the link with the lowest number.
 fn best<'a>(links: impl Iterator<Item = &'a Link>) -> Option<&'a Link> {
     links.reduce(|best, link| {
         if link.priority > best.priority {

@@ -1,4 +1,4 @@
-//! Estimates how long an answer may take, from the recent ones.
+//! Estimates a link's round-trip time from its recent pongs. The link's timers use the estimate to decide when a pong is late.
 
 use core::time::Duration;
 
@@ -6,7 +6,9 @@ use core::time::Duration;
 /// or a busy machine.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RoundTrip {
+    /// The moving average of the round-trip time.
     smoothed: Duration,
+    /// The moving average of the samples' distance from `smoothed`.
     deviation: Duration,
 }
 

@@ -1,14 +1,15 @@
-//! Which of a node's messages have arrived, since a message may arrive over several links.
+//! The filter for duplicates: a message may arrive over several links, and is only delivered once.
 //!
-//! This recognises duplicates, not replays (see `fresh`). When in doubt, a message is new: the ring ignores what it already has, but
-//! nothing may keep a live node's messages out.
+//! This is not the protection against replays, which is in `fresh`. When in doubt, a message counts as new: the ring ignores what it
+//! already has, but nothing may keep a live node's messages out.
 
 /// Size of the window, as in libknet.
 pub(crate) const WINDOW: u16 = 4096;
 
 /// How much older than the newest a ping may be, in nanoseconds, because it took another link.
 const LATE_MAX: i128 = 1_000_000_000;
-/// libknet sends pings and messages from several threads: a newer ping may have a number that is lower by less than this.
+/// libknet sends pings and messages from several threads, so a newer ping may carry a slightly lower sequence number. A drop by less than
+/// this is no restart.
 const RACE_MAX: u16 = 5;
 
 /// A set of the last [`WINDOW`] numbers.
@@ -44,6 +45,7 @@ impl Bits {
 pub(crate) struct Seen {
     /// The newest number.
     last: u16,
+    /// The messages that have been delivered.
     delivered: Bits,
     /// Messages of which a fragment has arrived.
     begun: Bits,
@@ -65,7 +67,7 @@ impl Default for Seen {
 impl Seen {
     /// Returns true if a message hasn't been delivered. If its number is outside the window, the window moves there.
     pub(crate) fn is_new(&mut self, seq: u16) -> bool {
-        self.follow(seq);
+        self.advance_to(seq);
         !self.delivered.has(seq)
     }
 
@@ -81,7 +83,7 @@ impl Seen {
         is_first
     }
 
-    /// Handles a ping's time and number. The time only sorts out pings that a newer one has overtaken.
+    /// Handles the time and the sequence number in a ping. The time only serves to ignore pings that a newer ping has overtaken.
     pub(crate) fn ping(&mut self, time: i128, seq: u16) {
         let (newest, before) = self.ping.unwrap_or((time, seq));
         if (1..LATE_MAX).contains(&(newest - time)) {
@@ -92,7 +94,7 @@ impl Seen {
         if seq == 0 || (RACE_MAX..u16::MAX / 2).contains(&before.wrapping_sub(seq)) {
             self.restart(seq);
         }
-        self.follow(seq);
+        self.advance_to(seq);
     }
 
     /// Returns true if the number is so old that its message can't be completed any more.
@@ -107,7 +109,7 @@ impl Seen {
     }
 
     /// Moves the window so that it holds the number.
-    fn follow(&mut self, seq: u16) {
+    fn advance_to(&mut self, seq: u16) {
         if !self.is_expired(seq) {
             return;
         }
@@ -152,7 +154,7 @@ mod tests {
         seen.ping(9 * LATE_MAX, 69);
         seen.ping(9 * LATE_MAX - 1, 0);
         assert!(!take(&mut seen, 3), "the ping was overtaken");
-        // libknet 1.25 begins at 0, newer ones somewhat higher.
+        // After a restart, libknet 1.25 numbers its messages from 0. Newer versions begin somewhat higher.
         for (seconds, seq) in [(10, 2), (11, 0), (1, 0)] {
             seen.ping(seconds * LATE_MAX, seq);
             assert!(take(&mut seen, 3), "at {seconds}");

@@ -30,7 +30,7 @@ impl Traffic {
 /// The type of a packet, as it is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PacketType {
-    /// A message, a fragment, or what members exchange for detours.
+    /// A message, a fragment, or a packet for relaying.
     Data,
     /// A ping.
     Ping,
@@ -67,11 +67,11 @@ impl TrafficByType {
 /// Times from pings to their pongs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Latency {
-    /// The shortest; zero before the first pong.
+    /// The shortest round trip; zero before the first pong.
     pub min: Duration,
-    /// The longest.
+    /// The longest round trip.
     pub max: Duration,
-    /// Their mean.
+    /// The mean round trip.
     pub mean: Duration,
     /// Number of pongs in the mean, at most the ping precision.
     pub samples: u32,
@@ -141,17 +141,17 @@ pub struct Stats {
     pub resent: u64,
     /// Packets forwarded between other nodes.
     pub forwarded: u64,
-    /// Packets encrypted or signed. One for all nodes counts once.
+    /// Packets that were encrypted or signed. A packet for all nodes counts once.
     pub encrypted: u64,
-    /// Bytes that this added to them.
+    /// The bytes that encryption and signatures have added to packets.
     pub encryption_overhead: u64,
     /// Packets decrypted or verified.
     pub decrypted: u64,
     /// Compressed messages received.
     pub compressed: u64,
-    /// Their bytes as received.
+    /// The size of the compressed messages as they were received, in bytes.
     pub compressed_bytes: u64,
-    /// Their bytes after decompression.
+    /// The size of the compressed messages after decompression, in bytes.
     pub expanded_bytes: u64,
     /// Datagrams dropped, one count for each [`DropReason`], in their order.
     pub dropped: [u64; DropReason::KINDS],

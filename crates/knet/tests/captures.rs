@@ -58,7 +58,7 @@ fn every_clear_packet_encodes_to_the_same_bytes() {
     assert!(kinds.iter().all(|&count| count > 5), "{kinds:?}");
 }
 
-/// Replays recorded salts, which are made with a cipher without a hash.
+/// A crypto provider that returns the salt of a recorded packet. This works because salts are generated with a cipher that has no hash.
 #[derive(Debug, Default)]
 struct Recorded(Arc<Mutex<[u8; 16]>>);
 
@@ -101,9 +101,9 @@ fn every_encrypted_packet_encodes_to_the_same_bytes() {
         let mut opened = datagram.clone();
         let range = slots.open(&mut opened).expect("the recorded key");
         let (_, packet) = reencode(&opened[range]);
-        let mut sealed = Vec::new();
-        slots.seal(&mut sealed, |buffer| buffer.extend_from_slice(&packet));
-        assert_eq!(sealed, datagram);
+        let mut encrypted = Vec::new();
+        slots.encrypt(&mut encrypted, |buffer| buffer.extend_from_slice(&packet));
+        assert_eq!(encrypted, datagram);
     }
 }
 
@@ -118,21 +118,21 @@ fn each_suite_decrypts_only_its_own_datagrams() {
         .flat_map(|&cipher| hashes.map(|hash| Suite::new(cipher, hash).unwrap()));
     let suites: Vec<_> = suites.collect();
     let slots = |suite| Slots::new(Some(&Credentials { suite, key: key() }), &[1; 32]);
-    let mut sealed = Vec::new();
+    let mut encrypted = Vec::new();
     for &suite in &suites {
         for len in [7, 26, 47, 48, 49, 1400] {
             let packet = vec![1; len];
-            slots(suite).seal(&mut sealed, |buffer| buffer.extend_from_slice(&packet));
+            slots(suite).encrypt(&mut encrypted, |buffer| buffer.extend_from_slice(&packet));
             for &other in &suites {
-                let mut datagram = sealed.clone();
+                let mut datagram = encrypted.clone();
                 let opened = slots(other)
                     .open(&mut datagram)
                     .map(|range| datagram[range].to_vec());
                 assert_eq!(opened.is_some(), suite == other, "{suite:?} by {other:?}");
                 assert!(opened.is_none_or(|opened| opened == packet));
             }
-            for place in [0, sealed.len() / 2, sealed.len() - 1] {
-                let mut datagram = sealed.clone();
+            for place in [0, encrypted.len() / 2, encrypted.len() - 1] {
+                let mut datagram = encrypted.clone();
                 datagram[place] ^= 1;
                 assert_eq!(slots(suite).open(&mut datagram), None, "a changed byte");
             }
@@ -160,15 +160,15 @@ fn an_opener_needs_only_the_key() {
         for hash in Hash::ALL.into_iter().filter(|&hash| hash != Hash::None) {
             let suite = Suite::new(cipher, hash).unwrap();
             let credentials = Credentials { suite, key: key() };
-            let mut sealed = Vec::new();
+            let mut encrypted = Vec::new();
             let packet = [1, 0x81, 0, 1, 0, 0, 5, 6, 7];
             Slots::new(Some(&credentials), &[2; 32])
-                .seal(&mut sealed, |buffer| buffer.extend_from_slice(&packet));
-            let mut datagram = sealed.clone();
+                .encrypt(&mut encrypted, |buffer| buffer.extend_from_slice(&packet));
+            let mut datagram = encrypted.clone();
             let range = opener.open(&mut datagram).expect("the key");
             assert_eq!((&datagram[range], opener.suite()), (&packet[..], suite));
             let mut wrong = Opener::new(&Key::new(&[3; 256]).unwrap());
-            assert_eq!(wrong.open(&mut sealed), None);
+            assert_eq!(wrong.open(&mut encrypted), None);
         }
     }
 }

@@ -236,12 +236,12 @@ fn a_third_member_forwards_messages_of_a_cut_pair() {
     network.events.clear();
     network.set_cut(1, 2, 0, true);
     let first = rotate(&mut network, 1);
-    assert!(first <= MILLIS * 300, "the detour took {first:?}");
+    assert!(first <= MILLIS * 300, "the relay took {first:?}");
     let delay = rotate(&mut network, 3000);
     assert!(delay <= MILLIS * 10, "{delay:?} during the cut");
     let through = NodeId(3);
     for (me, node) in [(1, NodeId(2)), (2, NodeId(1))] {
-        let said = |event: &Event| *event == Event::Detour { node, through };
+        let said = |event: &Event| *event == Event::RelayRoute { node, through };
         assert!(
             network
                 .events
@@ -301,7 +301,7 @@ fn a_chain_of_members_forwards_messages() {
 }
 
 #[test]
-fn a_node_can_restart_behind_a_detour() {
+fn a_node_can_restart_behind_a_relay() {
     let mut network = Network::new(3, 1, None);
     network.run(MILLIS * 1000);
     network.set_cut(1, 2, 0, true);
@@ -361,7 +361,7 @@ fn each_message_arrives_once_during_any_cut() {
 }
 
 #[test]
-fn a_dead_node_is_never_reported_as_detoured() {
+fn a_dead_node_is_never_reported_as_relayed() {
     let mut network = Network::new(3, 1, None);
     network.run(MILLIS * 1000);
     network.events.clear();
@@ -409,7 +409,7 @@ fn a_starting_node_does_not_wait_for_a_peer_that_fell_silent() {
 
 #[test]
 fn a_starting_node_waits_for_a_peer_that_is_mute_at_first() {
-    // libknet after a report of a closed port.
+    // libknet stays silent like this for a while after it was told that our port is closed.
     let mut network = Network::new(3, 1, None);
     network.set_cut(1, 3, 0, true);
     network.run(MILLIS * 200);

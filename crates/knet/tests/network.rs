@@ -77,20 +77,21 @@ pub(crate) struct Network {
     pub(crate) mtu: usize,
     pub(crate) delivered: Vec<(Instant, u32, String)>,
     pub(crate) events: Vec<(Instant, u32, Event)>,
-    /// Nodes that got an answer through another member, and from whom.
+    /// Each answer that arrived through a relay: the node that received it, and the node that answered.
     pub(crate) alive: Vec<(u32, NodeId)>,
-    /// Nodes that found another one's process gone: when, who, and whose.
+    /// Each report that a peer's process has ended: the time, the reporting node, and the peer.
     pub(crate) gone: Vec<(Instant, u32, NodeId)>,
-    /// Nodes that found another one restarted, and which.
+    /// Each report that a peer has restarted: the reporting node, and the peer.
     pub(crate) restarted: Vec<(u32, NodeId)>,
     /// Additional latency of all datagrams.
     pub(crate) delay: Duration,
-    /// A node of whose pings to each other node only two a second pass, without a cipher, and when the next may.
+    /// A node whose pings are limited to two per second and peer, with the time at which its next ping to each peer may pass. Works only
+    /// without a cipher.
     pub(crate) slow: Option<(u32, BTreeMap<u32, Instant>)>,
     /// All datagrams sent.
     pub(crate) log: Vec<Datagram>,
     pub(crate) seed: u64,
-    /// By time of arrival.
+    /// The datagrams in flight, ordered by time of arrival.
     queue: BTreeMap<(Instant, u64), Datagram>,
     count: u64,
 }
@@ -233,7 +234,7 @@ impl Network {
                     self.delivered.push((self.now, node, text));
                 }
                 Output::Relayed(other) => self.alive.push((node, other)),
-                Output::Trickling(_) => {}
+                Output::SlowReassembly(_) => {}
                 Output::Gone(other) => self.gone.push((self.now, node, other)),
                 Output::Restarted(other) => self.restarted.push((node, other)),
                 Output::Event(event) => self.events.push((self.now, node, event)),

@@ -1,6 +1,8 @@
-//! The program `ringwright-lab`: studies clusters by simulation, captures, journals and measurements.
+//! The program `ringwright-lab`, which implements the commands for studying clusters: `explain`, `sim`, `decode`, `replay` and `bench`.
 //!
-//! `ringwright explain` and the other commands here start it; users never type its name. Production hosts don't need it.
+//! Users never type its name: `ringwright` starts it for these commands. It is a separate program so that production hosts don't need the
+//! simulator. The module `command` defines the command line; `sim` and `bench` and the crates `ringwright-explain` and `ringwright-trace`
+//! do the work.
 
 mod bench;
 mod command;

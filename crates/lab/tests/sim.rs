@@ -7,7 +7,7 @@ use std::process::{Command, Output, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use ringwright_sims::script::VERBS;
+use ringwright_sims::script::COMMANDS;
 use serde_json::Value;
 
 /// Status, standard output, standard error.
@@ -167,10 +167,10 @@ fn replay_line_contains_script_from_stdin() {
 }
 
 #[test]
-fn every_verb_is_explained_with_an_example() {
-    let out = good(&["verbs"]);
+fn every_command_is_explained_with_an_example() {
+    let out = good(&["commands"]);
     assert!(out.contains("\ncut NODES >|<> NODES\n"), "{out}");
-    assert_eq!(out.matches("    Example: ").count(), VERBS.len());
+    assert_eq!(out.matches("    Example: ").count(), COMMANDS.len());
     let err = refused(&["run"], 1);
     assert!(err.contains("--script"), "{err}");
 }
@@ -255,7 +255,7 @@ fn unwritable_file_is_reported_before_sweep() {
 #[test]
 fn script_errors_are_shown_with_position() {
     let err = refused(&["run", "--script", "0s start 1\n1s  flap 2"], 2);
-    assert!(err.contains("script:2:5: expected a verb"), "{err}");
+    assert!(err.contains("script:2:5: expected a command"), "{err}");
     assert!(err.contains("  1s  flap 2\n      ^"), "{err}");
     let err = refused(&["run", "--script", "0s start 1; 1s crash 9"], 1);
     assert!(
@@ -267,7 +267,7 @@ fn script_errors_are_shown_with_position() {
     let err = refused(&["run", "--script", "no-such-file"], 2);
     assert!(err.contains("no-such-file: No such file"), "{err}");
     let err = refused(&["run", "--script", "9s start 1", "--until", "3"], 1);
-    assert!(err.contains("before the last verb"), "{err}");
+    assert!(err.contains("before the last command"), "{err}");
     for wrong in [
         &["run"][..],
         &["run", "together", "--script", "0s start 1"],
@@ -385,7 +385,7 @@ fn errors_in_files_are_shown_with_position() {
 }
 
 #[test]
-fn verbs_without_effect_are_reported() {
+fn commands_without_effect_are_reported() {
     let script = "0s start 1; 5s start 1; 6s crash 3; 7s resume 1";
     let out = good(&["run", "--script", script]);
     assert_eq!(out.matches("master1 is started").count(), 1, "{out}");

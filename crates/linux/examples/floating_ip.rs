@@ -104,7 +104,13 @@ async fn configure(node: &Node, ip: IpAddr) -> Result<(), Box<dyn Error>> {
         .await?;
     let text = configuration(ip).into();
     let base = Some((0, 0));
-    match node.change(Change::Replace { text, base }).await {
+    match node
+        .change(Change::Replace {
+            text,
+            based_on: base,
+        })
+        .await
+    {
         Ok(version) => println!("configuration {version} is stored everywhere"),
         Err(refused) => println!("{refused}"),
     }
@@ -133,7 +139,7 @@ async fn print_moves(node: Node) {
                 operation: Operation::Stop,
                 ..
             }) => println!("node {node} released it"),
-            Ok(Event::Lapsed { .. }) => println!("the lease expired"),
+            Ok(Event::LeaseExpired { .. }) => println!("the lease expired"),
             Ok(_) | Err(RecvError::Lagged(_)) => {}
             Err(RecvError::Closed) => return,
         }

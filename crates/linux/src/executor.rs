@@ -1,4 +1,7 @@
-//! Runs all resources of this host behind one [`Executor`].
+//! [`LinuxExecutor`], the [`Executor`] through which a node's driver runs resources on this host.
+//!
+//! It passes each action on: floating addresses go to `address`, and all other resources to their agents in `agent`. It also passes the
+//! watchdog's lease to the [`Watchdog`].
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -6,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ringwright::Executor;
 use ringwright_cib::agent::{MetaData, MetaDataError};
-use ringwright_node::manager::Ticket;
+use ringwright_node::manager::RevocationNonce;
 use ringwright_node::resource::{
     Action, Agent, AttemptId, Execution, ExitCode, FenceOperation, Fencing, Lease, Operation,
     Outcome, Renewal, WatchdogLease,
@@ -20,10 +23,10 @@ use crate::address::{self, AddressExecutor, Expiry, Words};
 use crate::agent::{self, FenceAgents, Paths, Reloads};
 use crate::worker::FILTER;
 
-/// The implementation of floating addresses.
+/// Who carries out the actions of `IPaddr2` resources (floating addresses).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Addresses {
-    /// ringwright itself, by netlink, with leases if the node grants them. They end with this precision.
+    /// ringwright itself, through netlink. If the node grants leases, the kernel ends them with the given precision.
     BuiltIn(Expiry),
     /// The script `IPaddr2`, as with Pacemaker: no leases.
     Script,
@@ -38,42 +41,41 @@ impl Default for Addresses {
 /// Carries out actions with the kernel and the installed agents.
 #[derive(Debug, Default)]
 pub struct LinuxExecutor {
+    /// Where the agents and their files are.
     paths: Paths,
+    /// Who carries out the actions of floating addresses.
     addresses: Addresses,
-    cluster: Mutex<Cluster>,
+    /// The addresses of the cluster's nodes.
+    nodes: Mutex<NodeAddresses>,
+    /// Holds the floating addresses, unless the script does.
     leases: AddressExecutor,
+    /// Runs fence agents.
     fencers: FenceAgents,
+    /// Remembers which parameters each OCF agent can change without a restart.
     reloads: Reloads,
+    /// The host's watchdog, if the node has one.
     watchdog: Option<Arc<Watchdog>>,
 }
 
-/// The currently known hosts of the cluster.
+/// The IP address of each node's first link, as the nodelist gives it.
 #[derive(Debug, Default)]
-struct Cluster {
+struct NodeAddresses {
+    /// The nodes that are in the nodelist now.
     hosts: BTreeMap<NodeId, IpAddr>,
-    /// Hosts that were removed from the nodelist. Their leases can still be revoked.
+    /// The nodes of earlier nodelists. The leases of a node that was removed can still be revoked.
     removed: BTreeMap<NodeId, IpAddr>,
 }
 
 /// The reason why an agent's description is not available.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum DescribeError {
     /// The agent failed to describe itself.
+    #[error("the agent cannot describe itself: {0}")]
     Agent(Outcome),
     /// The description can't be parsed.
+    #[error("cannot parse the agent's description: {0}")]
     Xml(MetaDataError),
 }
-
-impl std::fmt::Display for DescribeError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Agent(outcome) => write!(f, "the agent cannot describe itself: {outcome}"),
-            Self::Xml(error) => write!(f, "cannot parse the agent's description: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for DescribeError {}
 
 impl LinuxExecutor {
     /// Creates an executor for agents in these paths.
@@ -86,7 +88,7 @@ impl LinuxExecutor {
         Self {
             paths,
             addresses,
-            cluster: Mutex::default(),
+            nodes: Mutex::default(),
             leases,
             fencers: FenceAgents::default(),
             reloads: Reloads::default(),
@@ -94,14 +96,14 @@ impl LinuxExecutor {
         }
     }
 
-    /// Adds the addresses of all nodes. If a node on the same network disappears without leaving, its leases can then be revoked.
+    /// Sets the IP addresses of all nodes. If a node on the same network disappears without leaving, its leases can then be revoked.
     #[must_use]
     pub fn with_hosts(self, hosts: BTreeMap<NodeId, IpAddr>) -> Self {
-        self.cluster().hosts = hosts;
+        self.nodes().hosts = hosts;
         self
     }
 
-    /// Passes the node's leases on to the host's watchdog. The caller feeds it.
+    /// Passes the node's watchdog leases on to `watchdog`. The caller remains responsible for calling [`Watchdog::feed`].
     #[must_use]
     pub fn with_watchdog(mut self, watchdog: Option<Arc<Watchdog>>) -> Self {
         self.watchdog = watchdog;
@@ -140,19 +142,20 @@ impl LinuxExecutor {
         MetaData::parse(&outcome.output).map_err(DescribeError::Xml)
     }
 
+    /// Returns true if ringwright carries out this agent's actions itself, in place of the agent's script.
     fn is_built_in(&self, agent: &Agent) -> bool {
         agent.is_address() && self.addresses != Addresses::Script
     }
 
-    fn cluster(&self) -> MutexGuard<'_, Cluster> {
-        self.cluster.lock().unwrap_or_else(PoisonError::into_inner)
+    fn nodes(&self) -> MutexGuard<'_, NodeAddresses> {
+        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the node whose own address this action would use as a floating address.
+    /// Returns the node whose own address equals the floating address of this action, if there is such a node.
     fn owner(&self, action: &Action) -> Option<NodeId> {
         let ip: IpAddr = action.parameters.get("ip")?.parse().ok()?;
-        let cluster = self.cluster();
-        let mut hosts = cluster.hosts.iter();
+        let known = self.nodes();
+        let mut hosts = known.hosts.iter();
         let is = |host: &IpAddr| host.to_canonical() == ip.to_canonical();
         hosts.find_map(|(node, host)| is(host).then_some(*node))
     }
@@ -174,6 +177,7 @@ impl Executor for LinuxExecutor {
                 ..outcome
             };
         }
+        // Only the kernel can enforce a lease, and it knows nothing of what an agent starts.
         if lease.is_some() {
             let reason = format!("{} does not support leases", action.agent);
             let code = ExitCode::NotConfigured;
@@ -187,7 +191,7 @@ impl Executor for LinuxExecutor {
     }
 
     async fn await_network(&self, action: &Action) {
-        let nodes = self.cluster().hosts.values().copied().collect();
+        let nodes = self.nodes().hosts.values().copied().collect();
         self.leases.await_network(action, nodes).await;
     }
 
@@ -195,20 +199,21 @@ impl Executor for LinuxExecutor {
         let hosts = nodes.iter();
         let hosts = hosts.filter_map(|node| Some((node.id, *node.links.first()?)));
         let hosts = hosts.collect();
-        let mut cluster = self.cluster();
-        let before = std::mem::replace(&mut cluster.hosts, hosts);
-        cluster.removed.extend(before);
+        let mut known = self.nodes();
+        let before = std::mem::replace(&mut known.hosts, hosts);
+        known.removed.extend(before);
     }
 
     async fn set_members(&self, members: &[NodeId]) {
         self.leases.set_members(members);
     }
 
-    async fn set_ticket(&self, ticket: Option<Ticket>) {
+    async fn set_revocation_nonce(&self, nonce: Option<RevocationNonce>) {
+        // Revocation is done by the packet filter's rules, which only exact leases use.
         if self.addresses != Addresses::BuiltIn(Expiry::Exact) {
             return;
         }
-        let allow = move || address::allow_revocation(ticket.map(Words::new));
+        let allow = move || address::allow_revocation(nonce.map(Words::new));
         if let Err(error) = FILTER.run(allow).await {
             warn!("other hosts cannot revoke this host's leases: nf_tables: {error}");
         }
@@ -220,16 +225,17 @@ impl Executor for LinuxExecutor {
         }
     }
 
-    async fn revoke(&self, node: NodeId, ticket: Ticket) -> bool {
+    async fn revoke(&self, node: NodeId, nonce: RevocationNonce) -> bool {
         let host = {
-            let cluster = self.cluster();
-            let removed = cluster.removed.get(&node);
-            cluster.hosts.get(&node).or(removed).copied()
+            let known = self.nodes();
+            let removed = known.removed.get(&node);
+            known.hosts.get(&node).or(removed).copied()
         };
+        // Revocation uses ARP, so it only works for a node with an IPv4 address.
         let Some(IpAddr::V4(host)) = host else {
             return false;
         };
-        match address::revoke(host, Words::new(ticket)).await {
+        match address::revoke(host, Words::new(nonce)).await {
             Ok(mac) => {
                 self.leases.on_revoked(node, mac);
                 true

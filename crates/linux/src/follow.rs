@@ -1,4 +1,7 @@
-//! Reads interfaces and addresses from the kernel, and follows their changes, by rtnetlink.
+//! Reads the host's interfaces and addresses through rtnetlink, and tracks their changes.
+//!
+//! The daemon uses this to wait until its own address can be bound, and to notice an unplugged cable. The types of the table are in
+//! `interfaces`.
 
 use std::io;
 use std::net::IpAddr;
@@ -61,7 +64,7 @@ pub async fn follow() -> io::Result<channel::Receiver<Interfaces>> {
 pub fn watch(ip: IpAddr, mut tables: channel::Receiver<Interfaces>) -> channel::Receiver<bool> {
     let mut state = tables.borrow_and_update().state(ip);
     info!("address {ip}: {state}");
-    let mut plugged = state.has_carrier();
+    let mut had_carrier = state.has_carrier();
     let (usable, receiver) = channel::channel(state.is_usable());
     tokio::spawn(async move {
         loop {
@@ -74,8 +77,8 @@ pub fn watch(ip: IpAddr, mut tables: channel::Receiver<Interfaces>) -> channel::
             if now != state {
                 info!("address {ip}: {now}");
             }
-            plugged = now.is_usable() && (plugged || now.has_carrier());
-            let is_there = now.is_usable() && (now.has_carrier() || !plugged);
+            had_carrier = now.is_usable() && (had_carrier || now.has_carrier());
+            let is_there = now.is_usable() && (now.has_carrier() || !had_carrier);
             if is_there != *usable.borrow() {
                 usable.send_replace(is_there);
             }
@@ -112,6 +115,7 @@ pub(crate) fn all_addresses() -> io::Result<Vec<Address>> {
     })
 }
 
+/// Converts the kernel's description of an interface to the interface's index and a [`Link`].
 pub(crate) fn link(message: &LinkMessage) -> (u32, Link) {
     let flags = message.header.flags;
     let name = message
@@ -139,6 +143,7 @@ pub(crate) fn link(message: &LinkMessage) -> (u32, Link) {
     (message.header.index, link)
 }
 
+/// Converts the kernel's description of an address. Returns `None` if it contains no IP address.
 pub(crate) fn address(message: &AddressMessage) -> Option<Address> {
     let mut ip = None;
     let mut flags = AddressFlags::empty();

@@ -1,4 +1,4 @@
-//! Reads the hostname.
+//! Reads the hostname, by which the daemon can find this host in the nodelist.
 
 use std::{fs, io};
 

@@ -1,4 +1,7 @@
-//! The host's interfaces and addresses, and the state of an address derived from them. Pure: the kernel is queried elsewhere.
+//! A snapshot of the host's network interfaces and addresses, and what follows from it: whether an address is usable, and which networks
+//! are unplugged.
+//!
+//! This module makes no system calls; `follow` reads the snapshot from the kernel.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -7,14 +10,14 @@ use std::net::IpAddr;
 /// The protocol (`IFA_PROTO`) of addresses added by ringwright: `r`.
 pub const PROTOCOL: u8 = b'r';
 
-/// A cable with a live peer (`IFF_LOWER_UP`).
+/// Whether an interface has a carrier, that is, a cable with a live peer (`IFF_LOWER_UP`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Carrier {
-    /// There is one.
+    /// The interface has a carrier.
     Up,
-    /// There was one.
+    /// The interface had a carrier, and has lost it.
     Lost,
-    /// There has never been one.
+    /// The interface has never had a carrier.
     #[default]
     Never,
 }
@@ -28,7 +31,7 @@ pub struct Link {
     pub up: bool,
     /// The state of its carrier.
     pub carrier: Carrier,
-    /// It is the loopback interface.
+    /// True for the loopback interface.
     pub loopback: bool,
 }
 
@@ -158,7 +161,7 @@ impl Interfaces {
             let link = self.links.get(&address.link);
             link.is_none_or(|link| link.carrier == Carrier::Lost)
         };
-        // A floating address would take its network with it.
+        // Floating addresses are left out, because the network of such an address moves to another host with it.
         let own = self.addresses.iter().filter(|a| a.protocol != PROTOCOL);
         let (broken, others): (Vec<&Address>, Vec<_>) = own.partition(is_broken);
         let is_lost = |address: &&&Address| {
@@ -189,7 +192,7 @@ impl Interfaces {
         states.max_by_key(rank).unwrap_or(AddressState::Missing)
     }
 
-    /// Every address in the loopback interface's networks belongs to this host.
+    /// Returns true if the entry `address` makes `ip` an address of this host. On the loopback interface, that holds for its whole network.
     fn covers(&self, address: &Address, ip: IpAddr) -> bool {
         let loopback = self
             .links
@@ -198,6 +201,7 @@ impl Interfaces {
         address.ip == ip || loopback && same_network(address.ip, ip, address.prefix_len)
     }
 
+    /// Returns the state of one address entry, which depends on its interface.
     fn state_of(&self, address: &Address) -> AddressState {
         match self.links.get(&address.link) {
             None => AddressState::Missing,
@@ -215,6 +219,7 @@ impl Interfaces {
     }
 }
 
+/// Orders the states from least to most usable.
 fn rank(state: &AddressState) -> u8 {
     match state {
         AddressState::Missing => 0,
@@ -225,6 +230,7 @@ fn rank(state: &AddressState) -> u8 {
     }
 }
 
+/// Returns true if two addresses are of the same family and agree in their first `prefix_len` bits.
 pub(crate) fn same_network(one: IpAddr, other: IpAddr, prefix_len: u8) -> bool {
     let (one, other, bits): (u128, u128, u8) = match (one, other) {
         (IpAddr::V4(one), IpAddr::V4(other)) => {

@@ -1,13 +1,14 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! Talks to the Linux kernel, beyond plain sockets, and to other programs on the host.
+//! Everything that a node needs from Linux to run resources. The resource manager decides what runs where; this crate carries that out,
+//! through the kernel and through other programs on the host. The daemon uses it, and so may a program that embeds a node.
 //!
-//! - [`follow`] keeps a table of [`Interfaces`] up to date; [`watch`] reduces it to what a node needs to know before it binds:
-//!   whether its address is usable.
-//! - [`address`]: floating addresses on leases that the kernel enforces, probed for and announced on the network.
-//! - [`agent`]: resource agents (OCF, systemd, init scripts) and fence agents.
-//! - [`Watchdog`]: resets a host that hangs, or keeps its services without quorum.
-//! - [`LinuxExecutor`]: all three, behind the driver's `Executor`. [`Privileges`]: whether this process may manage addresses.
+//! - [`follow`] keeps a table of the host's [`Interfaces`] up to date. [`watch`] tells a node whether its own address can be bound.
+//! - [`address`] adds floating IP addresses and announces them on the network. The kernel silences an address when its lease expires.
+//! - [`agent`] runs resource agents (OCF, systemd, init scripts) and fence agents.
+//! - [`Watchdog`] resets a host that hangs, or that keeps its services without quorum.
+//! - [`LinuxExecutor`] combines addresses, agents and the watchdog behind the `Executor` trait, which the node's driver calls.
+//! - [`Privileges`] tells whether this process may manage addresses.
 #![cfg(target_os = "linux")]
 
 pub mod address;

@@ -1,5 +1,7 @@
-//! Synchronous rtnetlink requests. The kernel processes a request while it is sent, so its lifetimes count from a clock reading
-//! taken just before.
+//! Blocking rtnetlink requests, with which `follow` and `address` read and change interfaces, addresses and routes.
+//!
+//! The kernel processes a request during the call that sends it. So a caller that reads the clock just before the call knows from when an
+//! address's lifetime counts.
 
 use std::cell::Cell;
 use std::io;
@@ -11,7 +13,8 @@ use rtnetlink::packet_route::RouteNetlinkMessage;
 use rtnetlink::sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE};
 
 thread_local! {
-    /// The socket of this thread's last request. It is kept open, so that addresses stay when the process can open no more files.
+    /// The socket of this thread's last request. It is kept open, so that addresses can still be renewed when the process has run out of
+    /// file descriptors.
     static IDLE: Cell<Option<Socket>> = const { Cell::new(None) };
 }
 
@@ -30,6 +33,7 @@ pub(crate) fn dump<T>(
     Ok(table)
 }
 
+/// Opens a socket to the kernel's rtnetlink.
 fn open() -> io::Result<Socket> {
     let mut socket = Socket::new(NETLINK_ROUTE)?;
     socket.bind_auto()?;
@@ -64,10 +68,11 @@ fn request(
                     continue;
                 }
                 NetlinkPayload::Error(error) if error.code.is_some() => Err(error.to_io()),
+                // An "error" without a code is netlink's acknowledgement.
                 NetlinkPayload::Error(_) | NetlinkPayload::Done(_) => Ok(()),
                 _ => continue,
             };
-            // Only after the final answer: otherwise the next request would get the remaining answers.
+            // The socket is only reused after the final answer. Otherwise the next request would get the remaining answers.
             IDLE.set(Some(socket));
             return result;
         }

@@ -1,4 +1,7 @@
-//! Batched `nf_tables` requests, which the kernel applies atomically (`linux/netfilter/nf_tables.h`).
+//! A small client for the kernel's packet filter, `nf_tables` (`linux/netfilter/nf_tables.h`).
+//!
+//! The modules in `address` describe their rules as lists of [`Expression`]s. This module encodes tables, sets and rules as netlink
+//! messages, and sends them in a [`Batch`], which the kernel applies atomically.
 
 use std::cell::Cell;
 use std::io;
@@ -15,7 +18,7 @@ const NLMSG_ERROR: u16 = 2;
 const NLA_F_NESTED: u16 = 1 << 15;
 const NFT_SET_TIMEOUT: u32 = 1 << 4;
 const NFT_SET_EVAL: u32 = 1 << 5;
-/// Length, type, flags, sequence and port.
+/// The length of a netlink header in bytes: length, type, flags, sequence and port.
 const HEADER_LEN: usize = 16;
 
 /// The protocol family of a table (`NFPROTO_*`).
@@ -23,6 +26,7 @@ const HEADER_LEN: usize = 16;
 pub(crate) enum Family {
     /// IPv4 and IPv6.
     Inet = 1,
+    /// ARP.
     Arp = 3,
 }
 
@@ -65,11 +69,15 @@ impl Chain {
 pub(crate) enum MessageType {
     /// Changes nothing if the table exists; the same goes for chains and sets.
     AddTable = 0,
+    /// Deletes a table with all its contents. Fails if the table doesn't exist.
     DeleteTable = 2,
+    /// Creates a chain.
     AddChain = 3,
+    /// Appends a rule to a chain.
     AddRule = 6,
     /// Deletes all rules of a chain if no rule is given.
     DeleteRule = 8,
+    /// Creates a set.
     AddSet = 9,
     /// Changes nothing if the element exists.
     AddElement = 12,
@@ -80,6 +88,7 @@ pub(crate) enum MessageType {
 /// The header from which offsets are counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Header {
+    /// The IP header, or the ARP header in an ARP table.
     Network = 1,
     /// The header after the network header.
     Transport = 2,
@@ -88,7 +97,9 @@ pub(crate) enum Header {
 /// The type of a set's elements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Key {
+    /// An IPv4 address.
     Ipv4,
+    /// An IPv6 address.
     Ipv6,
     /// The value that [`Expression::Mark`] loads.
     Mark,
@@ -96,7 +107,7 @@ pub(crate) enum Key {
     Protocols,
     /// An IPv4 address, and the name that [`Expression::Interface`] adds.
     Ipv4OnInterface,
-    /// The same for IPv6.
+    /// An IPv6 address, and the name that [`Expression::Interface`] adds.
     Ipv6OnInterface,
 }
 
@@ -119,13 +130,17 @@ pub(crate) enum Expression<'a> {
     Renewals,
     /// Loads bytes from the packet.
     Take {
+        /// The header from whose start `offset` counts.
         of: Header,
+        /// Where the bytes begin, in bytes.
         offset: u32,
+        /// The number of bytes.
         len: u32,
     },
     /// Loads the Ethernet type twice, each padded to four bytes.
     Protocols,
-    /// Loads these bytes as the packet's mark with all bits replaced: `nft` has no words for a constant key.
+    /// Loads these four bytes as a key for a set. `nft` has no syntax for a constant key, so the rule loads the packet's mark and replaces
+    /// all its bits.
     Mark(&'a [u8; 4]),
     /// Loads these bytes, to be written.
     Constant(&'a [u8]),
@@ -133,33 +148,46 @@ pub(crate) enum Expression<'a> {
     Is(&'a [u8]),
     /// Matches if the loaded value is in this set.
     In(&'static str),
+    /// Matches if the loaded value is not in this set.
     NotIn(&'static str),
     /// Adds the loaded value to a set, for this duration.
     Put(&'static str, Duration),
     /// Writes the loaded value into the packet.
     Write {
+        /// The header from whose start `offset` counts.
         of: Header,
+        /// Where to write, in bytes.
         offset: u32,
+        /// The number of bytes.
         len: u32,
-        /// Offset of the checksum that covers it.
+        /// The offset of a checksum that covers these bytes, which the kernel then updates.
         checksum: Option<u32>,
     },
+    /// Drops the packet.
     Drop,
 }
 
-/// The register that expressions load and test, and its first four bytes; the next numbers stand for the following bytes.
+/// The register that expressions load and test (`NFT_REG_1`).
 const REGISTER: u32 = 1;
+/// The first four bytes of [`REGISTER`] as a register of their own (`NFT_REG32_00`). The next numbers stand for the following bytes.
 const REGISTER_PART_1: u32 = 8;
 
 /// Facts about a packet (`NFT_META_*`).
 #[derive(Clone, Copy)]
 enum Meta {
+    /// The Ethernet type.
     Protocol = 1,
+    /// The packet's firewall mark.
     Mark = 3,
+    /// The index of the interface on which the packet arrived.
     InterfaceIndex = 4,
+    /// The name of the interface on which the packet arrived.
     ArrivalInterface = 6,
+    /// The name of the interface by which the packet leaves.
     DepartureInterface = 7,
+    /// The protocol family, which tells IPv4 from IPv6.
     Version = 15,
+    /// Whether the frame is unicast, broadcast or multicast.
     PacketType = 19,
 }
 
@@ -172,6 +200,7 @@ impl Meta {
         }
     }
 
+    /// Returns the expression that loads this fact into a register.
     fn load(self, register: u32) -> Attribute {
         let data = [(1, register), (2, self as u32)].map(|(n, v)| Attribute::number(n, v));
         Attribute::expression("meta", &data)
@@ -308,6 +337,7 @@ impl Attribute {
         Self::expression("cmp", &[register, operator, Self::value(3, bytes)])
     }
 
+    /// An expression that decides the packet's fate, such as dropping it or jumping to `chain`.
     fn verdict(code: i32, chain: Option<Chain>) -> Self {
         let mut verdict = vec![Self::new(1, &code.to_be_bytes())];
         verdict.extend(chain.map(|chain| Self::text(2, chain.name())));
@@ -315,6 +345,7 @@ impl Attribute {
         Self::expression("immediate", &[Self::number(1, 0), value])
     }
 
+    /// The expressions for [`Expression::IsRedirected`].
     fn is_redirected() -> Vec<Self> {
         const NFT_CT_STATUS: u32 = 2;
         const IPS_DST_NAT: u32 = 1 << 5;
@@ -328,6 +359,7 @@ impl Attribute {
         ]
     }
 
+    /// The expressions for [`Expression::IsForeign`].
     fn is_foreign(chain: Chain) -> Vec<Self> {
         const NFT_FIB_RESULT_ADDRTYPE: u32 = 3;
         const RTN_LOCAL: u32 = 2;
@@ -347,7 +379,7 @@ impl Attribute {
 
     /// A set with individual timeouts. Rules can add elements to a set of marks or of plain addresses, or renew them.
     pub(crate) fn set(table: &str, name: &str, key: Key) -> Vec<Self> {
-        // The type as which `nft` shows them, and their length.
+        // The number of the type as which `nft` shows the keys, and their length in bytes.
         let (kind, len) = match key {
             Key::Ipv4 => (7, 4),
             Key::Ipv6 => (8, 16),
@@ -468,6 +500,7 @@ impl Batch {
         }
     }
 
+    /// Appends one netlink message to the batch.
     fn message(&mut self, kind: u16, flags: u16, family: u8, subsystem: u16, parts: &[Attribute]) {
         let [high, low] = subsystem.to_be_bytes();
         let body = [vec![family, 0, high, low], joined(parts)].concat();
@@ -553,6 +586,7 @@ pub(crate) fn exists(family: Family, element: &[Attribute]) -> io::Result<bool> 
     Ok(get(family, element)?.is_some())
 }
 
+/// Returns the kernel's description of a set's element, or `None` if the element or the set doesn't exist.
 fn get(family: Family, element: &[Attribute]) -> io::Result<Option<Vec<u8>>> {
     let mut request = Batch(Vec::new());
     request.message(SUBSYSTEM << 8 | GET_ELEMENT, 0, family as u8, 0, element);

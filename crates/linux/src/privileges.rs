@@ -1,4 +1,6 @@
-//! Checks whether this process has the privileges that floating addresses need.
+//! Checks whether this process has the capabilities that floating addresses need.
+//!
+//! A program can then report a missing capability when it starts, and not only at the first failover.
 
 use std::fmt;
 use std::io;

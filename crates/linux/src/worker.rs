@@ -11,22 +11,23 @@ use std::thread;
 
 use tokio::sync::oneshot;
 
+/// A call that is queued for a worker thread.
 type Job = Box<dyn FnOnce() + Send>;
 
 /// Renews leases by packets to the packet filter. It makes no call that waits for another program.
 pub(crate) static LEASES: Worker = Worker::new("leases");
 
-/// Changes the packet filter for leases that are held, which waits for any other program that does so. It never makes a request of
-/// rtnetlink, whose lock any ordinary process may hold.
+/// Renews held leases by packet filter transactions, which wait for any other program that is changing the filter. This thread never uses
+/// rtnetlink, because any unprivileged process can hold rtnetlink's lock.
 pub(crate) static FILTER: Worker = Worker::new("filter");
 
 /// Reads interfaces, and adds and removes addresses.
 pub(crate) static ADDRESSES: Worker = Worker::new("addresses");
 
-/// Starts the threads that hold floating addresses, and returns the kernel's ids of them, as `chrt` and `renice` take them.
+/// Starts the threads that hold floating addresses, and returns their kernel thread ids, as `chrt` and `renice` take them.
 ///
-/// A lease ends if they don't run in time, so a program that raises the priority of a node's thread should raise theirs too. They
-/// start no programs except the guard of addresses.
+/// A lease ends if these threads don't run in time, so a program that raises the priority of a node's thread should raise theirs too. They
+/// start no programs except the guard process (see [`enable_guard`](crate::address::enable_guard)).
 #[must_use]
 pub fn lease_threads() -> Vec<u32> {
     let threads = [&LEASES, &FILTER, &ADDRESSES]
@@ -37,7 +38,9 @@ pub fn lease_threads() -> Vec<u32> {
 
 /// A thread that makes calls one after the other. Each caller waits until its call is over, which bounds the queue.
 pub(crate) struct Worker {
+    /// The thread's name.
     name: &'static str,
+    /// The thread's queue and its kernel thread id, once it has been started; `None` if it could not be started.
     thread: OnceLock<Option<(Sender<Job>, u32)>>,
 }
 
@@ -49,13 +52,14 @@ impl Worker {
         }
     }
 
+    /// Starts the thread on first use, and returns its queue and its id.
     fn thread(&self) -> Option<&(Sender<Job>, u32)> {
         let start = || {
             let ((jobs, queue), (started, id)) = (channel::<Job>(), channel());
             let serve = move || {
                 let _ = started.send(nix::unistd::gettid().as_raw().unsigned_abs());
                 for job in queue {
-                    // The caller gets an error, and other addresses go on.
+                    // After a panic the caller gets an error, and the thread lives on to serve the other addresses.
                     let _ = catch_unwind(AssertUnwindSafe(job));
                 }
             };

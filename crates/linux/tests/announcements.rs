@@ -18,7 +18,7 @@ use crate::support::{TIME_LIMIT, inside, ip};
 /// Every Ethernet type (`ETH_P_ALL`).
 const ALL: u16 = 0x0003;
 
-/// Connects eth0 to `far` and listens there.
+/// Creates a veth pair of eth0 and `far`, and returns a socket that receives the frames at `far`.
 fn listen() -> UdpSocket {
     ip("link add eth0 address 02:00:00:00:00:01 type veth peer name far");
     ip("address add 10.0.0.1/24 dev eth0");

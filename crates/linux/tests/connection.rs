@@ -8,7 +8,7 @@ use ringwright_node::NodeId;
 use ringwright_node::resource::Operation;
 use tokio::time::timeout;
 
-use crate::support::{Host, TIME_LIMIT, action, inside, ip};
+use crate::support::{PeerHost, TIME_LIMIT, action, inside, ip};
 
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
@@ -16,8 +16,8 @@ async fn a_host_waits_without_a_carrier_or_an_answer_from_its_gateway() {
     if !inside("connection::a_host_waits_without_a_carrier_or_an_answer_from_its_gateway") {
         return;
     }
-    // IPv6 would send frames unasked.
-    let host = Host::beyond_eth0();
+    // IPv6 is switched off, because it would send frames on its own.
+    let host = PeerHost::beyond_eth0();
     let quiet = ["-qw", "net.ipv6.conf.all.disable_ipv6=1"];
     assert!(
         host.command("sysctl")
@@ -30,7 +30,7 @@ async fn a_host_waits_without_a_carrier_or_an_answer_from_its_gateway() {
     let address = action("ocf:heartbeat:IPaddr2", Operation::Start, "ip=10.0.0.56");
     let service = action("ocf:heartbeat:Dummy", Operation::Start, "");
     let expect = async |action, is_connected, why: &str| {
-        // The second limit is longer than a check.
+        // The limit for a host that is cut off is longer than one check of the network.
         let limit = if is_connected {
             TIME_LIMIT
         } else {

@@ -10,7 +10,7 @@ use ringwright_node::NodeId;
 use ringwright_node::resource::{Action, Lease, Operation, Renewal};
 use tokio::time::{Instant, interval};
 
-use crate::support::{Host, Lan, TIME_LIMIT, action, entry, inside, ip};
+use crate::support::{Lan, PeerHost, TIME_LIMIT, action, entry, inside, ip};
 
 const FLOATING: [(&str, u8); 2] = [("10.0.0.56", 24), ("fd00::56", 64)];
 const OWNER: &str = "02:00:00:00:00:01";
@@ -25,8 +25,8 @@ fn operation(operation: Operation, address: &str) -> Action {
 }
 
 /// Returns a client, and an executor that holds both addresses and has known these memberships.
-async fn owner(memberships: &[&[NodeId]]) -> (Host, LinuxExecutor) {
-    let client = Host::beyond_eth0();
+async fn owner(memberships: &[&[NodeId]]) -> (PeerHost, LinuxExecutor) {
+    let client = PeerHost::beyond_eth0();
     ip(&format!("link set eth0 address {OWNER}"));
     ip("address add fd00::1/64 dev eth0 nodad");
     let executor = LinuxExecutor::new(Paths::default(), Addresses::BuiltIn(Expiry::probe().0));
@@ -49,8 +49,8 @@ async fn owner(memberships: &[&[NodeId]]) -> (Host, LinuxExecutor) {
     (client, executor)
 }
 
-/// Makes the client believe in another host, as an answer does that only the client sees.
-fn mislead(client: &Host) {
+/// Puts another host's MAC into the client's neighbour cache, as an ARP reply would that only the client sees.
+fn mislead(client: &PeerHost) {
     for (address, _) in FLOATING {
         client.ip(&format!(
             "neighbour replace {address} lladdr 02:00:00:00:00:09 nud reachable dev eth0"
@@ -59,7 +59,7 @@ fn mislead(client: &Host) {
 }
 
 /// Renews the leases until the client sends to the owner again.
-async fn until_repaired(client: &Host, executor: &LinuxExecutor) {
+async fn until_repaired(client: &PeerHost, executor: &LinuxExecutor) {
     let (mut looks, end) = (
         interval(Duration::from_millis(20)),
         Instant::now() + TIME_LIMIT,
@@ -89,7 +89,7 @@ async fn clients_are_repaired_when_a_node_returns() {
     }
     let (client, executor) = owner(&[&ALL[..2]]).await;
     executor.set_members(&ALL).await;
-    // It may go on answering for a while.
+    // The returned node may give several stale answers, so the repair must be repeated.
     for _ in 0..2 {
         mislead(&client);
         until_repaired(&client, &executor).await;
@@ -115,7 +115,7 @@ async fn a_conflicting_claim_is_answered() {
     }
     let (client, executor) = owner(&[]).await;
     // The rival is a second interface beside the client's, which announces its addresses whenever its MAC changes.
-    let rival = Host::new();
+    let rival = PeerHost::new();
     client.ip(&format!(
         "link add rival link eth0 netns {} type macvlan",
         rival.id()
@@ -179,14 +179,14 @@ async fn removed_addresses_are_put_back() {
     check().await;
 }
 
-/// A network that answers every ARP request owns no address, but hides no real owner either.
+/// A network that answers every ARP request doesn't count as the owner of an address, and doesn't hide a real owner either.
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn a_mac_that_answers_for_every_address_is_no_owner() {
     if !inside("defence::a_mac_that_answers_for_every_address_is_no_owner") {
         return;
     }
-    let (lan, cloud, owner) = (Lan::new(), Host::new(), Host::new());
+    let (lan, cloud, owner) = (Lan::new(), PeerHost::new(), PeerHost::new());
     lan.plug(None, "eth0", "10.0.0.1/24");
     lan.plug(Some(&cloud), "eth0", "10.9.0.1/24");
     lan.plug(Some(&owner), "eth0", "10.0.0.57/24");

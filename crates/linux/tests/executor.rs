@@ -14,17 +14,17 @@ use ringwright_linux::address::Expiry;
 use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
 use ringwright_node::NodeId;
-use ringwright_node::manager::Ticket;
+use ringwright_node::manager::RevocationNonce;
 use ringwright_node::resource::{ExitCode, Lease, Operation};
 use socket2::{Domain, Socket, Type};
 use tokio::time::{Instant, interval};
 
-use crate::support::{Host, TIME_LIMIT, action, entry, inside, ip};
+use crate::support::{PeerHost, TIME_LIMIT, action, entry, inside, ip};
 
 /// Set in the copy of this program that runs on the other host.
 const ANNOUNCER: &str = "RINGWRIGHT_ANNOUNCER";
 
-const TICKET: Ticket = Ticket {
+const NONCE: RevocationNonce = RevocationNonce {
     secret: [3, 4],
     serial: 1,
 };
@@ -34,7 +34,7 @@ async fn member() -> LinuxExecutor {
     let hosts: BTreeMap<_, _> = hosts.map(|(id, ip)| (NodeId(id), ip.into())).into();
     let addresses = Addresses::BuiltIn(Expiry::Exact);
     let executor = LinuxExecutor::new(Paths::default(), addresses).with_hosts(hosts);
-    executor.set_ticket(Some(TICKET)).await;
+    executor.set_revocation_nonce(Some(NONCE)).await;
     executor
 }
 
@@ -80,7 +80,7 @@ async fn announcer_process() {
     }
 }
 
-fn announcer(host: &Host) -> Child {
+fn announcer(host: &PeerHost) -> Child {
     let mut command = host.command(std::env::current_exe().unwrap());
     command
         .args(["--exact", "executor::announcer_process", "--nocapture"])
@@ -101,7 +101,7 @@ async fn revoked_hosts_are_not_rivals() {
     if !inside("executor::revoked_hosts_are_not_rivals") || !is_exact() {
         return;
     }
-    let host = Host::beyond_eth0();
+    let host = PeerHost::beyond_eth0();
     let mut announcer = announcer(&host);
     let executor = member().await;
     let start = action("ocf:heartbeat:IPaddr2", Operation::Start, "ip=10.0.0.56");
@@ -117,7 +117,7 @@ async fn revoked_hosts_are_not_rivals() {
             .starts_with("10.0.0.56 is in use on eth0's network by "),
         "{refused}"
     );
-    assert!(executor.revoke(NodeId(2), TICKET).await);
+    assert!(executor.revoke(NodeId(2), NONCE).await);
     assert_eq!(start().await.to_string(), "ok");
     announcer.kill().unwrap();
     announcer.wait().unwrap();
@@ -129,7 +129,7 @@ async fn node_addresses_cannot_float() {
     if !inside("executor::node_addresses_cannot_float") || !is_exact() {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     let executor = member().await;
     // Node 3 is off, so no host answers for its address.
     let start = action("ocf:heartbeat:IPaddr2", Operation::Start, "ip=10.0.0.3");
@@ -148,7 +148,7 @@ async fn duplicates_of_held_addresses_are_reported() {
     if !inside("executor::duplicates_of_held_addresses_are_reported") {
         return;
     }
-    let host = Host::beyond_eth0();
+    let host = PeerHost::beyond_eth0();
     ip("address add fd00::1/64 dev eth0 nodad");
     host.ip("address add fd00::2/64 dev eth0 nodad");
     host.ip("link set eth0 address 02:00:00:00:00:02");
@@ -200,7 +200,7 @@ async fn an_address_stops_without_new_file_descriptors() {
 /// Starts an address on a lease, and stops it once a shell script has printed the line `ready`. The script gets this process's id as
 /// `$0`, and its input ends after the stop.
 async fn stop_during(script: &str, ready: &str, length: Duration) -> Lease<Instant> {
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     let executor = member().await;
     let [start, stop] = [Operation::Start, Operation::Stop]
         .map(|operation| action("ocf:heartbeat:IPaddr2", operation, "ip=10.0.0.56"));

@@ -9,11 +9,11 @@ use ringwright::Executor;
 use ringwright_linux::address::{AddressLease, AddressSpec, Expiry};
 use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
-use ringwright_node::manager::Ticket;
+use ringwright_node::manager::RevocationNonce;
 use ringwright_node::resource::{Lease, Renewal};
 use tokio::time::Instant;
 
-use crate::support::{Host, TIME_LIMIT, inside, ip};
+use crate::support::{PeerHost, TIME_LIMIT, inside, ip};
 
 const FLOATING: [(&str, &str); 2] = [("10.0.0.56", "10.0.0.2"), ("fd00::56", "fd00::2")];
 const LEASE: Duration = Duration::from_mins(5);
@@ -42,17 +42,19 @@ fn can_send() -> [bool; 2] {
     })
 }
 
-/// Holds both addresses, with a ticket. Returns `None` if the test can't run here.
-async fn holder() -> Option<(Host, Vec<AddressLease>)> {
+/// Acquires both addresses, with a revocation nonce set. Returns `None` if the test can't run here.
+async fn holder() -> Option<(PeerHost, Vec<AddressLease>)> {
     if Expiry::probe().0 != Expiry::Exact || Command::new("nft").arg("-v").output().is_err() {
         println!("skipped: nf_tables cannot be used, or nft is not installed");
         return None;
     }
-    let host = Host::beyond_eth0();
+    let host = PeerHost::beyond_eth0();
     ip("address add fd00::1/64 dev eth0 nodad");
     let executor = LinuxExecutor::new(Paths::default(), Addresses::BuiltIn(Expiry::Exact));
     let (secret, serial) = ([3, 4], 1);
-    executor.set_ticket(Some(Ticket { secret, serial })).await;
+    executor
+        .set_revocation_nonce(Some(RevocationNonce { secret, serial }))
+        .await;
     let mut held = Vec::new();
     for (address, _) in FLOATING {
         let since = Instant::now();
@@ -94,7 +96,7 @@ fn save() -> [String; 2] {
     [nft("list ruleset", ""), nft("-j list ruleset", "")]
 }
 
-/// Saves the worst state: both addresses are silent, for both reasons.
+/// Saves the firewall in its worst state: the leases of both addresses have expired, and have also been revoked.
 fn save_silence() -> [String; 2] {
     let silence = "flush set inet ringwright leased; flush set inet ringwright leased6; flush set arp ringwright leased
         add element inet ringwright revoked { 0 timeout 1d }; add element arp ringwright revoked { 0 timeout 1d }";
@@ -113,7 +115,7 @@ async fn a_restored_firewall_silences_nobody() {
         return;
     };
     let (healthy, silent) = (save(), save_silence());
-    // The copy makes the holder forget the entries that the test has forged.
+    // Loading the saved copy makes the holder rebuild its tables, without the entries that the test has forged.
     nft("-f -", &healthy[0]);
     for saved in [&healthy, &silent] {
         load_all(saved, async |how| {

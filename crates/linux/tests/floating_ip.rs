@@ -12,14 +12,14 @@ const PEERS: &str = "10.0.0.1,10.0.0.2,10.0.0.3";
 const FLOATING: &str = "10.0.0.56";
 
 /// A host with its own network namespace, running the example.
-struct Host {
+struct ExampleProcess {
     me: u8,
     child: Child,
     lines: Lines<BufReader<ChildStdout>>,
     input: Option<ChildStdin>,
 }
 
-impl Host {
+impl ExampleProcess {
     async fn start(me: u8) -> Self {
         // Cargo builds the examples before it runs this test.
         let this = std::env::current_exe().unwrap();
@@ -97,7 +97,7 @@ impl Host {
 }
 
 /// Returns the hosts that have the address.
-async fn holders<const N: usize>(hosts: [&Host; N]) -> Vec<u8> {
+async fn holders<const N: usize>(hosts: [&ExampleProcess; N]) -> Vec<u8> {
     let mut holders = Vec::new();
     for host in hosts {
         if host.has_it().await {
@@ -116,8 +116,11 @@ async fn the_address_moves_after_a_leave_and_a_kill() {
     ip("link add lan type bridge");
     ip("link set lan up");
     let story = async {
-        let (mut one, mut two) = (Host::start(1).await, Host::start(2).await);
-        let mut three = Host::start(3).await;
+        let (mut one, mut two) = (
+            ExampleProcess::start(1).await,
+            ExampleProcess::start(2).await,
+        );
+        let mut three = ExampleProcess::start(3).await;
         three.until("node 1 has it").await;
         assert_eq!(holders([&one, &two, &three]).await, [1]);
         one.input.take();
@@ -126,7 +129,7 @@ async fn the_address_moves_after_a_leave_and_a_kill() {
         two.until("node 2 has it").await;
         assert_eq!(holders([&two, &three]).await, [2]);
         // Node 1 returns, so that there is a quorum without node 2. The address stays where it is.
-        let mut one = Host::start(1).await;
+        let mut one = ExampleProcess::start(1).await;
         one.until("the configuration was changed meanwhile").await;
         two.child.kill().await.unwrap();
         one.until("node 1 has it").await;

@@ -155,7 +155,7 @@ fn parameters_are_checked() {
 }
 
 #[test]
-fn a_server_without_anonymous_access_needs_a_token_or_the_operators_word() {
+fn a_server_without_anonymous_access_needs_a_token_or_an_explicit_setting() {
     let (directory, (url, status)) = (tempfile::tempdir().unwrap(), server());
     status.store(401, Ordering::SeqCst);
     let token = directory.path().join("token");

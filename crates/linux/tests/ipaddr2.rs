@@ -11,7 +11,7 @@ use ringwright_linux::{Addresses, LinuxExecutor};
 use ringwright_node::resource::{Operation, Outcome};
 use serde_json::Value;
 
-use crate::support::{Host, Lan, action, addresses, documented, inside, ip};
+use crate::support::{Lan, PeerHost, action, addresses, documented, inside, ip};
 
 /// Parameters that describe an address, and some that don't.
 const CASES: [&str; 29] = [
@@ -86,7 +86,7 @@ fn shown() -> Vec<Value> {
 }
 
 /// Returns the exit codes of all steps, and the addresses after the first start and at the end.
-async fn story(executor: &LinuxExecutor, parameters: &str) -> (Vec<u8>, Vec<Vec<Value>>) {
+async fn run_steps(executor: &LinuxExecutor, parameters: &str) -> (Vec<u8>, Vec<Vec<Value>>) {
     let (mut codes, mut tables) = (Vec::new(), Vec::new());
     for name in STEPS {
         let outcome = step(executor, name, parameters).await;
@@ -139,7 +139,7 @@ async fn the_built_in_address_matches_the_script() {
     if !inside("ipaddr2::the_built_in_address_matches_the_script") {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     ip("link set lo up");
     ip("address add fd00::1/64 dev eth0 nodad");
     ip("link add eth1 type bridge");
@@ -154,8 +154,8 @@ async fn the_built_in_address_matches_the_script() {
     let mut errors = Vec::new();
     println!("{:<42} {}", "IPaddr2's script, then ours", STEPS.join(", "));
     for parameters in CASES {
-        let (theirs, their_tables) = story(&script, parameters).await;
-        let (ours, our_tables) = story(&built_in, parameters).await;
+        let (theirs, their_tables) = run_steps(&script, parameters).await;
+        let (ours, our_tables) = run_steps(&built_in, parameters).await;
         let row = row(parameters, &theirs, &ours);
         println!("{row}");
         if !documented(&row) {
@@ -186,7 +186,7 @@ async fn only_the_script_adopts_foreign_addresses() {
     if !inside("ipaddr2::only_the_script_adopts_foreign_addresses") {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     let (script, built_in) = both();
     let steps = ["probe", "start", "monitor", "stop"];
     for (executor, expected, left) in [

@@ -12,7 +12,7 @@ use ringwright_linux::{Privileges, follow};
 use ringwright_node::resource::{Lease, Renewal};
 use tokio::time::{Instant, interval};
 
-use crate::support::{Host, Lan, TIME_LIMIT, addresses, entry, inside, ip, until};
+use crate::support::{Lan, PeerHost, TIME_LIMIT, addresses, entry, inside, ip, until};
 
 /// The tests' default lease: three or four seconds of lifetime plus the kernel's slack.
 const LEASE: Duration = Duration::from_secs(5);
@@ -67,7 +67,7 @@ async fn addresses_are_added_by_route_and_released() {
     if !inside("leases::addresses_are_added_by_route_and_released") {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     ip("link add eth1 type bridge");
     ip("link set eth1 up");
     ip("address add 10.1.0.1/16 dev eth1");
@@ -110,7 +110,7 @@ async fn an_unrenewed_address_expires_for_good() {
     if !inside("leases::an_unrenewed_address_expires_for_good") {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     for address in ["10.0.0.56", "fd00::56"] {
         let ip: IpAddr = address.parse().unwrap();
         let mut tables = follow().await.unwrap();
@@ -133,7 +133,7 @@ async fn renewals_keep_an_address() {
     if !inside("leases::renewals_keep_an_address") {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     let lease = lease("10.0.0.56", later(LEASE));
     lease.acquire(deadline()).await.unwrap();
     let mut evidence = interval(Duration::from_millis(200));
@@ -154,7 +154,7 @@ async fn expired_and_short_leases_are_refused() {
     if !inside("leases::expired_and_short_leases_are_refused") {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     for time in [Duration::ZERO, Duration::from_millis(1999)] {
         let refused = lease("10.0.0.56", later(time)).acquire(deadline()).await;
         assert!(matches!(refused, Err(AddressError::TooLate)), "{refused:?}");
@@ -250,7 +250,7 @@ async fn a_stopped_process_loses_its_address_for_good() {
     if !inside("leases::a_stopped_process_loses_its_address_for_good") {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     let exact = is_exact().then_some("10.0.0.56 exact");
     for what in ["10.0.0.56"].into_iter().chain(exact) {
         let mut holder = the_address_goes_after(Signal::SIGSTOP, what).await;
@@ -268,7 +268,7 @@ async fn an_expired_address_is_silent() {
     if !inside("leases::an_expired_address_is_silent") || !is_exact() {
         return;
     }
-    let host = Host::beyond_eth0();
+    let host = PeerHost::beyond_eth0();
     ip("address add fd00::1/64 dev eth0 nodad");
     host.ip("address add fd00::2/64 dev eth0 nodad");
     for (address, length, other) in [("10.0.0.56", 24, "10.0.0.2"), ("fd00::56", 64, "fd00::2")] {
@@ -304,7 +304,7 @@ async fn an_exact_lease_survives_a_ruleset_flush() {
     if !inside("leases::an_exact_lease_survives_a_ruleset_flush") || !is_exact() {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     let lease = AddressLease::new(spec("10.0.0.56"), later(TIME_LIMIT), Expiry::Exact);
     lease.acquire(deadline()).await.unwrap();
     let flushed = Command::new("nft").args(["flush", "ruleset"]).status();
@@ -325,7 +325,7 @@ async fn the_address_of_a_killed_process_expires() {
     if !inside("leases::the_address_of_a_killed_process_expires") {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     let exact = is_exact().then_some("10.0.0.56 exact");
     for what in ["10.0.0.56"].into_iter().chain(exact) {
         let mut holder = the_address_goes_after(Signal::SIGKILL, what).await;
@@ -342,7 +342,7 @@ async fn a_leftover_address_is_taken_over() {
     if !inside("leases::a_leftover_address_is_taken_over") {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     let mut holder = Holder::start("10.0.0.56");
     holder.signal(Signal::SIGKILL);
     holder.process.wait().unwrap();
@@ -358,7 +358,7 @@ async fn foreign_addresses_are_left_alone() {
     if !inside("leases::foreign_addresses_are_left_alone") {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     ip("address add 10.0.0.56/24 dev eth0");
     let lease = lease("10.0.0.56", None);
     let refused = lease.acquire(deadline()).await.unwrap_err();
@@ -392,7 +392,7 @@ async fn duplicate_addresses_are_refused() {
     if !inside("leases::duplicate_addresses_are_refused") {
         return;
     }
-    let host = Host::beyond_eth0();
+    let host = PeerHost::beyond_eth0();
     host.ip("link set eth0 address 02:00:00:00:00:02");
     host.ip("address add 10.0.0.56/24 dev eth0");
     host.ip("address add fd00::56/64 dev eth0 nodad");
@@ -439,7 +439,7 @@ async fn a_second_interface_is_not_a_rival() {
         let lease = inherit("10.0.0.56").await.unwrap();
         lease.release().await.unwrap();
     }
-    let other = Host::new();
+    let other = PeerHost::new();
     lan.plug(Some(&other), "eth0", "10.0.0.56/24");
     let refused = inherit("10.0.0.56").await.unwrap_err().to_string();
     assert!(
@@ -455,7 +455,7 @@ async fn ipv6_addresses_fit_short_leases() {
     if !inside("leases::ipv6_addresses_fit_short_leases") || !is_exact() {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     let lease = AddressLease::new(spec("fd00::56"), later(SHORT), Expiry::Exact);
     lease.acquire(deadline()).await.unwrap();
     let held = entry("eth0", "fd00::56").unwrap();
@@ -472,7 +472,7 @@ async fn the_hosts_own_address_stays_first() {
     if !inside("leases::the_hosts_own_address_stays_first") || !is_exact() {
         return;
     }
-    let _host = Host::beyond_eth0();
+    let _host = PeerHost::beyond_eth0();
     let lease = AddressLease::new(spec("10.0.0.56"), later(TIME_LIMIT * 5), Expiry::Exact);
     lease.acquire(deadline()).await.unwrap();
     let shown = || {
@@ -526,7 +526,7 @@ async fn ipv6_duplicate_detection_needs_a_carrier() {
     if !inside("leases::ipv6_duplicate_detection_needs_a_carrier") {
         return;
     }
-    let host = Host::beyond_eth0();
+    let host = PeerHost::beyond_eth0();
     ip("address add fd00::1/64 dev eth0 nodad");
     host.ip("link set eth0 down");
     let soon = Instant::now() + Duration::from_millis(500);
@@ -554,7 +554,7 @@ async fn missing_capabilities_are_reported() {
         return;
     }
     if std::env::var_os(WITHOUT).is_none() {
-        let _host = Host::beyond_eth0();
+        let _host = PeerHost::beyond_eth0();
         for without in ["net_admin", "net_raw"] {
             let mut again = Command::new("setpriv");
             again.arg(format!("--bounding-set=-{without}"));

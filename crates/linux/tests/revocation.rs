@@ -10,25 +10,25 @@ use ringwright_linux::address::{AddressError, AddressLease, AddressSpec, Expiry}
 use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
 use ringwright_node::NodeId;
-use ringwright_node::manager::Ticket;
+use ringwright_node::manager::RevocationNonce;
 use ringwright_node::resource::{Lease, Renewal};
 use tokio::time::{Instant, timeout};
 
-use crate::support::{Host, Lan, TIME_LIMIT, entry, inside};
+use crate::support::{Lan, PeerHost, TIME_LIMIT, entry, inside};
 
 /// Set in the copies of this program that run on other hosts: the address that they take.
 const NEXT_HOLDER: &str = "RINGWRIGHT_NEXT_HOLDER";
-/// The serial of the ticket that a stranger has recorded.
-const STRANGER: &str = "RINGWRIGHT_STRANGER";
+/// Set in the copy of this program that replays a recorded revocation: the serial number of the nonce that it has recorded.
+const REPLAYER: &str = "RINGWRIGHT_REPLAYER";
 const BYSTANDER: &str = "RINGWRIGHT_BYSTANDER";
 
 /// Longer than the test takes, so that no lease expires on its own.
 const LEASE: Duration = Duration::from_mins(5);
 
-/// Returns a ticket of the process on a host.
-const fn ticket(host: u64, serial: u64) -> Ticket {
+/// Returns a revocation nonce of the process on a host.
+const fn nonce(host: u64, serial: u64) -> RevocationNonce {
     let secret = [0x1122_3344_5566_7788, host];
-    Ticket { secret, serial }
+    RevocationNonce { secret, serial }
 }
 
 fn lease(address: &str, since: Instant) -> AddressLease {
@@ -46,11 +46,11 @@ fn deadline() -> Instant {
 }
 
 /// Creates the executor of a member of a three-node cluster.
-async fn member(ticket: Ticket) -> LinuxExecutor {
+async fn member(nonce: RevocationNonce) -> LinuxExecutor {
     let hosts = (1..4).map(|id| (NodeId(id), [10, 0, 0, u8::try_from(id).unwrap()].into()));
     let addresses = Addresses::BuiltIn(Expiry::Exact);
     let executor = LinuxExecutor::new(Paths::default(), addresses).with_hosts(hosts.collect());
-    executor.set_ticket(Some(ticket)).await;
+    executor.set_revocation_nonce(Some(nonce)).await;
     executor
 }
 
@@ -68,7 +68,7 @@ fn is_exact() -> bool {
     expiry == Expiry::Exact
 }
 
-fn again(host: &Host, test: &str, variable: &str, address: &str) -> Command {
+fn again(host: &PeerHost, test: &str, variable: &str, address: &str) -> Command {
     let mut command = host.command(std::env::current_exe().unwrap());
     command.args(["--exact", &format!("revocation::{test}"), "--nocapture"]);
     command.env(variable, address);
@@ -81,10 +81,10 @@ async fn the_next_holder() {
     let Ok(address) = std::env::var(NEXT_HOLDER) else {
         return;
     };
-    let executor = member(ticket(2, 1)).await;
-    assert!(executor.revoke(NodeId(1), ticket(1, 1)).await);
+    let executor = member(nonce(2, 1)).await;
+    assert!(executor.revoke(NodeId(1), nonce(1, 1)).await);
     assert!(
-        !executor.revoke(NodeId(9), ticket(9, 1)).await,
+        !executor.revoke(NodeId(9), nonce(9, 1)).await,
         "node 9 has no known address"
     );
     // It probes for other owners first, and finds none.
@@ -98,7 +98,7 @@ async fn bystander_process() {
     let Ok(address) = std::env::var(BYSTANDER) else {
         return;
     };
-    member(ticket(3, 1)).await;
+    member(nonce(3, 1)).await;
     let held = lease(&address, Instant::now());
     held.acquire(deadline()).await.unwrap();
     println!("held");
@@ -108,7 +108,7 @@ async fn bystander_process() {
 }
 
 /// Starts a holder on another host, and waits until it holds the address.
-fn bystander(host: &Host, address: &str) -> Child {
+fn bystander(host: &PeerHost, address: &str) -> Child {
     let mut command = again(host, "bystander_process", BYSTANDER, address);
     let mut process = command
         .stdin(Stdio::piped())
@@ -126,8 +126,8 @@ async fn revocation_silences_older_leases_only() {
     if !inside("revocation::revocation_silences_older_leases_only") || !is_exact() {
         return;
     }
-    let host = Host::beyond_eth0();
-    let _member = member(ticket(1, 1)).await;
+    let host = PeerHost::beyond_eth0();
+    let _member = member(nonce(1, 1)).await;
     let later = || Instant::now() + LEASE * 2;
     let before = Instant::now();
     let (held, other) = (lease("10.0.0.56", before), lease("10.0.0.57", before));
@@ -164,14 +164,14 @@ async fn revocation_silences_older_leases_only() {
     assert!(matches!(late, Err(AddressError::TooLate)), "{late:?}");
 }
 
-/// Not a test itself: sends the requests of node 1's ticket to nodes 1 and 3, which answer them without a proof.
+/// Not a test itself: replays the revocation requests for node 1's nonce to nodes 1 and 3, which answer them without a proof.
 #[tokio::test]
-async fn stranger_process() {
-    let Ok(serial) = std::env::var(STRANGER) else {
+async fn replayer_process() {
+    let Ok(serial) = std::env::var(REPLAYER) else {
         return;
     };
-    let executor = member(ticket(2, 1)).await;
-    let recorded = ticket(1, serial.parse().unwrap());
+    let executor = member(nonce(2, 1)).await;
+    let recorded = nonce(1, serial.parse().unwrap());
     let repeat = |node| {
         timeout(
             Duration::from_millis(100),
@@ -191,12 +191,12 @@ fn nft(arguments: &str) -> Vec<u8> {
 
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
-async fn a_ticket_is_good_for_one_use_at_one_host() {
-    if !inside("revocation::a_ticket_is_good_for_one_use_at_one_host") || !is_exact() {
+async fn a_revocation_nonce_works_once_and_at_one_host() {
+    if !inside("revocation::a_revocation_nonce_works_once_and_at_one_host") || !is_exact() {
         return;
     }
     let lan = Lan::new();
-    let (two, three) = (Host::new(), Host::new());
+    let (two, three) = (PeerHost::new(), PeerHost::new());
     lan.plug(None, "eth0", "10.0.0.1/24");
     lan.plug(Some(&two), "eth0", "10.0.0.2/24");
     lan.plug(Some(&three), "eth0", "10.0.0.3/24");
@@ -206,10 +206,10 @@ async fn a_ticket_is_good_for_one_use_at_one_host() {
         assert!(status.unwrap().success(), "{test} {value}");
     };
     let repeat = |serial| {
-        run("stranger_process", STRANGER, serial);
-        assert!(can_send("10.0.0.58"), "ticket {serial}");
+        run("replayer_process", REPLAYER, serial);
+        assert!(can_send("10.0.0.58"), "nonce {serial}");
     };
-    let executor = member(ticket(1, 1)).await;
+    let executor = member(nonce(1, 1)).await;
     let held = lease("10.0.0.56", Instant::now());
     held.acquire(deadline()).await.unwrap();
     let saved = tempfile::NamedTempFile::new().unwrap();
@@ -224,11 +224,11 @@ async fn a_ticket_is_good_for_one_use_at_one_host() {
     held.acquire(deadline()).await.unwrap();
     repeat("1");
 
-    // A ticket that was replaced, one of a process before a restart, and one from a saved firewall.
-    executor.set_ticket(Some(ticket(1, 2))).await;
-    executor.set_ticket(Some(ticket(1, 3))).await;
+    // None of these nonces revokes anything: one that was replaced, one of a process before a restart, and one from a saved firewall.
+    executor.set_revocation_nonce(Some(nonce(1, 2))).await;
+    executor.set_revocation_nonce(Some(nonce(1, 3))).await;
     repeat("2");
-    member(ticket(4, 3)).await;
+    member(nonce(4, 3)).await;
     repeat("3");
     nft("flush ruleset");
     nft(&load);

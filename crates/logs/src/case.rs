@@ -1,14 +1,17 @@
-//! The state of the cluster according to all files, and its last outage.
+//! A [`Case`] is everything that is known about one cluster: its hosts with their logs, its configuration, and its last outage.
+//!
+//! This module determines the outage, that is, which nodes were separated from the others and when. The rules in `ringwright-explain` take
+//! a case as their input.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
-use ringwright_config::lint::Cluster;
+use ringwright_config::lint::ClusterConfigs;
 use ringwright_config::{Config, Node, Transport};
 
 use super::event::LogEvent;
-use super::host::{self, Host};
+use super::host::{self, HostEvidence};
 use super::input::{Content, Entry, Input, Place};
 use super::known::Known;
 use super::names::drop_shared;
@@ -16,60 +19,70 @@ use super::notes::{Note, Notes};
 use super::time::Moment;
 use super::tools::Quorum;
 
-/// Logs of one event may differ by this many seconds: each node notices it independently.
+/// The maximum time in seconds between two nodes' log messages about the same event. Each node notices the event independently.
 pub const TOGETHER: f64 = 15.0;
 
-/// Links that go down at least this fraction of the logged silence before the token warning were refused: a running host refuses packets
-/// for a dead process at once. Packets to an unreachable host vanish, which knet notices later: at [`DROPPED`] of that time at most.
+/// Tells a dead process from an unreachable host by how early knet reported the link as down. A running host refuses packets for a dead
+/// process at once, so the link goes down at least this fraction of the logged token silence before the token warning.
 const REFUSED: f64 = 0.75;
+/// The same fraction for an unreachable host is at most this. Its packets vanish, which knet only notices after a timeout.
 const DROPPED: f64 = 0.67;
 
-/// A ring that lasts this many seconds is no step of one outage.
+/// A ring of all nodes that lasts for this many seconds separates two outages.
 const WHOLE_MIN: f64 = 5.0;
 
-/// Nodes that are separated from the others.
+/// A loss of nodes: one side of the cluster was separated from the other.
 #[derive(Clone, Debug)]
 pub struct Outage {
-    /// The smaller side.
+    /// The ids of the nodes on the smaller side.
     pub outside: BTreeSet<u32>,
+    /// When the loss was logged; `None` if only a tool shows it, or the log has no times.
     pub at: Option<Moment>,
+    /// The log message or tool output that shows the loss.
     pub place: Place,
-    /// They sent leave messages.
+    /// True if the lost nodes sent leave messages, as they do when they are stopped properly.
     pub orderly: bool,
-    /// Nothing shows whether they did.
+    /// True if the files don't show whether the lost nodes sent leave messages.
     pub is_unclear: bool,
-    /// Both sides have the same size, so that the other one may be meant.
+    /// True if both sides have the same size, so that the fault may just as well be on the other side.
     pub is_mutual: bool,
-    /// Nodes that were missing before, according to a log.
+    /// The nodes that were already missing before this loss, according to a log.
     pub absent: BTreeSet<u32>,
 }
 
-/// The input of the rules.
+/// All evidence about one cluster. The rules of `ringwright-explain` read it.
 #[derive(Debug)]
 pub struct Case {
+    /// The paths of all input files, indexed by [`Place::file`].
     paths: Vec<PathBuf>,
+    /// The notable log lines that aren't events of the ring, such as those of the kernel.
     pub notes: Notes,
-    pub hosts: Vec<Host>,
+    /// The hosts for which there is a log or a tool's output.
+    pub hosts: Vec<HostEvidence>,
+    /// The name of each node, by id.
     names: BTreeMap<u32, String>,
-    /// The node of each address.
+    /// The node id for each IP address.
     addresses: BTreeMap<String, u32>,
-    /// The lines of a log are truncated.
-    pub is_cut: bool,
-    /// A file sets `two_node`.
+    /// True if the lines of a log were truncated to a fixed width.
+    pub is_truncated: bool,
+    /// True if a corosync.conf sets `two_node`.
     pub has_two_node: bool,
-    /// A file, or corosync itself, has a quorum device.
+    /// True if a corosync.conf, or the output of `corosync-cmapctl`, configures a quorum device.
     pub has_device: bool,
-    /// Links per node in the files; 0 without a nodelist, which was usual before corosync 3, and `None` without files.
+    /// The largest number of links per node in the corosync.conf files. It is 0 without a nodelist, which was usual before corosync 3, and
+    /// `None` without files.
     links: Option<usize>,
     /// The corosync.conf files.
     pub files: Vec<Config>,
-    /// The nodes of the nodelist, or all that are named.
+    /// The ids of all nodes that a nodelist, a log or a tool mentions.
     pub nodes: BTreeSet<u32>,
+    /// The last loss of nodes, if the evidence shows any.
     pub outage: Option<Outage>,
 }
 
 impl Case {
-    pub fn new(mut input: Input, cluster: &Cluster) -> Self {
+    /// Combines the parsed logs and tool outputs with the cluster's corosync.conf files.
+    pub fn new(mut input: Input, cluster: &ClusterConfigs) -> Self {
         drop_shared(&mut input);
         let (mut names, mut addresses) = names(&input, cluster);
         let hosts = host::hosts(&mut input, &names);
@@ -87,7 +100,7 @@ impl Case {
         }
         let files = cluster.files().iter();
         let links = |node: &Node| node.ring_addrs.len().max(1);
-        let has_device = |host: &Host| host.settings.contains_key("quorum.device.model");
+        let has_device = |host: &HostEvidence| host.settings.contains_key("quorum.device.model");
         let options = files.clone().map(|file| file.config.quorum_options());
         let mut case = Self {
             files: files.clone().map(|file| file.config.clone()).collect(),
@@ -96,7 +109,7 @@ impl Case {
                 .max(),
             has_device: hosts.iter().any(has_device)
                 || options.clone().any(|options| options.device.is_some()),
-            is_cut: input.cut.is_some(),
+            is_truncated: input.cut.is_some(),
             has_two_node: options.clone().any(|options| options.two_node != 0),
             paths: input.files,
             notes: input.notes,
@@ -111,7 +124,7 @@ impl Case {
     }
 
     /// Returns the same case with only these hosts and notes.
-    pub(super) fn with(&self, hosts: Vec<Host>, notes: Notes) -> Self {
+    pub(super) fn with(&self, hosts: Vec<HostEvidence>, notes: Notes) -> Self {
         let mut case = Self {
             paths: self.paths.clone(),
             notes,
@@ -127,6 +140,7 @@ impl Case {
         case
     }
 
+    /// Derives the set of nodes and the last outage from the hosts. Logs are preferred to tool outputs.
     fn complete(&mut self) {
         self.nodes = self.names.keys().copied().chain(self.named()).collect();
         for id in &self.nodes {
@@ -151,7 +165,7 @@ impl Case {
                 LogEvent::Link { .. } | LogEvent::NoLinks(_) | LogEvent::LongPacketsLost(_)
             )
         };
-        let shows = |host: &Host| {
+        let shows = |host: &HostEvidence| {
             host.has_event(is_knet) || host.links.iter().any(|(_, links)| links.is_knet)
         };
         let has_knet = |file: &Config| file.totem.transport == Transport::Knet;
@@ -163,8 +177,9 @@ impl Case {
         self.links == Some(0)
     }
 
+    /// Returns the ids of all nodes that any log or tool output mentions.
     fn named(&self) -> BTreeSet<u32> {
-        let mut named: BTreeSet<u32> = self.hosts.iter().flat_map(Host::named).collect();
+        let mut named: BTreeSet<u32> = self.hosts.iter().flat_map(HostEvidence::named).collect();
         let links = self.hosts.iter().flat_map(|host| &host.links);
         named.extend(links.flat_map(|(_, links)| links.works.keys().map(|(node, _)| *node)));
         named.extend(self.hosts.iter().filter_map(|host| host.id));
@@ -173,6 +188,7 @@ impl Case {
 
     // --- names -------------------------------------------------------------------------------------------------------------
 
+    /// Returns a node's name, or `node 3` if the name is unknown.
     pub fn name(&self, id: u32) -> String {
         self.names
             .get(&id)
@@ -190,15 +206,16 @@ impl Case {
     }
 
     /// Returns the first host whose log has an error or a message with these words, and the last such entry.
-    pub fn last_with<'a>(&'a self, words: &'a str) -> Option<(&'a Host, &'a Entry)> {
+    pub fn last_with<'a>(&'a self, words: &'a str) -> Option<(&'a HostEvidence, &'a Entry)> {
         self.hosts.iter().find_map(|host| {
             let is_it = move |event: &LogEvent| matches!(event, LogEvent::Error(text) | LogEvent::Message(text) if text.contains(words));
             Some((host, host.entries(is_it).next_back()?))
         })
     }
 
-    pub fn host_name(&self, host: &Host) -> String {
-        let is_other = |other: &&Host| host.id.is_some() && other.id == host.id;
+    /// Returns a name for a host in messages: its own name, its node's name, or else a description by its file.
+    pub fn host_name(&self, host: &HostEvidence) -> String {
+        let is_other = |other: &&HostEvidence| host.id.is_some() && other.id == host.id;
         let id = host
             .id
             .filter(|_| self.hosts.iter().filter(is_other).count() == 1);
@@ -211,10 +228,10 @@ impl Case {
         })
     }
 
-    /// Returns the host that wrote a note, if it has events too.
-    pub fn writer(&self, note: &Note) -> Option<&Host> {
-        let is_named = |host: &&Host| host.name.is_some() && host.name == note.host;
-        let is_in_file = |host: &&Host| {
+    /// Returns the host that logged a note, if that host also has events of the ring.
+    pub fn writer(&self, note: &Note) -> Option<&HostEvidence> {
+        let is_named = |host: &&HostEvidence| host.name.is_some() && host.name == note.host;
+        let is_in_file = |host: &&HostEvidence| {
             (host.name.is_none() || note.host.is_none())
                 && host
                     .log
@@ -227,7 +244,7 @@ impl Case {
             .or_else(|| self.hosts.iter().find(is_in_file))
     }
 
-    /// Fills in a text about a note.
+    /// Replaces the placeholders `HOST` and `$1` in `text` by the host and the subject of a note.
     pub fn about(&self, note: &Note, text: &str) -> String {
         let host = note
             .host
@@ -245,7 +262,7 @@ impl Case {
         all.next().map(|(address, _)| address.as_str())
     }
 
-    pub fn host(&self, node: u32) -> Option<&Host> {
+    pub fn host(&self, node: u32) -> Option<&HostEvidence> {
         self.hosts.iter().find(|host| host.id == Some(node))
     }
 
@@ -272,7 +289,7 @@ impl Case {
 
     // --- the last outage -----------------------------------------------------------------------------------------------------
 
-    /// Finds the last ring that lost members, from the view of the larger side.
+    /// Finds the last ring that lost members, as the larger side logged it.
     fn in_logs(&self) -> Option<Outage> {
         let losses = self.hosts.iter().flat_map(current_losses);
         let losses: Vec<_> = losses
@@ -304,12 +321,14 @@ impl Case {
         })
     }
 
-    /// Finds nodes outside the largest group that tools show.
+    /// Finds the nodes outside the largest group that the outputs of tools show.
     fn in_tools(&self) -> Option<Outage> {
-        let views = self.hosts.iter().filter_map(Host::last_quorum);
+        let views = self.hosts.iter().filter_map(HostEvidence::last_quorum);
         let views = views.filter(|(_, quorum)| self.newer(quorum).is_none());
-        // The ring of a lost node lasts until the token times out, and longer if only long packets get lost. knet's links tell earlier.
-        let has_links = |host: &Host| host.links.last().is_some_and(|(_, links)| links.is_knet);
+        // A lost node stays in the ring until the token times out, and longer if only long packets get lost. knet's links show the loss
+        // earlier, so a complete ring doesn't count if their state is known.
+        let has_links =
+            |host: &HostEvidence| host.links.last().is_some_and(|(_, links)| links.is_knet);
         let is_measured = self.hosts.iter().any(has_links);
         let quorum = views.filter_map(|(place, quorum)| {
             let members: BTreeSet<u32> = quorum.all()?.keys().copied().collect();
@@ -318,7 +337,7 @@ impl Case {
         });
         let has_quorum = self.hosts.iter().any(|host| host.last_quorum().is_some());
         let links = self.hosts.iter().filter_map(|host| {
-            // `-n` omits unreachable nodes, so it doesn't replace `-s`.
+            // `cfgtool -n` omits unreachable nodes, so its output doesn't replace an earlier one of `cfgtool -s`.
             let mut outputs = host.links.iter().rev();
             let (place, links) = outputs.find(|(_, links)| links.is_whole(&self.nodes))?;
             // With udp and udpu, the tool shows the members of a ring, perhaps of an old one.
@@ -332,15 +351,15 @@ impl Case {
                 false,
             ))
         });
-        // Of equal groups, the last one is taken: quorumtool knows the members.
+        // `max_by_key` takes the last of equal groups. quorumtool's outputs come last, because they list the real members.
         let all = links.chain(quorum);
         let size =
             |(_, members, is_quorate): &(Place, BTreeSet<u32>, bool)| (members.len(), *is_quorate);
         let (place, members, is_quorate) = all.max_by_key(size)?;
         let mut outside: BTreeSet<u32> = self.nodes.difference(&members).copied().collect();
         let mut is_larger = false;
-        // A host whose output was cut off may be in a larger group.
-        let is_hidden = |host: &&Host| {
+        // A host whose list of members was truncated may be in a larger group.
+        let is_hidden = |host: &&HostEvidence| {
             host.last_quorum()
                 .is_some_and(|(_, quorum)| quorum.all().is_none())
         };
@@ -370,9 +389,10 @@ impl Case {
         (!outage.outside.is_empty()).then_some(outage)
     }
 
-    /// Returns a member's output with a newer ring that lacks the node: this one is older, or the node receives nothing any more.
+    /// Returns the quorumtool output of another member that shows a newer ring without this output's node. If there is one, this output is
+    /// outdated, or its node has stopped receiving.
     pub fn newer(&self, quorum: &Quorum) -> Option<&Quorum> {
-        let others = self.hosts.iter().filter_map(Host::last_quorum);
+        let others = self.hosts.iter().filter_map(HostEvidence::last_quorum);
         let mut newer = others
             .map(|(_, other)| other)
             .filter(|other| other.ring > quorum.ring && quorum.ring.is_some());
@@ -388,11 +408,15 @@ impl Case {
 
     /// Returns true if all nodes are in one ring again, according to the latest output.
     pub fn is_healed(&self) -> bool {
-        let mut shown = self.hosts.iter().filter_map(Host::members).peekable();
+        let mut shown = self
+            .hosts
+            .iter()
+            .filter_map(HostEvidence::members)
+            .peekable();
         shown.peek().is_some() && shown.all(|members: BTreeSet<u32>| members == self.nodes)
     }
 
-    /// Returns true if this was shortly before the outage, or the time of either is unknown.
+    /// Returns true if `at` is at most `seconds` before the outage, or just after it. Also true if either time is unknown.
     pub fn is_recent(&self, at: Option<Moment>, seconds: f64) -> bool {
         let outage = self.outage.as_ref().and_then(|outage| outage.at);
         match (at, outage) {
@@ -401,7 +425,7 @@ impl Case {
         }
     }
 
-    /// Returns true if all nodes were in one ring between this and the outage, which therefore has another cause.
+    /// Returns true if all nodes were in one ring again between `at` and the outage. What happened at `at` then isn't the outage's cause.
     pub fn is_over(&self, at: Option<Moment>) -> bool {
         let Some((at, lost)) = at.zip(self.outage.as_ref().and_then(|outage| outage.at)) else {
             return false;
@@ -414,8 +438,8 @@ impl Case {
             .any(|ring| ring >= at && lost.since(ring) >= WHOLE_MIN)
     }
 
-    /// Returns whether the host of a lost node refused packets of another node, as a running host without the daemon does;
-    /// `None` if no log shows when its links went down.
+    /// Returns whether the host of a lost node refused packets, as a running host does when its daemon is gone, and the line that shows it.
+    /// Returns `None` if no log shows when the links to that node went down.
     pub fn refuses(&self, node: u32) -> Option<(bool, Place)> {
         let others = self.hosts.iter().filter(|host| host.id != Some(node));
         let mut found: Option<(bool, Place)> = None;
@@ -455,7 +479,8 @@ impl Case {
     }
 }
 
-/// Returns true if a link went down so long before the warning about this silence that packets were refused.
+/// Returns true if a link went down so long before the token warning that its packets must have been refused. `silence` is the time without
+/// a token that the warning reports, in milliseconds.
 fn is_refused(down: Moment, warned: Moment, silence: f64) -> bool {
     let gap = warned.since(down) * 1000.0;
     // Times without fractions may be almost a second closer than they look.
@@ -466,9 +491,9 @@ fn is_refused(down: Moment, warned: Moment, silence: f64) -> bool {
     }
 }
 
-/// Returns the address from which corosync derived an id, as it does without a nodelist.
+/// Returns the private IPv4 address from which corosync derived this node id, as it does without a nodelist.
 fn generated_from(id: u32) -> Option<Ipv4Addr> {
-    // The highest bit may have been cleared; 1.x on x86 takes the bytes in the other order.
+    // corosync may have cleared the highest bit, and version 1.x on x86 takes the bytes in the other order.
     let addresses =
         [id, id | 1 << 31, id.swap_bytes(), id.swap_bytes() | 1 << 31].map(Ipv4Addr::from);
     addresses
@@ -478,7 +503,10 @@ fn generated_from(id: u32) -> Option<Ipv4Addr> {
 }
 
 /// Returns the names of nodes, and the node of each address, from files and tools.
-fn names(input: &Input, cluster: &Cluster) -> (BTreeMap<u32, String>, BTreeMap<String, u32>) {
+fn names(
+    input: &Input,
+    cluster: &ClusterConfigs,
+) -> (BTreeMap<u32, String>, BTreeMap<String, u32>) {
     let (mut names, mut addresses) = (BTreeMap::new(), BTreeMap::new());
     for node in cluster.files().iter().flat_map(|file| &file.config.nodes) {
         let Some(id) = node.id.map(|id| id.0) else {
@@ -488,18 +516,18 @@ fn names(input: &Input, cluster: &Cluster) -> (BTreeMap<u32, String>, BTreeMap<S
         let own = node.ring_addrs.values();
         addresses.extend(own.map(|address| (address.clone(), id)));
     }
-    for piece in &input.pieces {
-        match &piece.content {
+    for section in &input.sections {
+        match &section.content {
             Content::Quorum(quorum) => {
                 for (id, name) in quorum.all().into_iter().flatten() {
                     names.entry(*id).or_insert_with(|| name.clone());
                 }
                 // A prompt has the host's own name; the tool may show an address.
-                let own = quorum.node.zip(piece.host.clone());
+                let own = quorum.node.zip(section.host.clone());
                 names.extend(own);
             }
             Content::Links(links) => {
-                names.extend(links.node.zip(piece.host.clone()));
+                names.extend(links.node.zip(section.host.clone()));
                 addresses.extend(links.addresses.clone());
             }
             Content::Settings(settings) => nodelist(settings, &mut names, &mut addresses),
@@ -529,20 +557,24 @@ fn nodelist(
     }
 }
 
-/// A ring that has lost members.
+/// A new ring in one host's log that lacks members of the previous ring.
 pub struct Loss<'a> {
+    /// The log message about the new ring.
     pub entry: &'a Entry,
+    /// The members that remain.
     pub members: BTreeSet<u32>,
+    /// The members that are gone.
     pub left: BTreeSet<u32>,
+    /// True if they left gracefully, with leave messages.
     pub orderly: bool,
-    /// The log is an excerpt without the messages that would show whether they left in order.
+    /// True if the log is an excerpt without the messages that would show whether they left gracefully.
     pub is_unclear: bool,
-    /// They rejoined in this ring.
+    /// True if the same ring also lists them as joined, so that they were only away for a moment.
     pub are_back: bool,
 }
 
 /// Returns all rings of a host that lost members.
-pub fn losses(host: &Host) -> Vec<Loss<'_>> {
+pub fn losses(host: &HostEvidence) -> Vec<Loss<'_>> {
     let mut losses: Vec<Loss<'_>> = Vec::new();
     let mut members = BTreeSet::new();
     let mut token_lost = false;
@@ -559,7 +591,7 @@ pub fn losses(host: &Host) -> Vec<Loss<'_>> {
                 }
             }
             LogEvent::TokenLost => token_lost = true,
-            // A whole log says if a leave message was missing.
+            // A complete log reports a missing leave message explicitly, so a token warning only counts in an excerpt.
             LogEvent::NoToken(_) => token_lost |= !is_whole,
             LogEvent::Vanished(nodes) => {
                 let is_it =
@@ -595,8 +627,8 @@ pub fn losses(host: &Host) -> Vec<Loss<'_>> {
     losses
 }
 
-/// Returns the losses of a host without the stops before its last failure: they don't explain it.
-fn current_losses(host: &Host) -> Vec<Loss<'_>> {
+/// Returns the losses in a host's log, without the graceful stops before its last failure. Those stops don't explain the failure.
+fn current_losses(host: &HostEvidence) -> Vec<Loss<'_>> {
     let mut all = losses(host);
     let failure = all
         .iter()
@@ -609,7 +641,7 @@ fn current_losses(host: &Host) -> Vec<Loss<'_>> {
     all
 }
 
-/// Returns true for messages beside which a log would also say that a node left without a leave message.
+/// Returns true for a kind of message that shows the log to be unfiltered. Such a log would also report a missing leave message.
 fn shows_departures(event: &LogEvent) -> bool {
     !matches!(
         event,

@@ -1,4 +1,8 @@
-//! Messages in a log, and their meaning. Sources: corosync 3.1.7 and libknet 1.25 under known faults; public logs of 1.4 and 2.x.
+//! Turns log messages into [`LogEvent`]s, with one table of regular expressions each for corosync, for ringwright's daemon, and for the
+//! programs around them.
+//!
+//! The patterns come from corosync 3.1.7 and libknet 1.25 under known faults, and from public logs of corosync 1.4 and 2.x. When a message
+//! of ringwright's daemon changes, its pattern here has to change too.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -22,14 +26,17 @@ pub enum LogEvent {
     Died(String),
     /// The host starts.
     Boots,
-    /// No token for this many milliseconds.
+    /// The token hasn't arrived for this many milliseconds.
     NoToken(f64),
     /// The token is lost; a new ring is being formed.
     TokenLost,
-    /// A new ring: its id, which all members share, who joined and who left. The id may be unknown, thus empty.
+    /// A new ring was formed.
     Ring {
+        /// The ring's id, which all members share; empty if it is unknown.
         id: String,
+        /// The nodes that have joined.
         joined: BTreeSet<u32>,
+        /// The nodes that have left.
         left: BTreeSet<u32>,
     },
     /// The members of the ring that is being formed, or of the finished one.
@@ -38,78 +45,113 @@ pub enum LogEvent {
     Vanished(BTreeSet<u32>),
     /// The new ring is operational.
     Ready,
-    /// Sequence numbers of messages requested again.
+    /// The node requests the retransmission of the messages with these sequence numbers.
     Retransmits(BTreeSet<u32>),
-    /// Messages exist that this node cannot get.
+    /// The node gives up on messages that it keeps missing: `FAILED TO RECEIVE`.
     CannotReceive,
     /// A link of knet to a node is down, or up again.
-    Link { node: u32, link: u8, up: bool },
-    /// No link to a node works.
+    Link {
+        /// The node at the other end.
+        node: u32,
+        /// The link's number.
+        link: u8,
+        /// True if the link has come up; false if it has gone down.
+        up: bool,
+    },
+    /// No link to this node works.
     NoLinks(u32),
-    /// A ring of 2.x has a fault, or has recovered.
-    Interface { ring: u8, up: bool },
+    /// One of the redundant rings of corosync 2.x is marked faulty, or has recovered.
+    Interface {
+        /// The number of the redundant ring.
+        ring: u8,
+        /// True if the ring has recovered; false if it is faulty.
+        up: bool,
+    },
     /// corosync 2.x has lost the interface with its address.
     InterfaceGone,
     /// The node's link has no carrier or no address; ringwright waits for it.
     Unplugged,
-    /// A packet can't be read: its sender, the sender's port and its length, if the line names them.
+    /// A packet can't be decrypted or authenticated.
     Unreadable {
+        /// The sender's address, if the line names it.
         sender: Option<String>,
+        /// The sender's port, if the line names it.
         port: Option<u16>,
+        /// The packet's length in bytes, if the line names it.
         len: Option<u32>,
     },
-    /// The digest of a packet is that of another key or hash.
+    /// A packet has a wrong digest: its sender uses another key or `crypto_hash`.
     OtherDigest,
-    /// The digest of a packet is right, and its content can't be decrypted.
+    /// A packet has the right digest but can't be decrypted: its sender uses another `crypto_cipher`.
     OtherCipher,
-    /// A packet of another transport, from this address.
+    /// A packet from this address uses another transport.
     OtherTransport(String),
-    /// The node that a packet names has another address or port than this sender.
-    OtherSender { address: String, port: u16 },
-    /// This node's configured address and port on a link.
-    OwnAddress {
-        link: u8,
+    /// A packet was rejected because it came from an address or port other than that of the node that it names.
+    OtherSender {
+        /// The address that the packet came from.
         address: String,
+        /// The port that the packet came from.
+        port: u16,
+    },
+    /// The address and port that this node uses on a link.
+    OwnAddress {
+        /// The link's number.
+        link: u8,
+        /// The local address.
+        address: String,
+        /// The local port, if the line names it.
         port: Option<u16>,
     },
-    /// A packet of another version of corosync: its sender, if the line names it, and what corosync guesses.
+    /// A packet comes from an incompatible version of corosync.
     OtherVersion {
+        /// The sender's address, if the line names it.
         sender: Option<String>,
+        /// The version that corosync guesses, such as `corosync 2.3+`.
         guess: String,
     },
-    /// The host of this node refuses packets, as it does without a daemon.
+    /// The host of the given node refuses packets, as it does when no daemon runs there.
     Refuses(u32),
-    /// The host of this node leaves pings unanswered, so a fast ring gives it up at once.
+    /// The host of the given node doesn't answer pings, so a fast ring excludes it at once.
     Unpinged(u32),
-    /// This node is heard, but it and another member don't hear each other.
+    /// The given node is alive but outside the ring, because it and some member don't hear each other.
     HalfHeard(u32),
     /// The node's link has its carrier and address again.
     Plugged,
-    /// This node has sent a leave message. [`Change`] takes it.
+    /// The given node has sent a leave message. [`RingChange`] consumes this event.
     Leaves(u32),
-    /// Another program has the port.
+    /// Another program is already using the daemon's port.
     PortTaken,
-    /// corosync finds no other node for a long time, and blames the network or a firewall.
+    /// corosync has been unable to form a ring for a long time, and suspects the network or a firewall.
     Isolated,
     /// Quorum is reached or lost.
     Quorate(bool),
-    /// A cold start waits for all nodes: present and expected votes.
-    WaitsForAll { votes: u32, expected: u32 },
+    /// The node withholds quorum until it has seen all nodes, because of `wait_for_all`.
+    WaitsForAll {
+        /// The votes that are present.
+        votes: u32,
+        /// The votes of all nodes.
+        expected: u32,
+    },
     /// corosync waits for the quorum device.
     WaitsForDevice,
-    /// The device daemon does not reach its server.
+    /// corosync-qdevice can't reach its server.
     DeviceUnreachable,
-    /// The device daemon fails for another reason.
+    /// corosync-qdevice fails for another reason.
     DeviceFails(&'static DeviceError),
     /// A node requests a reload on all nodes.
     Reload(u32),
     /// This node refused the reload, with the reason.
     ReloadRefused(String),
-    /// This node exits because another has a newer file: both versions.
-    OldFile { newest: u64, own: u64 },
+    /// This node exits because another node has a corosync.conf with a higher `config_version`.
+    OldFile {
+        /// The other node's version.
+        newest: u64,
+        /// This node's version.
+        own: u64,
+    },
     /// The process was paused for this many milliseconds; 0 if unknown.
     Paused(f64),
-    /// knet suspects that long packets get lost.
+    /// knet suspects that long packets get lost, on the way to this node if the line names one.
     LongPacketsLost(Option<u32>),
     /// A node was fenced.
     Fenced(String),
@@ -119,7 +161,9 @@ pub enum LogEvent {
     Message(String),
 }
 
+/// Builds an event from the groups that a pattern has captured.
 type Read = fn(&Captures<'_>) -> Option<LogEvent>;
+/// Patterns of messages, each with the function that builds its event.
 type Table = Vec<(Regex, Read)>;
 
 fn compiled<const N: usize>(all: [(&str, Read); N]) -> Table {
@@ -476,6 +520,7 @@ static OURS: LazyLock<Table> = LazyLock::new(|| {
 /// Exit status of corosync if it refuses its file.
 const REFUSED_STATUS: u8 = 8;
 
+/// Parses a captured group as a list of node ids.
 fn nodes(found: &Captures<'_>, group: usize) -> BTreeSet<u32> {
     let numbers = found.get(group).map_or("", |numbers| numbers.as_str());
     numbers
@@ -484,15 +529,17 @@ fn nodes(found: &Captures<'_>, group: usize) -> BTreeSet<u32> {
         .collect()
 }
 
-/// Puts ringwright's lines about a new ring together, into the events that corosync's would give.
+/// Combines the several lines that ringwright logs for a new ring into the events that corosync's log would give.
 #[derive(Debug, Default)]
-pub struct Change {
+pub struct RingChange {
+    /// The nodes that were reported as gone since the last ring.
     left: BTreeSet<u32>,
+    /// The nodes that have sent a leave message.
     in_order: BTreeSet<u32>,
 }
 
-impl Change {
-    /// Returns the events of a line as they are to be kept.
+impl RingChange {
+    /// Returns the events to keep for a line. Those that only prepare the next ring are remembered, and not returned.
     pub fn complete(&mut self, mut events: Vec<LogEvent>) -> Vec<LogEvent> {
         match &mut events[..] {
             [LogEvent::Leaves(node)] => _ = self.in_order.insert(*node),
@@ -511,7 +558,7 @@ impl Change {
 }
 
 impl LogEvent {
-    /// Returns true if a ring that is well never has this event.
+    /// Returns true if this event never occurs in a healthy ring.
     pub fn is_trouble(&self) -> bool {
         match self {
             Self::Ring { left, .. } => !left.is_empty(),
@@ -529,7 +576,7 @@ impl LogEvent {
         }
     }
 
-    /// Returns the member that a ring's id names, since corosync 3: the one with the lowest id.
+    /// Returns the ring's representative, the member with the lowest id. Since corosync 3, it is the first part of a ring's id.
     pub fn representative(&self) -> Option<u32> {
         let Self::Ring { id, .. } = self else {
             return None;
@@ -563,7 +610,7 @@ impl LogEvent {
         }
         let text = || line.text.to_owned();
         match line.program {
-            // Nothing more follows: its log isn't open yet.
+            // corosync exits without another line, because its log isn't open yet. So the exit is added here.
             "corosync" if REFUSED.is_match(line.text) => {
                 vec![Self::Error(text()), Self::Ended(Some(REFUSED_STATUS))]
             }

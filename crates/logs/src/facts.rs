@@ -1,4 +1,5 @@
-//! Lists what the files show, each fact with its file and line, and the causes that the facts rule out.
+//! The evidence that `ringwright explain -v` prints below its answer: what the files show, each fact with its file and line, and which
+//! causes these facts rule out.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -8,12 +9,13 @@ use serde::Serialize;
 
 use super::case::{Case, Outage, losses};
 use super::event::LogEvent;
-use super::host::Host;
+use super::host::HostEvidence;
 use super::input::{Entry, Place};
 use super::story::Story;
 use super::time::Moment;
 use super::tools::{Links, Quorum, Resources};
 
+/// The maximum width of the output in columns.
 const WIDTH: usize = 80;
 
 /// Maximum number of facts from the log of one host; the latest are kept.
@@ -22,10 +24,11 @@ const LOG_FACTS_MAX: usize = 12;
 /// A statement, and the line that it rests on.
 #[derive(Debug, Serialize)]
 pub struct Fact {
+    /// The statement, such as `n1: the token is lost`.
     pub text: String,
-    /// Such as `n1.log:12`.
+    /// The file and line that show it, such as `n1.log:12`.
     pub place: String,
-    /// The time in a log.
+    /// The time of the line, if it is from a log.
     #[serde(skip)]
     at: Option<Moment>,
 }
@@ -33,10 +36,12 @@ pub struct Fact {
 /// The facts in logs and in the output of tools.
 #[derive(Debug, Default, Serialize)]
 pub struct Facts {
+    /// What the files show, host by host.
     #[serde(rename = "facts")]
     pub seen: Vec<Fact>,
     /// Causes that can't explain the last outage.
     pub ruled_out: Vec<Fact>,
+    /// The timeline of the incident, and the meanings of single lines.
     #[serde(flatten)]
     pub story: Story,
 }
@@ -96,7 +101,7 @@ impl Facts {
 }
 
 /// Returns the latest facts of a log. A repeated one is listed once, with its last line.
-fn of_log(case: &Case, host: &Host) -> Vec<(Place, String)> {
+fn of_log(case: &Case, host: &HostEvidence) -> Vec<(Place, String)> {
     let mut last: BTreeMap<String, (usize, Place, usize)> = BTreeMap::new();
     for (index, entry) in host.log.iter().enumerate() {
         if let Some(text) = words(case, &entry.event) {
@@ -116,7 +121,7 @@ fn of_log(case: &Case, host: &Host) -> Vec<(Place, String)> {
         .collect()
 }
 
-/// Describes an event; `None` if it tells little, or another one tells the same.
+/// Describes an event. Returns `None` if the event says little, or if another event says the same.
 #[expect(clippy::too_many_lines, reason = "one arm for each event")]
 fn words(case: &Case, event: &LogEvent) -> Option<String> {
     let state = |up: bool| if up { "up" } else { "down" };
@@ -195,7 +200,7 @@ fn words(case: &Case, event: &LogEvent) -> Option<String> {
 }
 
 /// Returns what the last output of each tool shows.
-fn of_tools(case: &Case, host: &Host) -> Vec<(Place, String)> {
+fn of_tools(case: &Case, host: &HostEvidence) -> Vec<(Place, String)> {
     let mut facts = Vec::new();
     facts.extend(
         host.quorum
@@ -295,8 +300,8 @@ fn ruled_out(case: &Case, outage: &Outage) -> Vec<(Place, String)> {
     all
 }
 
-/// Returns what is ruled out if a lost node's own log reports the loss of the others.
-fn survived(case: &Case, host: &Host) -> Vec<(Place, String)> {
+/// Returns the causes that are ruled out if a lost node's own log reports the loss of the others, which shows that it kept running.
+fn survived(case: &Case, host: &HostEvidence) -> Vec<(Place, String)> {
     let loss = losses(host).pop();
     let Some(loss) = loss.filter(|loss| !loss.orderly && case.is_recent(loss.entry.at, 20.0))
     else {
@@ -317,7 +322,7 @@ fn survived(case: &Case, host: &Host) -> Vec<(Place, String)> {
             format!("A second quorum on {name}: it gave up its own"),
         ));
     }
-    // Keys and ports change with a start or a reload only, and a wrong key is logged.
+    // Keys and ports only change at a start or a reload, and a wrong key would have been logged.
     let is_change = |event: &LogEvent| {
         matches!(
             event,

@@ -1,4 +1,7 @@
-//! Opens files, directories and archives of any size. Nothing in them is trusted.
+//! Opens the paths that the user gives: files, directories, standard input, and compressed files and tar archives of any size.
+//!
+//! Each text is passed on to the module `input`, and corosync.conf files are returned to the caller. The files are untrusted, so the depth
+//! and the size of what is unpacked are limited.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -13,19 +16,21 @@ use ringwright_term::STDIN;
 use super::input::Input;
 use super::{paste, stream};
 
-/// A file up to this size is taken as a whole, which undoes what pasting does, and finds a corosync.conf in it.
+/// A file smaller than this many bytes is read into memory as a whole. Only such a file is repaired if it was pasted into a mail, or
+/// searched for a corosync.conf.
 const WHOLE_MAX: u64 = 1 << 20;
 
-/// A file may unpack to this many bytes, and so many times its own size. Logs shrink to a hundredth at best.
+/// The limit against decompression bombs: a file may unpack to the first number of bytes, plus the second number times its own size. Real
+/// logs shrink to a hundredth at best.
 const UNPACKED_MAX: (u64, u64) = (1 << 30, 200);
 
-/// Layers of packing, as in `report.tar.gz/messages.1.gz`.
+/// The maximum number of nested layers of compression and archives, as in `report.tar.gz/messages.1.gz`.
 const LAYERS_MAX: usize = 4;
 
 /// Memory for unpacking xz, in KiB: enough for `xz -9`.
 const XZ_MEMORY: u32 = 70 << 10;
 
-/// The first bytes of formats that aren't read, and what to do instead.
+/// The magic bytes of formats that aren't supported, each with advice for the user.
 const REFUSED: [(&[u8], &str); 3] = [
     (
         b"LPKSHHRH",
@@ -38,10 +43,12 @@ const REFUSED: [(&[u8], &str); 3] = [
     ),
 ];
 
-/// A corosync.conf: a file, or its content from an archive or standard input.
+/// A corosync.conf that was found among the input.
 #[derive(Clone, Debug)]
 pub(crate) enum Configuration {
+    /// A file on disk, which the caller reads itself.
     Path(PathBuf),
+    /// The content of a file from an archive, from standard input or from within another text, with a path for display.
     Content(PathBuf, Vec<u8>),
 }
 
@@ -73,9 +80,13 @@ fn is_configuration(text: &str) -> bool {
 /// The bytes that may still be unpacked. Each byte that is read from the file adds to them.
 type Allowance = Rc<Cell<u64>>;
 
+/// A reader that keeps the [`Allowance`] up to date, and fails once it is used up.
 struct Counted<R> {
+    /// The underlying reader.
     inner: R,
+    /// The allowance that all layers of one file share.
     allowance: Allowance,
+    /// True for the file itself, whose bytes increase the allowance; false for unpacked data, whose bytes use it up.
     is_packed: bool,
 }
 
@@ -95,6 +106,7 @@ impl<R: Read> Read for Counted<R> {
     }
 }
 
+/// Warns on standard error that a file is skipped.
 fn skip(path: &Path, error: &io::Error) {
     anstream::eprintln!(
         "{}",
@@ -111,7 +123,7 @@ impl Input {
         self.walk(path, &mut BTreeSet::new())
     }
 
-    /// Reads what is at a path, unless a link has led there before.
+    /// Reads a file or, recursively, a directory. `seen` has the paths that were already read, so that symbolic links can't cause a loop.
     fn walk(
         &mut self,
         path: &Path,
@@ -119,7 +131,7 @@ impl Input {
     ) -> io::Result<Vec<Configuration>> {
         let (metadata, is_inside) = (fs::metadata(path)?, !seen.is_empty());
         if !metadata.is_file() && !metadata.is_dir() {
-            // A pipe that was named is read; one in a directory might never end.
+            // A pipe that the user has named is read. A pipe that was only found in a directory might never end.
             return if is_inside {
                 Err(io::Error::other("it is not a regular file"))
             } else {
@@ -134,7 +146,7 @@ impl Input {
         }
         let inside = fs::read_dir(path)?.map(|entry| Ok(entry?.path()));
         let mut inside: Vec<PathBuf> = inside.collect::<io::Result<_>>()?;
-        // Notes may quote messages that no host has written.
+        // Markdown files are somebody's notes, which may quote messages that no host has written.
         inside.retain(|path| path.extension().is_none_or(|ending| ending != "md"));
         inside.sort();
         let mut configurations = Vec::new();
@@ -147,7 +159,7 @@ impl Input {
         Ok(configurations)
     }
 
-    /// Reads a file; `len` is known for a regular one, which can be opened again.
+    /// Reads a file, with a progress bar if it is large. `len` is only known for a regular file.
     fn open(
         &mut self,
         path: &Path,
@@ -177,7 +189,8 @@ impl Input {
         found
     }
 
-    /// Reads content that lies below `depth` layers of packing; at 0, it is that of the file at `path`.
+    /// Detects the format of `content`, and unpacks or parses it. `depth` counts the layers of packing around it; at 0, it is the file at
+    /// `path` itself.
     fn layer(
         &mut self,
         path: &Path,
@@ -218,7 +231,7 @@ impl Input {
                     return Ok(self.whole(path, &head, depth == 0).into_iter().collect());
                 }
                 _ => {
-                    // What came before an error has been read.
+                    // An error only causes a warning, because everything before it has been read and is still useful.
                     if let Err(error) = stream::read(self.reader(path.to_owned()), &head, all) {
                         anstream::eprintln!(
                             "{}",
@@ -247,7 +260,7 @@ impl Input {
             return None;
         }
         let Some((configuration, rest)) = paste::configuration(&text) else {
-            // Whole files are read again, along with files beside them such as the key.
+            // A file on disk is returned by its path, so that the caller can also read files beside it, such as the key.
             return Some(if is_on_disk {
                 Configuration::Path(path)
             } else {
@@ -315,7 +328,7 @@ mod tests {
         let mut input = Input::default();
         input.read(path).expect("it is readable");
         assert!(!format!("{:?}", input.files).contains("\\u{1b}"));
-        let logs = input.pieces.iter().filter_map(|it| match &it.content {
+        let logs = input.sections.iter().filter_map(|it| match &it.content {
             Content::Log(entries) => Some(entries),
             _ => None,
         });

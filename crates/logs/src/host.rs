@@ -1,41 +1,51 @@
-//! Hosts, each with its log and the output of its tools.
+//! Groups the parsed logs and tool outputs by the host that they came from.
+//!
+//! Users' files rarely say that clearly, so [`hosts`] infers it from syslog prefixes, shell prompts, file names and node ids. It also
+//! corrects clocks that differ between the hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::event::LogEvent;
-use super::input::{Content, Entry, Input, Piece, Place};
+use super::input::{Content, Entry, Input, Place, Section};
 use super::merge;
 use super::names::drop_shared;
 use super::signs::{id_in_log, own_id, own_part};
 use super::time::Moment;
 use super::tools::{Daemon, Links, Quorum, Resources};
 
-/// A host and its files.
+/// Everything that is known about one host: its log, and the outputs of tools that ran on it.
 #[derive(Debug, Default)]
-pub struct Host {
+pub struct HostEvidence {
+    /// The host's name, if any file shows it.
     pub name: Option<String>,
     /// The node's id, if the output or the log shows it.
     pub id: Option<u32>,
+    /// The events in all of the host's logs, in chronological order.
     pub log: Vec<Entry>,
-    /// The outputs of each tool, the last one last.
+    /// The outputs of `corosync-quorumtool`, oldest first.
     pub quorum: Vec<(Place, Quorum)>,
+    /// The outputs of `corosync-cfgtool`, in the order in which they were read.
     pub links: Vec<(Place, Links)>,
+    /// The outputs of `crm_mon` or `pcs status`, in the order in which they were read.
     pub resources: Vec<(Place, Resources)>,
+    /// The keys and values that `corosync-cmapctl` has printed.
     pub settings: BTreeMap<String, String>,
+    /// The hardware (MAC) addresses of the host's own interfaces.
     pub hardware: BTreeSet<String>,
     /// The host's neighbour table: hardware addresses by IP address.
     pub neighbours: BTreeMap<String, (String, Place)>,
-    /// A tool found no corosync.
+    /// The output of a tool that found no running corosync.
     pub no_daemon: Option<Place>,
-    /// A tool found no Pacemaker.
+    /// The output of a tool that found no running Pacemaker.
     pub no_pacemaker: Option<Place>,
 }
 
-impl Host {
-    fn take(&mut self, piece: Piece) {
-        let place = piece.place;
-        match piece.content {
+impl HostEvidence {
+    /// Adds a log or a tool's output to this host.
+    fn take(&mut self, section: Section) {
+        let place = section.place;
+        match section.content {
             Content::Log(entries) => self.log.extend(entries),
             Content::Quorum(quorum) => {
                 self.id = self.id.or(quorum.node);
@@ -43,7 +53,7 @@ impl Host {
             }
             Content::Links(links) => {
                 self.id = self.id.or(links.node);
-                // `-s` says more.
+                // An empty output of `cfgtool -n` must not hide an earlier one of `cfgtool -s`, which says more.
                 if !links.is_empty() || self.links.is_empty() {
                     self.links.push((place, links));
                 }
@@ -80,7 +90,8 @@ impl Host {
         let at = |at: Option<Moment>| at.unwrap_or_default().0;
         if self.log.iter().all(|entry| entry.at.is_some()) {
             self.log = merge::united(std::mem::take(&mut self.log));
-            // The journal may hold each message twice. Only requests for lost messages are often repeated at once.
+            // The journal may hold each message twice, so immediate repetitions are dropped. Only retransmission requests really repeat
+            // that fast.
             self.log.dedup_by(|one, other| {
                 let is_request = matches!(one.event, LogEvent::Retransmits(_));
                 !is_request && one.event == other.event && at(one.at) - at(other.at) < 0.001
@@ -90,6 +101,7 @@ impl Host {
             .sort_by(|(_, one), (_, other)| at(one.at).total_cmp(&at(other.at)));
     }
 
+    /// Returns a copy with the outputs of tools, but with an empty log.
     pub(crate) fn without_log(&self) -> Self {
         Self {
             name: self.name.clone(),
@@ -116,7 +128,8 @@ impl Host {
         }
     }
 
-    /// Returns true if the logs give different addresses: two nodes may be misconfigured with one id.
+    /// Returns true if the two logs give different own addresses. They are then two machines, even if they are misconfigured with the same
+    /// node id.
     fn is_elsewhere(&self, other: &Self) -> bool {
         let address = |host: &Self| {
             host.log.iter().rev().find_map(|entry| match &entry.event {
@@ -178,35 +191,40 @@ impl Host {
     }
 }
 
-/// Sorts the pieces by host.
-pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<Host> {
+/// Takes all sections out of `input`, and groups them by host. `names` has the known names of nodes, by id.
+pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<HostEvidence> {
     let mut known: BTreeSet<String> = names.values().cloned().collect();
-    known.extend(input.pieces.iter().filter_map(|piece| piece.host.clone()));
+    known.extend(
+        input
+            .sections
+            .iter()
+            .filter_map(|section| section.host.clone()),
+    );
     let unnamed = input
-        .pieces
+        .sections
         .iter()
-        .filter(|piece| host_name(piece, names).is_none());
-    let unnamed: BTreeSet<usize> = unnamed.map(|piece| piece.place.file).collect();
-    for piece in &mut input.pieces {
-        if host_name(piece, names).is_none() {
-            piece.host = of_path(&input.files[piece.place.file], &known, unnamed.len() > 1);
+        .filter(|section| host_name(section, names).is_none());
+    let unnamed: BTreeSet<usize> = unnamed.map(|section| section.place.file).collect();
+    for section in &mut input.sections {
+        if host_name(section, names).is_none() {
+            section.host = of_path(&input.files[section.place.file], &known, unnamed.len() > 1);
         }
     }
     // A directory may hold the files of several hosts.
     drop_shared(input);
-    let mut hosts: BTreeMap<String, Host> = BTreeMap::new();
-    for piece in std::mem::take(&mut input.pieces) {
-        let name = host_name(&piece, names);
-        let key = match (&name, own_id(&piece)) {
+    let mut hosts: BTreeMap<String, HostEvidence> = BTreeMap::new();
+    for section in std::mem::take(&mut input.sections) {
+        let name = host_name(&section, names);
+        let key = match (&name, own_id(&section)) {
             (Some(name), _) => name.clone(),
             (None, Some(id)) => format!("/node {id}"),
-            (None, None) => format!("/{}", piece.place.file),
+            (None, None) => format!("/{}", section.place.file),
         };
         let host = hosts.entry(key).or_default();
         host.name = host.name.take().or(name);
-        host.take(piece);
+        host.take(section);
     }
-    let mut merged: Vec<Host> = Vec::new();
+    let mut merged: Vec<HostEvidence> = Vec::new();
     for mut host in hosts.into_values() {
         host.sort();
         // Pacemaker may be missing because corosync is.
@@ -228,7 +246,7 @@ pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<Host> {
     // If one host and one node are left over, they belong together.
     let ids: BTreeSet<u32> = merged.iter().filter_map(|host| host.id).collect();
     let mut all: BTreeSet<u32> = names.keys().copied().collect();
-    all.extend(merged.iter().flat_map(Host::named));
+    all.extend(merged.iter().flat_map(HostEvidence::named));
     let mut left = all.iter().filter(|id| !ids.contains(id));
     let mut nameless = merged.iter_mut().filter(|host| host.id.is_none());
     if let (Some(host), None, Some(id), None) =
@@ -241,10 +259,10 @@ pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<Host> {
     merged
 }
 
-/// Corrects clocks and time zones that differ between hosts.
-fn align(hosts: &mut [Host]) {
+/// Corrects clocks and time zones that differ between hosts, by comparing the times at which they logged the same rings.
+fn align(hosts: &mut [HostEvidence]) {
     let mut known = merge::Rings::default();
-    let mut left: Vec<&mut Host> = hosts.iter_mut().collect();
+    let mut left: Vec<&mut HostEvidence> = hosts.iter_mut().collect();
     while !left.is_empty() {
         let mut hosts = left.iter().enumerate();
         let next = hosts.find_map(|(index, host)| Some((index, known.offset(&host.log)?)));
@@ -255,18 +273,19 @@ fn align(hosts: &mut [Host]) {
     }
 }
 
-/// Returns true if a message names a node as another one than that of the log.
+/// Returns true if a message mentions the node `id` as a peer, which shows that the log isn't that node's own.
 fn is_peer(event: &LogEvent, id: u32) -> bool {
     matches!(event, LogEvent::Link { node, .. } | LogEvent::NoLinks(node) if *node == id)
 }
 
-/// Returns the host's name according to the piece itself.
-fn host_name(piece: &Piece, names: &BTreeMap<u32, String>) -> Option<String> {
-    let of_id = || names.get(&own_id(piece)?).cloned();
-    piece.host.clone().or_else(of_id)
+/// Returns the host's name according to the section itself: from its prefix or prompt, or from its node id.
+fn host_name(section: &Section, names: &BTreeMap<u32, String>) -> Option<String> {
+    let of_id = || names.get(&own_id(section)?).cloned();
+    section.host.clone().or_else(of_id)
 }
 
-/// Returns the host that a path names: `n1.log`, `n1-qdevice.log`, `crm_report/n1/corosync.log`.
+/// Returns the host that a path names, as in `n1.log`, `n1-qdevice.log` or `crm_report/n1/corosync.log`. A name that isn't `known` is only
+/// guessed if the file is one of several without a host.
 pub fn of_path(path: &Path, known: &BTreeSet<String>, is_one_of_several: bool) -> Option<String> {
     let parts: Vec<&str> = path.iter().rev().filter_map(|part| part.to_str()).collect();
     let is_it = |part: &str, name: &str| {

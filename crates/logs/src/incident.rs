@@ -1,17 +1,19 @@
-//! Splits logs of months into incidents, so that an old one doesn't explain today's.
+//! Splits logs that cover weeks or months into separate incidents, so that an old fault isn't taken for the cause of today's.
+//!
+//! [`split`] finds the incidents, [`choose`] picks the one to explain, and [`Case::during`] reduces a case to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::case::Case;
 use super::event::LogEvent;
-use super::host::Host;
+use super::host::HostEvidence;
 use super::input::Entry;
 use super::known::Role;
 use super::merge::Rings;
 use super::notes::{Note, Notes};
-use super::time::{Asked, Moment};
+use super::time::{Moment, RequestedTime};
 
-/// Seconds without trouble that end an incident.
+/// An incident ends after this many seconds without a sign of a problem.
 const QUIET: f64 = 300.0;
 
 /// A host that starts within this many seconds after an incident was probably reset in it.
@@ -20,57 +22,62 @@ const BOOT_MAX: f64 = 900.0;
 /// Seconds before an incident in which its cause may be logged.
 const LEAD: f64 = 120.0;
 
-/// A link that is back within this many seconds is a slight mark.
+/// A link that comes back up within this many seconds only counts as [`Severity::Slight`].
 const BLINK: f64 = 5.0;
 
-/// For this many seconds, the loss of a node matters more than later slight trouble.
+/// For this many seconds, an incident with the loss of a node is preferred to later slight incidents.
 const RECENT: f64 = 86_400.0;
 
-/// So many slight marks make an incident serious.
+/// This many slight events together make an incident serious.
 const SLIGHT_MAX: usize = 5;
 
-/// What a line says about an incident.
+/// How much a log line indicates a problem.
 #[derive(Clone, Copy, PartialEq)]
-enum Mark {
-    /// A daemon starts, and finds others.
+enum Severity {
+    /// A daemon starts normally, and finds other nodes.
     Start,
-    /// It starts without having stopped, or stays alone.
+    /// A daemon starts without having been stopped, or stays alone after its start.
     BadStart,
-    /// The ring gets over it.
+    /// A disturbance from which the ring recovers by itself, such as a late token.
     Slight,
+    /// A clear problem, such as a lost token or a link that stays down.
     Serious,
     /// A node is lost.
     Grave,
 }
 
-/// A time of trouble.
+/// A period in which the logs show problems, with quiet time before and after.
 #[derive(Clone, Copy, Debug)]
 pub struct Incident {
+    /// The time of its first sign of a problem.
     pub begins: Moment,
+    /// The time of its last sign of a problem.
     ends: Moment,
-    /// Its slight marks; a serious one counts as [`SLIGHT_MAX`].
+    /// The number of its slight events, where a serious event counts as [`SLIGHT_MAX`].
     weight: usize,
+    /// True if a node was lost, or started abnormally.
     is_grave: bool,
-    /// The lines in this span of seconds belong to it.
+    /// The range of times, in seconds, whose log lines belong to this incident. It includes the quiet time around it.
     span: (f64, f64),
 }
 
 impl Incident {
-    /// Returns false if daemons only started.
+    /// Returns true if anything went wrong; false if daemons only started.
     pub fn is_trouble(&self) -> bool {
         self.weight > 0
     }
 
-    /// Returns true if the ring has hardly noticed it.
+    /// Returns true if the incident only consists of a few slight events.
     pub fn is_slight(&self) -> bool {
         self.weight < SLIGHT_MAX
     }
 
-    /// Returns the seconds between it and a time.
-    pub fn distance(&self, asked: Asked) -> f64 {
+    /// Returns the seconds between the incident and the time that the user asked for.
+    pub fn distance(&self, asked: RequestedTime) -> f64 {
         asked.distance(self.begins, self.ends)
     }
 
+    /// Returns true if a line with this time belongs to the incident. Lines without a time always do.
     fn holds(&self, at: Option<Moment>) -> bool {
         at.is_none_or(|at| (self.span.0..self.span.1).contains(&at.0))
     }
@@ -83,8 +90,10 @@ fn ends_process(event: &LogEvent) -> bool {
     )
 }
 
-/// Returns the marks of a log, the latest first.
-fn marks(host: &Host, is_alone: bool) -> Vec<(Moment, Mark)> {
+/// Returns the time and severity of each notable line of a log, the latest first. `is_alone` means that the cluster has a single node.
+fn marks(host: &HostEvidence, is_alone: bool) -> Vec<(Moment, Severity)> {
+    // The log is read backwards, so that a start knows whether the daemon later found other nodes, and a link that goes down knows when it
+    // came back.
     let (mut marks, mut back, mut has_company) = (Vec::new(), BTreeMap::new(), is_alone);
     for (index, entry) in host.log.iter().enumerate().rev() {
         let mark = match &entry.event {
@@ -105,15 +114,19 @@ fn marks(host: &Host, is_alone: bool) -> Vec<(Moment, Mark)> {
                 let before = before.find(|it| ends_process(it) || **it == LogEvent::Ready);
                 let is_well = std::mem::replace(&mut has_company, is_alone)
                     && before.is_none_or(ends_process);
-                if is_well { Mark::Start } else { Mark::BadStart }
+                if is_well {
+                    Severity::Start
+                } else {
+                    Severity::BadStart
+                }
             }
             LogEvent::Link { node, link, .. } => {
                 match back.remove(&(*node, *link)).flatten().zip(entry.at) {
-                    Some((up, down)) if up.since(down) < BLINK => Mark::Slight,
-                    _ => Mark::Serious,
+                    Some((up, down)) if up.since(down) < BLINK => Severity::Slight,
+                    _ => Severity::Serious,
                 }
             }
-            LogEvent::Vanished(_) | LogEvent::Died(_) | LogEvent::CannotReceive => Mark::Grave,
+            LogEvent::Vanished(_) | LogEvent::Died(_) | LogEvent::CannotReceive => Severity::Grave,
             LogEvent::NoToken(_)
             | LogEvent::Retransmits(_)
             | LogEvent::Paused(_)
@@ -123,15 +136,15 @@ fn marks(host: &Host, is_alone: bool) -> Vec<(Moment, Mark)> {
             | LogEvent::OtherSender { .. }
             | LogEvent::OtherVersion { .. }
             | LogEvent::OtherTransport(_)
-            | LogEvent::DeviceUnreachable => Mark::Slight,
+            | LogEvent::DeviceUnreachable => Severity::Slight,
             LogEvent::Ring { joined, left, .. } if joined.is_empty() && left.is_empty() => {
-                Mark::Slight
+                Severity::Slight
             }
             LogEvent::ReloadRefused(_)
             | LogEvent::DeviceFails(_)
             | LogEvent::Fenced(_)
-            | LogEvent::PortTaken => Mark::Serious,
-            event if event.is_trouble() || ends_process(event) => Mark::Serious,
+            | LogEvent::PortTaken => Severity::Serious,
+            event if event.is_trouble() || ends_process(event) => Severity::Serious,
             _ => continue,
         };
         marks.extend(entry.at.map(|at| (at, mark)));
@@ -151,8 +164,8 @@ pub fn split(case: &Case) -> Vec<Incident> {
             .timed
             .iter()
             .filter_map(|note| match note.role()? {
-                Role::End => Some((note.at?, Mark::Grave)),
-                Role::Effect => Some((note.at?, Mark::Slight)),
+                Role::End => Some((note.at?, Severity::Grave)),
+                Role::Effect => Some((note.at?, Severity::Slight)),
                 _ => None,
             }),
     );
@@ -160,12 +173,12 @@ pub fn split(case: &Case) -> Vec<Incident> {
     let mut all: Vec<Incident> = Vec::new();
     for (at, mark) in marks {
         let (quiet, weight) = match mark {
-            Mark::Start => (BOOT_MAX, 0),
-            Mark::BadStart => (BOOT_MAX, SLIGHT_MAX),
-            Mark::Slight => (QUIET, 1),
-            Mark::Serious | Mark::Grave => (QUIET, SLIGHT_MAX),
+            Severity::Start => (BOOT_MAX, 0),
+            Severity::BadStart => (BOOT_MAX, SLIGHT_MAX),
+            Severity::Slight => (QUIET, 1),
+            Severity::Serious | Severity::Grave => (QUIET, SLIGHT_MAX),
         };
-        let is_grave = matches!(mark, Mark::Grave | Mark::BadStart);
+        let is_grave = matches!(mark, Severity::Grave | Severity::BadStart);
         let from = match all.last_mut() {
             Some(last) if at.since(last.ends) <= quiet => {
                 (last.ends, last.weight) = (at, last.weight + weight);
@@ -189,8 +202,9 @@ pub fn split(case: &Case) -> Vec<Incident> {
     all
 }
 
-/// Returns the index of the incident nearest to a time; without one, of the latest, unless that is slight and follows the loss of a node.
-pub fn choose(all: &[Incident], asked: Option<Asked>) -> Option<usize> {
+/// Returns the index of the incident to explain: the one nearest to the `asked` time, or else the latest. If the latest is slight and a
+/// node was lost shortly before it, that loss is chosen instead.
+pub fn choose(all: &[Incident], asked: Option<RequestedTime>) -> Option<usize> {
     let troubles = || {
         all.iter()
             .enumerate()
@@ -213,7 +227,8 @@ pub fn choose(all: &[Incident], asked: Option<Asked>) -> Option<usize> {
     )
 }
 
-/// Returns the events before an incident that still hold in it: the members, the quorum and the addresses of a daemon that runs.
+/// Returns the events from before an incident that still describe the state during it: the last members, quorum and addresses of the
+/// running daemon.
 fn state(before: &[Entry]) -> Vec<Entry> {
     let mut kept: Vec<Entry> = Vec::new();
     let mut kinds = BTreeSet::new();
@@ -237,17 +252,18 @@ fn state(before: &[Entry]) -> Vec<Entry> {
 }
 
 impl Case {
-    /// Returns what is known of one incident. The output of tools only belongs to the `current` one.
+    /// Returns the case reduced to one incident. The outputs of tools are only kept if it is the `current` incident, because they show the
+    /// present state.
     #[must_use]
     pub fn during(&self, incident: &Incident, current: bool) -> Self {
         // Without a common ring, the clocks of two hosts can't be compared. Such a host contributes its own latest incident.
         let mut rings = Rings::default();
-        let is_there = |host: &&Host| host.log.iter().any(|it| incident.holds(it.at));
+        let is_there = |host: &&HostEvidence| host.log.iter().any(|it| incident.holds(it.at));
         self.hosts
             .iter()
             .filter(is_there)
             .for_each(|host| rings.add(&host.log));
-        let host = |host: &Host| {
+        let host = |host: &HostEvidence| {
             let mut incident = *incident;
             if current && !is_there(&host) && rings.offset(&host.log).is_none() {
                 let mut times = host.log.iter().rev().filter_map(|it| it.at);
@@ -270,20 +286,20 @@ impl Case {
             log.extend(rest.iter().filter(|it| incident.holds(it.at)).cloned());
             let (name, id) = (host.name.clone(), host.id);
             if current {
-                Host {
+                HostEvidence {
                     log,
                     ..host.without_log()
                 }
             } else {
-                Host {
+                HostEvidence {
                     name,
                     id,
                     log,
-                    ..Host::default()
+                    ..HostEvidence::default()
                 }
             }
         };
-        // A fault that was logged before, too, proves less.
+        // Faults from the hour before are kept: a fault that was also logged then, without consequences, is weaker evidence.
         let hour = incident.span.0 - 3600.0..incident.span.0;
         let is_before = |it: &Note| {
             it.role() == Some(Role::Fault) && it.at.is_some_and(|at| hour.contains(&at.0))

@@ -1,4 +1,7 @@
-//! Recognises the content of a text.
+//! Splits a text into sections, and recognises what each one is: a log, or the output of a tool.
+//!
+//! Users often paste several of these into one file, with shell prompts in between. The `Reader` goes through a file line by line, and
+//! collects the results in an [`Input`], which the module `host` then groups by host.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -6,7 +9,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::event::{Change, LogEvent};
+use super::event::{LogEvent, RingChange};
 use super::line::Line;
 pub use super::line::Place;
 use super::notes::Notes;
@@ -15,17 +18,18 @@ use super::service::{Service, State};
 use super::time::Moment;
 use super::tools::{self, Daemon, Links, Quorum, Resources};
 
-/// If there are more events, the older half of those of the last file is dropped.
+/// The maximum number of events that are kept. Beyond it, half of them are dropped, beginning with the oldest of the current file.
 const ENTRIES_MAX: usize = 400_000;
 
-/// A text with at most this many lines was picked by its reader, so any warning in it matters.
+/// A text with at most this many lines is assumed to be an excerpt that the user has picked, so any warning in it matters.
 const CHOSEN_MAX: usize = 60;
 
-/// The most copies that are made of a line that syslog has folded.
+/// The maximum number of copies that are made for a `message repeated N times` line of syslog.
 const COPIES_MAX: usize = 50;
 
-/// Part of corosync's message, and its exit status, if another one runs on the host.
+/// Part of corosync's error message if another corosync already runs on the host.
 pub const RUNS_ALREADY: &str = "already running";
+/// corosync's exit status in that case.
 const RUNS_ALREADY_STATUS: u8 = 18;
 
 /// Part of corosync's messages if /dev/shm or the disk is full.
@@ -34,52 +38,66 @@ pub const NO_SPACE: &str = "No space left on device";
 /// corosync notices within this many seconds of its start that another one runs.
 const START_MAX: f64 = 5.0;
 
-/// A message of a log.
+/// A recognised message of a log.
 #[derive(Clone, Debug)]
 pub struct Entry {
+    /// The message's time, if the line has one.
     pub at: Option<Moment>,
+    /// The file and line of the message.
     pub place: Place,
+    /// What the message means.
     pub event: LogEvent,
 }
 
-/// The content of one piece of a file.
+/// The parsed content of one [`Section`].
 #[derive(Clone, Debug)]
 pub enum Content {
+    /// Consecutive log messages of one host.
     Log(Vec<Entry>),
+    /// The output of `corosync-quorumtool` or `pvecm status`.
     Quorum(Quorum),
+    /// The output of `corosync-cfgtool`.
     Links(Links),
+    /// The output of `crm_mon` or `pcs status`.
     Resources(Resources),
+    /// The output of `corosync-cmapctl`, as keys and values.
     Settings(BTreeMap<String, String>),
-    /// Hardware addresses of the host, and of its neighbours.
+    /// The output of `ip link` or `ip neigh`.
     Hardware {
+        /// The hardware addresses of the host's own interfaces.
         own: BTreeSet<String>,
+        /// The hardware addresses of its neighbours, by IP address.
         others: BTreeMap<String, String>,
     },
     /// A tool finds no daemon on this host.
     Missing(Daemon),
 }
 
-/// A piece of a file, from one host.
+/// A part of a file that comes from one host and one source.
 #[derive(Clone, Debug)]
-pub struct Piece {
+pub struct Section {
+    /// The file and the first line of the section.
     pub place: Place,
-    /// The host's name, if the piece or a prompt before it has it.
+    /// The host's name, if the section or a prompt before it has it.
     pub host: Option<String>,
+    /// What the section says.
     pub content: Content,
 }
 
 /// Everything that was read.
 #[derive(Debug, Default)]
 pub struct Input {
-    /// Paths for display; those in an archive begin with its name.
+    /// The paths of all files, for display. The path of a file in an archive begins with the archive's.
     pub files: Vec<PathBuf>,
-    pub pieces: Vec<Piece>,
+    /// The sections of all files, in the order in which they were read.
+    pub sections: Vec<Section>,
+    /// The notable log lines that aren't events of the ring.
     pub notes: Notes,
-    /// The number of events in the pieces.
+    /// The number of events in all sections.
     count: usize,
-    /// Older events were dropped.
+    /// True if older events were dropped because there were more than `ENTRIES_MAX`.
     pub is_shortened: bool,
-    /// The width at which the lines of a log were cut off.
+    /// The width in characters to which the lines of a log were truncated, if they were.
     pub cut: Option<usize>,
     /// Packet captures, which aren't read here.
     pub captures: Vec<PathBuf>,
@@ -88,7 +106,7 @@ pub struct Input {
 impl Input {
     /// Returns true if nothing was recognised.
     pub fn is_empty(&self) -> bool {
-        self.pieces.is_empty() && self.notes.is_empty()
+        self.sections.is_empty() && self.notes.is_empty()
     }
 
     /// Reads a text; unrecognised lines are ignored.
@@ -104,7 +122,7 @@ impl Input {
         reader.finish();
     }
 
-    /// Begins a file.
+    /// Registers a file, and returns the reader for its lines.
     pub(crate) fn reader(&mut self, path: PathBuf) -> Reader<'_> {
         let shown = path.to_string_lossy();
         self.files.push(if shown.contains(char::is_control) {
@@ -114,7 +132,7 @@ impl Input {
         });
         Reader {
             file: self.files.len() - 1,
-            first: self.pieces.len(),
+            first: self.sections.len(),
             input: self,
             host: None,
             is_open: false,
@@ -123,12 +141,12 @@ impl Input {
             service: Service::default(),
             ended: None,
             clock: None,
-            change: Change::default(),
+            change: RingChange::default(),
         }
     }
 }
 
-/// Removes the start of a second daemon, which the running one made impossible: that one goes on.
+/// Removes the start of a second daemon that exited because another one was running. The running daemon's state still applies.
 fn drop_last_start(entries: &mut Vec<Entry>, refused: Option<Moment>) {
     let is_it = |entry: &Entry| {
         let took = refused.zip(entry.at).map(|(refused, at)| refused.since(at));
@@ -141,22 +159,27 @@ fn drop_last_start(entries: &mut Vec<Entry>, refused: Option<Moment>) {
 
 /// Reads one file, line by line.
 pub(crate) struct Reader<'a> {
+    /// Receives the sections.
     input: &'a mut Input,
+    /// The file's index in [`Input::files`].
     file: usize,
-    /// The index of the file's first piece.
+    /// The index of the file's first section in [`Input::sections`].
     first: usize,
+    /// True if the file is so short that it counts as an excerpt picked by the user.
     is_chosen: bool,
-    /// The time of the last line.
+    /// The time of the last line that had one.
     clock: Option<Moment>,
-    change: Change,
+    /// Combines ringwright's lines about a new ring.
+    change: RingChange,
     /// The host named by the last prompt.
     host: Option<String>,
-    /// The last piece continues.
+    /// True if the next line may continue the last section.
     is_open: bool,
-    /// The width at which the lines were cut off.
+    /// The width in characters to which the lines were truncated, if they were.
     cut: Option<usize>,
+    /// Parses the head of `systemctl status`.
     service: Service,
-    /// How the service ended. The next message of the log names the host.
+    /// How the service ended, according to `systemctl status`. It is kept until the next log message, which names the host.
     ended: Option<(Place, Option<Moment>, LogEvent)>,
 }
 
@@ -173,11 +196,13 @@ impl Reader<'_> {
         }
     }
 
+    /// Ends the file.
     pub(crate) fn finish(mut self) {
         self.add_end(None);
-        // A text is turned before it is read, which a large log can't be.
-        for piece in &mut self.input.pieces[self.first..] {
-            if let Content::Log(entries) = &mut piece.content
+        // A small text with the newest line first is reversed before it is parsed. A large log is streamed, so its events are reversed
+        // here.
+        for section in &mut self.input.sections[self.first..] {
+            if let Content::Log(entries) = &mut section.content
                 && entries.len() > CHOSEN_MAX
                 && entries[0].at > entries[entries.len() - 1].at
                 && entries.is_sorted_by(|one, next| one.at >= next.at)
@@ -187,11 +212,12 @@ impl Reader<'_> {
         }
     }
 
+    /// Drops half of the events, the oldest of the current file first.
     fn shorten(&mut self) {
         let mut excess = ENTRIES_MAX / 2;
-        let (earlier, own) = self.input.pieces.split_at_mut(self.first);
-        for piece in own.iter_mut().chain(earlier) {
-            if let Content::Log(entries) = &mut piece.content {
+        let (earlier, own) = self.input.sections.split_at_mut(self.first);
+        for section in own.iter_mut().chain(earlier) {
+            if let Content::Log(entries) = &mut section.content {
                 excess -= entries.drain(..excess.min(entries.len())).len();
                 entries.shrink_to_fit();
             }
@@ -199,6 +225,7 @@ impl Reader<'_> {
         (self.input.count, self.input.is_shortened) = (ENTRIES_MAX / 2, true);
     }
 
+    /// Handles one line: it begins a new section, continues the last one, or is a log message.
     fn line(&mut self, place: Place, line: &str) {
         if line.starts_with('#') && prompt(line).is_none() {
             return;
@@ -225,7 +252,7 @@ impl Reader<'_> {
         // `Local node ID` begins the output of cfgtool, and follows its first line in 2.x.
         let in_links = self.is_open
             && matches!(self.last(), Some(Content::Links(links)) if links.node.is_none());
-        // The second half may have been copied alone.
+        // The user may have copied only the second half of quorumtool's output.
         let is_second_half = line.trim() == "Votequorum information"
             && !matches!(self.last(), Some(Content::Quorum(quorum)) if quorum.expected == 0);
         if is_second_half
@@ -249,7 +276,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Reads a line that can be interpreted by itself.
+    /// Handles a line that makes sense by itself: a setting, a hardware address or a log message. Returns false if it is none of these.
     fn one_line(&mut self, place: Place, line: &str) -> bool {
         if let Some((key, value)) = tools::setting(line) {
             if !matches!(self.last(), Some(Content::Settings(_))) {
@@ -284,7 +311,7 @@ impl Reader<'_> {
         let is_event = events
             .iter()
             .any(|it| !matches!(it, LogEvent::Error(_) | LogEvent::Message(_)));
-        // The output of tools has words of logs.
+        // Lines inside a tool's output can contain words like "failed", and must not be noted as warnings.
         if is_log || !self.is_open || matches!(self.last(), Some(Content::Log(_))) {
             let named = Line {
                 host: parsed.host.or(self.host.as_deref()),
@@ -298,9 +325,9 @@ impl Reader<'_> {
             return false;
         }
         self.add_end(parsed.host);
-        let is_cut = self.cut.is_some_and(|width| line.chars().count() >= width);
+        let is_truncated = self.cut.is_some_and(|width| line.chars().count() >= width);
         for event in events {
-            let event = if is_cut {
+            let event = if is_truncated {
                 self.whole(event)
             } else {
                 Some(event)
@@ -324,7 +351,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Corrects the event of a line that was cut off; `None` if it can't be known.
+    /// Corrects the event of a truncated line, whose lists of nodes may be incomplete. Returns `None` if nothing reliable is left.
     fn whole(&mut self, event: LogEvent) -> Option<LogEvent> {
         match event {
             LogEvent::Ring { id, .. } => self.cut_ring(id),
@@ -334,7 +361,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Returns a ring whose changes were cut off: since corosync 3.1, the lists of members before it show them.
+    /// Reconstructs a ring whose line was truncated. Since corosync 3.1, the two lists of members before it show who joined and left.
     fn cut_ring(&mut self, id: String) -> Option<LogEvent> {
         let Some(Content::Log(entries)) = self.last() else {
             return None;
@@ -354,17 +381,18 @@ impl Reader<'_> {
         })
     }
 
+    /// Appends an event to the log of the line's host, in a new section if necessary.
     fn entry(&mut self, place: Place, line: &Line<'_>, event: LogEvent) {
         let host = line.host.map(str::to_owned).or_else(|| self.host.clone());
         let is_same =
             self.is_open
-                && self.input.pieces.last().is_some_and(|last| {
+                && self.input.sections.last().is_some_and(|last| {
                     last.host == host && matches!(last.content, Content::Log(_))
                 });
         if !is_same {
             self.start(place, Content::Log(Vec::new()));
-            if let Some(piece) = self.input.pieces.last_mut() {
-                piece.host = host;
+            if let Some(section) = self.input.sections.last_mut() {
+                section.host = host;
             }
         }
         self.input.count += 1;
@@ -386,9 +414,10 @@ impl Reader<'_> {
         }
     }
 
+    /// Begins a new section.
     fn start(&mut self, place: Place, content: Content) {
         let host = self.host.clone();
-        self.input.pieces.push(Piece {
+        self.input.sections.push(Section {
             place,
             host,
             content,
@@ -396,9 +425,10 @@ impl Reader<'_> {
         self.is_open = true;
     }
 
+    /// Returns the content of the last section, if it can be continued.
     fn last(&mut self) -> Option<&mut Content> {
-        let last = self.input.pieces.last_mut().filter(|_| self.is_open);
-        last.map(|piece| &mut piece.content)
+        let last = self.input.sections.last_mut().filter(|_| self.is_open);
+        last.map(|section| &mut section.content)
     }
 }
 
@@ -443,9 +473,9 @@ mod tests {
                     Dec 20 08:00:00 n2 corosync[1]:  [TOTEM ] A processor failed, forming new configuration.\n";
         input.text("all.txt".into(), text);
         let kinds: Vec<_> = input
-            .pieces
+            .sections
             .iter()
-            .map(|piece| (piece.host.as_deref(), &piece.content))
+            .map(|section| (section.host.as_deref(), &section.content))
             .collect();
         assert!(matches!(kinds[0], (Some("n1"), Content::Quorum(quorum)) if quorum.quorate));
         assert!(matches!(
@@ -453,6 +483,6 @@ mod tests {
             (Some("n3"), Content::Missing(Daemon::Corosync))
         ));
         assert!(matches!(kinds[2], (Some("n2"), Content::Log(entries)) if entries.len() == 1));
-        assert_eq!(input.pieces[2].place, Place { file: 0, line: 9 });
+        assert_eq!(input.sections[2].place, Place { file: 0, line: 9 });
     }
 }

@@ -1,32 +1,46 @@
-//! What lines mean, also those of the programs around corosync. They are listed in `known.txt`.
+//! A catalogue of log lines and their meanings, also for the programs around corosync, such as the kernel and Pacemaker.
+//!
+//! The catalogue is the data file `known.txt`. [`Known::of`] looks a line up in it, and the module `notes` keeps the results.
 
 use std::sync::{LazyLock, OnceLock};
 
 use regex::bytes::{Regex, RegexBuilder, RegexSet, RegexSetBuilder};
 use serde::Serialize;
 
-/// What a line has to do with trouble in a ring. `known.txt` describes each.
+/// How a kind of line relates to a problem of the ring. Each entry of `known.txt` names one role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
+    /// It disturbs the ring by itself.
     Fault,
+    /// A host is reset or fenced.
     End,
+    /// It may disturb the ring.
     Suspect,
+    /// It follows from a problem in the ring.
     Effect,
+    /// It matters if it is repeated, or together with other lines.
     Warning,
+    /// It ends a `Fault` that has the same subject.
     Repair,
+    /// It has no bearing on the ring.
     Harmless,
 }
 
-/// A kind of line.
+/// One entry of the catalogue: a kind of line, and what to tell the user about it.
 #[derive(Debug)]
 pub struct Known {
+    /// How the line relates to a problem of the ring.
     pub role: Role,
+    /// The regular expression that matches the line. Its first group that matches is the line's subject.
     pattern: &'static str,
+    /// `pattern`, compiled when it is first needed.
     regex: OnceLock<Regex>,
-    /// `HOST` and `$1` are filled in by [`Known::fill`].
+    /// What the line means. [`Known::fill`] replaces `HOST` and `$1` in this and the next two texts.
     pub meaning: &'static str,
+    /// A command that confirms the meaning; may be empty.
     pub check: &'static str,
+    /// What to do about it; may be empty.
     pub remedy: &'static str,
 }
 
@@ -70,12 +84,13 @@ static PATTERNS: LazyLock<RegexSet> = LazyLock::new(|| {
 });
 
 impl Known {
-    /// Returns the kind of a line.
+    /// Returns the first entry of the catalogue that matches a line.
     pub fn of(line: &str) -> Option<&'static Self> {
         Some(&ALL[PATTERNS.matches(line.as_bytes()).iter().next()?])
     }
 
-    /// Returns what such a line is about: an interface, an address, a node. It is safe to paste into a command.
+    /// Returns the subject of a matching line, such as an interface, an address or a node. Only harmless characters are kept, so that it is
+    /// safe to paste into a shell command.
     pub(crate) fn subject(&self, line: &str) -> String {
         let build = || {
             RegexBuilder::new(self.pattern)
@@ -95,6 +110,7 @@ impl Known {
             .collect()
     }
 
+    /// Replaces the placeholders `HOST` and `$1` in a text of the catalogue.
     pub fn fill(text: &str, host: &str, subject: &str) -> String {
         text.replace("HOST", host).replace("$1", subject)
     }

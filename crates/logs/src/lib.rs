@@ -1,15 +1,17 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! This crate reads logs and the output of corosync's and Pacemaker's tools.
+//! This crate parses the evidence that users give to `ringwright explain`: logs, and the output of corosync's and Pacemaker's tools. It
+//! finds out what happened; the crate `ringwright-explain` then looks for the cause.
 //!
-//! ```text
-//! files ─ stream ─ input ─ host ─ case ─ incident
-//! ```
+//! The evidence passes through these stages:
 //!
-//! [`input`] recognises lines in any file; [`host`] groups them by host, `names` removes names shared by several hosts, and `merge`
-//! corrects clocks;
-//! [`case`] determines which nodes were lost; [`incident`] cuts months into parts; [`facts`] lists what answers rest on, and [`story`]
-//! what came before and after, with the help of [`known`].
+//! 1. [`read`] opens files, directories and archives, and [`input`] recognises the lines in them.
+//! 2. [`host`] groups the lines by the host that they are about, and corrects differences between the hosts' clocks.
+//! 3. [`case`] combines all hosts, and determines which nodes were lost.
+//! 4. [`incident`] divides a long log into separate incidents.
+//!
+//! For the report, [`facts`] lists the lines that an answer rests on, and [`story`] tells what came before and after, with the help of
+//! the catalogue of log lines in [`known`].
 
 #![expect(
     missing_docs,

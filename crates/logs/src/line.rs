@@ -1,4 +1,5 @@
-//! Lines of logs, as corosync, syslog, the journal and Pacemaker write them.
+//! Splits a log line into its time, host, program and message. It knows the formats of corosync, ringwright, syslog, the journal and
+//! Pacemaker. The module `event` then interprets the message.
 
 use std::sync::LazyLock;
 
@@ -6,7 +7,7 @@ use regex::Regex;
 
 use super::time::Moment;
 
-/// The subsystem of a corosync message, and its place in the source.
+/// Matches the subsystem tag of a corosync message, such as `[TOTEM ]`, and the source location that may follow it.
 static COROSYNC: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"\[(?:MAIN|SERV|TOTEM|KNET|QUORUM|VOTEQ|CFG|CMAP|SYNC|SYNCV2|CPG|QB|WD|MON|CONFDB|TIMER|IPC|pcmk) *\] ?(?:\w+\.c:\d+ )?")
         .expect("a valid expression")
@@ -35,20 +36,24 @@ pub static REFUSED: LazyLock<Regex> = LazyLock::new(|| {
         .expect("a valid expression")
 });
 
+/// The levels of syslog, most severe first.
 const LEVELS: [&str; 9] = [
     "emerg", "alert", "crit", "error", "warning", "notice", "info", "debug", "trace",
 ];
 
-/// A line of a file.
+/// The position of a line in the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
+    /// The file's index in [`Input::files`](crate::Input::files).
     pub file: usize,
+    /// The line number, from 1.
     pub line: usize,
 }
 
-/// A line of a log.
+/// A log line, split into its parts.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Line<'a> {
+    /// The line's time, if it has one.
     pub at: Option<Moment>,
     /// The host's name, if the line has it.
     pub host: Option<&'a str>,
@@ -56,9 +61,9 @@ pub struct Line<'a> {
     pub program: &'a str,
     /// The message alone.
     pub text: &'a str,
-    /// The level is error or above.
+    /// True if the level is error or worse.
     pub is_error: bool,
-    /// A message of corosync's main program without a level, as in syslog.
+    /// True for a message of corosync's `MAIN` subsystem without a level, as syslog writes it. It may be an error.
     pub is_plain: bool,
 }
 
@@ -90,7 +95,7 @@ impl<'a> Line<'a> {
             parsed.is_plain = rest[head.len()..].starts_with("[MAIN");
             parsed.head(head);
         } else if REFUSED.is_match(rest) {
-            // On standard error.
+            // corosync prints these errors to standard error, without any prefix.
             parsed.program = "corosync";
         } else if at.is_some()
             && let Some(found) = SYSLOG.captures(rest).or_else(|| PACEMAKER.captures(rest))

@@ -1,4 +1,7 @@
-//! Merges logs whose clocks differ, or that hold the same messages.
+//! Merges logs whose clocks differ, or that contain the same messages.
+//!
+//! All members log a new ring at nearly the same moment, so the ring ids give the offset between two clocks. The module `host` uses that
+//! both across hosts and across the several logs of one host.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -6,7 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::event::LogEvent;
 use super::input::Entry;
 
-/// Copies of a message may differ by this many seconds, as not every log has fractions.
+/// The times of two copies of a message may differ by this many seconds, because not every log has fractions of a second.
 const COPY: f64 = 1.0;
 
 /// Clocks that differ by fewer seconds are left alone.
@@ -16,7 +19,7 @@ fn at(entry: &Entry) -> f64 {
     entry.at.unwrap_or_default().0
 }
 
-/// When rings were formed, by their ids: at the same time on all members.
+/// The time in seconds at which each ring was formed, by ring id.
 #[derive(Default)]
 pub(crate) struct Rings(BTreeMap<String, f64>);
 
@@ -29,7 +32,7 @@ impl Rings {
         self.0.extend(rings);
     }
 
-    /// Returns the seconds by which the clock of a log is behind; `None` if it has none of these rings.
+    /// Returns the seconds by which the clock of a log is behind these times. Returns `None` if the log has none of these rings.
     pub(crate) fn offset(&self, log: &[Entry]) -> Option<f64> {
         let mut other = Self::default();
         other.add(log);
@@ -82,7 +85,8 @@ pub(crate) fn united(log: Vec<Entry>) -> Vec<Entry> {
     all
 }
 
-/// Joins the parts of a log whose clock was set back. Elsewhere, a part that begins earlier is a copy or an older log.
+/// Joins the parts of a log whose clock was set back in between. Any other part that begins earlier is a copy or an older log, and stays
+/// separate.
 fn continued(parts: Vec<Vec<Entry>>) -> Vec<Vec<Entry>> {
     let mut whole: Vec<Vec<Entry>> = Vec::new();
     for mut part in parts {
@@ -98,7 +102,7 @@ fn continued(parts: Vec<Vec<Entry>>) -> Vec<Vec<Entry>> {
     whole
 }
 
-/// Returns true if a part has later rings of the same file: their numbers only grow.
+/// Returns true if `part` is from the same file as `before` and has later rings. Ring numbers only grow, whatever the clock does.
 fn is_continued(before: &[Entry], part: &[Entry]) -> bool {
     let is_one_file =
         before.last().map(|last| last.place.file) == part.first().map(|first| first.place.file);

@@ -1,10 +1,12 @@
-//! Removes names shared by several hosts: cloned machines and containers may all be called `vm`.
+//! Detects host names that several machines share: clones and containers may all be called `vm` or `localhost`.
+//!
+//! Such a name is removed from the input, so that the module `host` doesn't merge the logs of different machines.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::event::LogEvent;
-use super::input::{Content, Entry, Input, Piece};
+use super::input::{Content, Entry, Input, Section};
 use super::signs::{id_in_log, own_id, own_part};
 use super::time::Moment;
 
@@ -12,21 +14,24 @@ use super::time::Moment;
 struct Writer<'a> {
     /// Ids of the host according to its own tools, or else its log.
     ids: BTreeSet<u32>,
+    /// The own addresses on link 0 that the file's log shows.
     addresses: BTreeSet<&'a str>,
-    /// corosync's messages, by second.
+    /// corosync's events as text, each with its time in whole seconds.
     messages: BTreeSet<(i64, String)>,
-    /// The part of the path that may be a host's name.
+    /// The part of the file's path that may be a host's name, and how many parts follow it.
     part: Option<(usize, &'a str)>,
 }
 
 impl<'a> Writer<'a> {
-    fn new(pieces: &[&'a Piece], path: &'a Path) -> Self {
-        let logs = pieces.iter().filter_map(|piece| match &piece.content {
-            Content::Log(entries) => Some(entries),
-            _ => None,
-        });
+    fn new(sections: &[&'a Section], path: &'a Path) -> Self {
+        let logs = sections
+            .iter()
+            .filter_map(|section| match &section.content {
+                Content::Log(entries) => Some(entries),
+                _ => None,
+            });
         let log: Vec<&Entry> = logs.flatten().collect();
-        let mut ids = own_ids(pieces);
+        let mut ids = own_ids(sections);
         if ids.is_empty() {
             ids.extend(id_in_log(log.iter().copied()));
         }
@@ -59,7 +64,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Returns true if it has a message that the other one lacks, within the period that both cover.
+    /// Returns true if this file has a message that `other` lacks, within the period that `other` covers.
     fn has_more_messages(&self, other: &Self) -> bool {
         // One log may lack fractions of a second.
         let is_there = |at: i64, text: &String| {
@@ -88,7 +93,8 @@ impl<'a> Writer<'a> {
         if are_disjoint(&self.ids, &other.ids) || are_disjoint(&self.addresses, &other.addresses) {
             return true;
         }
-        // A host's journal has fewer messages than corosync's own log; so has a node that noticed less.
+        // One file with fewer messages proves nothing, because a host's journal has fewer than corosync's own log. Each must have a message
+        // that the other lacks.
         let is_other_path = || {
             let parts = self.part.zip(other.part);
             parts.is_some_and(|((after, one), (others, other))| after == others && one != other)
@@ -112,26 +118,29 @@ fn second(at: Moment) -> i64 {
 }
 
 /// Returns the ids of the hosts on which tools ran.
-fn own_ids(pieces: &[&Piece]) -> BTreeSet<u32> {
-    pieces.iter().filter_map(|piece| own_id(piece)).collect()
+fn own_ids(sections: &[&Section]) -> BTreeSet<u32> {
+    sections
+        .iter()
+        .filter_map(|section| own_id(section))
+        .collect()
 }
 
 /// Removes names shared by several hosts.
 pub(crate) fn drop_shared(input: &mut Input) {
-    let mut all: BTreeMap<&str, BTreeMap<usize, Vec<&Piece>>> = BTreeMap::new();
-    for piece in &input.pieces {
-        if let Some(name) = &piece.host {
+    let mut all: BTreeMap<&str, BTreeMap<usize, Vec<&Section>>> = BTreeMap::new();
+    for section in &input.sections {
+        if let Some(name) = &section.host {
             let files = all.entry(name).or_default();
-            files.entry(piece.place.file).or_default().push(piece);
+            files.entry(section.place.file).or_default().push(section);
         }
     }
-    let is_shared = |files: &BTreeMap<usize, Vec<&Piece>>| {
+    let is_shared = |files: &BTreeMap<usize, Vec<&Section>>| {
         if files.len() == 1 {
-            return files.values().any(|pieces| own_ids(pieces).len() > 1);
+            return files.values().any(|sections| own_ids(sections).len() > 1);
         }
         let writers = files
             .iter()
-            .map(|(file, pieces)| Writer::new(pieces, &input.files[*file]));
+            .map(|(file, sections)| Writer::new(sections, &input.files[*file]));
         let writers: Vec<Writer<'_>> = writers.collect();
         let mut pairs = writers
             .iter()
@@ -144,9 +153,9 @@ pub(crate) fn drop_shared(input: &mut Input) {
         .filter(|(_, files)| is_shared(files))
         .map(|(name, _)| (*name).to_owned());
     let shared: BTreeSet<String> = shared.collect();
-    for piece in &mut input.pieces {
+    for section in &mut input.sections {
         // Every host may be called `localhost`.
-        piece
+        section
             .host
             .take_if(|name| name.starts_with("localhost") || shared.contains(name));
     }

@@ -1,4 +1,5 @@
-//! Known lines that aren't events of the ring, and warnings that nothing knows.
+//! Collects the log lines that aren't events of the ring but may still matter: those in the [catalogue](crate::known), and unknown
+//! warnings. The rules look here for causes outside corosync, such as a hanging network card.
 
 use std::collections::BTreeMap;
 
@@ -6,13 +7,13 @@ use super::known::{Known, Role, is_alarming};
 use super::line::{Line, Place};
 use super::time::Moment;
 
-/// If there are more lines with a time of their own, the older half is dropped.
+/// The maximum number of [`Notes::timed`]. Beyond it, the older half is dropped.
 const TIMED_MAX: usize = 100_000;
 
 /// Characters that are kept of an unknown warning.
 const TEXT_MAX: usize = 160;
 
-/// Starts of the names of programs whose unknown warnings matter in a whole journal, too.
+/// The prefixes of the names of the cluster's programs. Their unknown warnings are kept even from a long journal.
 const OF_THE_CLUSTER: [&str; 7] = [
     "corosync",
     "ringwright",
@@ -23,13 +24,16 @@ const OF_THE_CLUSTER: [&str; 7] = [
     "dlm",
 ];
 
-/// One such line.
+/// A log line that is in the catalogue, or an unknown warning.
 #[derive(Clone, Debug)]
 pub struct Note {
+    /// The line's time, if it has one.
     pub at: Option<Moment>,
+    /// The line's file and number.
     pub place: Place,
+    /// The host that logged it, if known.
     pub host: Option<String>,
-    /// `None` for an unknown warning.
+    /// Its entry in the catalogue; `None` for an unknown warning.
     pub known: Option<&'static Known>,
     /// The subject of a known line, or the text of an unknown one.
     pub text: String,
@@ -41,14 +45,17 @@ impl Note {
     }
 }
 
+/// All notes of the input.
 #[derive(Clone, Debug, Default)]
 pub struct Notes {
+    /// The lines whose time matters, in the order in which they were read.
     pub timed: Vec<Note>,
-    /// Lines that only need explaining: the first of each meaning, and their number.
+    /// The warnings and harmless lines, which only need explaining. For each meaning, this has the first line and the number of lines.
     pub common: BTreeMap<&'static str, (Note, usize)>,
 }
 
 impl Notes {
+    /// Returns true if no note has anything to do with a cluster.
     pub fn is_empty(&self) -> bool {
         self.common.is_empty()
             && self.timed.iter().all(|it| {
@@ -56,7 +63,8 @@ impl Notes {
             })
     }
 
-    /// Notes a line. `is_event` says that it was understood as an event; `is_chosen` that a reader has picked it from a log.
+    /// Keeps a line if it is in the catalogue, or is a warning that matters. `is_event` means that the line was already understood as an
+    /// event, and `is_chosen` that it is from a short excerpt.
     pub fn add(
         &mut self,
         place: Place,

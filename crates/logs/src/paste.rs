@@ -1,4 +1,5 @@
-//! Reverts changes by mail programs and forums: quotes, indentation, colours, and wrapped lines.
+//! Repairs text that was pasted into a mail or a forum post. It removes quote marks, indentation and colour codes, joins wrapped lines, and
+//! detects truncated ones. The module `input` applies this to small files before it parses them.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -10,11 +11,11 @@ use super::line::Line;
 use super::time::Moment;
 use super::tools::pattern;
 
-/// Maximum width of wrapped text; longer lines are whole.
+/// The maximum width to which a program is assumed to wrap or truncate lines. A text with a longer line is taken to be intact.
 const WIDTH_MAX: usize = 130;
 
-/// Minimum number of lines of maximum length that indicate truncation, and of different messages in them: those of one message may be
-/// equally long by themselves.
+/// A log counts as truncated if it has at least this many lines of the maximum length, with at least this many different messages among
+/// them. Repetitions of one message are equally long anyway.
 const CUT_MIN: (usize, usize) = (5, 2);
 
 /// Returns the original lines, each with its first line number in the text.
@@ -50,7 +51,7 @@ fn is_reversed(lines: &[(usize, Cow<'_, str>)]) -> bool {
         .clone()
         .filter_map(|(_, line)| Some(Moment::parse(line)?.0));
     let times: Vec<Moment> = times.collect();
-    // The output of tools has another order.
+    // A text with many lines without a time is a tool's output, and must not be reversed.
     let is_log = times.len() * 10 >= texts.count() * 9;
     let falls = times.windows(2).filter(|pair| pair[1] < pair[0]).count();
     is_log && falls > 0 && times.is_sorted_by(|one, other| one >= other)
@@ -67,8 +68,8 @@ pub(crate) fn cut(lines: &[(usize, Cow<'_, str>)]) -> Option<usize> {
         words.collect::<String>()
     };
     let messages: BTreeSet<String> = full.clone().map(|(_, line)| message(line)).collect();
-    let is_cut = full.count() >= CUT_MIN.0 && messages.len() >= CUT_MIN.1;
-    (width <= WIDTH_MAX && is_cut).then_some(width)
+    let is_truncated = full.count() >= CUT_MIN.0 && messages.len() >= CUT_MIN.1;
+    (width <= WIDTH_MAX && is_truncated).then_some(width)
 }
 
 /// Converts a line of `journalctl -o json` to the format of syslog.
@@ -81,7 +82,7 @@ fn from_json(line: &str) -> Option<String> {
     Some(format!("{at} {host} {program}[1]: {}", text("MESSAGE")?))
 }
 
-/// Replaces what would control a terminal, or change the direction of its text.
+/// Replaces the characters that would control a terminal, or change the direction of its text, by spaces.
 pub(crate) fn printable(text: &str) -> Cow<'_, str> {
     let is_unsafe = |it: char| {
         it.is_control() && it != '\t'
@@ -94,7 +95,7 @@ pub(crate) fn printable(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Returns the number and the original of syslog's `message repeated 27 times: [ … ]`.
+/// Returns the count and the original line for syslog's `message repeated 27 times: [ … ]`.
 pub(crate) fn unfolded(line: &str) -> Option<(usize, String)> {
     let (head, rest) = line.split_once("message repeated ")?;
     let (count, message) = rest.split_once(" times: [")?;
@@ -137,7 +138,7 @@ fn joined(lines: Vec<(usize, Cow<'_, str>)>) -> Vec<(usize, Cow<'_, str>)> {
     let breaks = lines
         .windows(2)
         .filter(|two| is_broken(&two[0].1, &two[1].1));
-    // Words are cut, too, if every broken line has the same length.
+    // If every broken line has the full width, the text was cut in the middle of words, and no space must be inserted.
     let cuts_words =
         breaks.clone().count() > 1 && breaks.clone().all(|two| len(&two[0].1) == width);
     let mut whole: Vec<(usize, Cow<'_, str>)> = Vec::new();
@@ -174,8 +175,8 @@ pub(crate) fn opens_section(line: &str) -> bool {
         .is_some_and(|(name, _)| ringwright_config::is_section(name.trim()))
 }
 
-/// Extracts a corosync.conf from a text with other content, such as a forum post. Returns it, and the rest with empty lines in its
-/// place; `None` if there is no whole one, or nothing else.
+/// Extracts a corosync.conf from a text with other content, such as a forum post. Returns the file and the rest, each with empty lines in
+/// place of the other so that line numbers stay valid. Returns `None` if the file is incomplete, or if there is no other content.
 pub(crate) fn configuration(text: &str) -> Option<(String, String)> {
     let (mut inside, mut rest, mut depth) = (String::new(), String::new(), 0_usize);
     for line in text.lines() {

@@ -1,15 +1,18 @@
-//! Errors of corosync-qdevice 3.0 that have another cause than an unreachable server.
+//! The errors of corosync-qdevice 3.0 other than an unreachable server, each with advice. The module `event` recognises them in logs, and
+//! `ringwright-explain` prints the advice.
 
 use super::line::Line;
 
-/// An error and its advice. `{}` is the node's name.
+/// An error of corosync-qdevice, and the advice for it. In the texts, `{}` stands for the node's name.
 #[derive(Debug, PartialEq)]
 pub struct DeviceError {
-    /// Parts of the messages that mean it.
+    /// Parts of the log messages that indicate this error.
     words: &'static [&'static str],
     /// Completes "The quorum device fails on n1: ".
     pub cause: &'static str,
+    /// A command that confirms the cause.
     pub check: &'static str,
+    /// What to do about it.
     pub remedy: &'static str,
 }
 
@@ -90,7 +93,7 @@ static ERRORS: [DeviceError; 10] = [
 ];
 
 impl DeviceError {
-    /// Returns the error in a line. In the foreground, the daemon doesn't name itself.
+    /// Returns the error that a line reports. The line may lack a program name, because the daemon doesn't print one in the foreground.
     pub fn parse(line: &Line<'_>) -> Option<&'static Self> {
         if !matches!(line.program, "" | "corosync-qdevice") {
             return None;

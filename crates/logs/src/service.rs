@@ -1,4 +1,5 @@
-//! The head of `systemctl status corosync`: whether the service runs, and how it ended.
+//! Parses the head of `systemctl status corosync`, which shows whether the service runs and how it ended. The module `input` turns the
+//! result into a log event.
 
 use std::sync::LazyLock;
 
@@ -11,22 +12,25 @@ use super::tools::pattern;
 /// The state of the service, if it doesn't run.
 #[derive(Debug, PartialEq)]
 pub(crate) enum State {
-    /// It has not been started since the host's start.
+    /// The service hasn't been started since the host booted.
     Off,
+    /// The service has ended, at this time and in this way.
     Ended(Option<Moment>, LogEvent),
 }
 
-/// Reads the head line by line.
+/// A line-by-line parser for the head of `systemctl status`.
 #[derive(Debug, Default)]
 pub(crate) struct Service {
-    /// The lines are about corosync.
+    /// True while the lines are about corosync or ringwright, and not about another unit.
     is_ours: bool,
-    /// It failed at this time; the next lines tell how.
+    /// True if the `Active` line has reported a failure. A later line tells how the process ended.
     has_failed: bool,
+    /// The time of that failure.
     since: Option<Moment>,
 }
 
 impl Service {
+    /// Handles a line, and returns the state of the service once it is known.
     pub(crate) fn read(&mut self, line: &str) -> Option<State> {
         static UNIT: LazyLock<Regex> = LazyLock::new(|| {
             pattern(r"^(?:\S )?\s*([\w@.-]+)\.(?:service|socket|timer|target)(?: - |$)")

@@ -1,10 +1,11 @@
-//! Identifies the host that wrote a file, by its path and by ids in logs and in the output of tools.
+//! Heuristics for which host wrote a file: from its path, and from the node ids in a log or a tool's output. The modules `host` and `names`
+//! use them.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::event::LogEvent;
-use super::input::{Content, Entry, Piece};
+use super::input::{Content, Entry, Section};
 
 /// Common names of files and directories that are not host names.
 const COMMON: [&str; 18] = [
@@ -28,7 +29,8 @@ const COMMON: [&str; 18] = [
     "status",
 ];
 
-/// Derives the node's id from its log: a ring of one is the node itself, and other messages never name it.
+/// Infers a node's id from its own log. A ring with one member is the node itself. Otherwise, it is the only node that is always a member,
+/// and never named as a peer.
 pub(crate) fn id_in_log<'a>(log: impl IntoIterator<Item = &'a Entry>) -> Option<u32> {
     let mut always: Option<BTreeSet<u32>> = None;
     let mut others = BTreeSet::new();
@@ -65,15 +67,15 @@ pub(crate) fn id_in_log<'a>(log: impl IntoIterator<Item = &'a Entry>) -> Option<
 }
 
 /// Returns the id of the node on which a tool ran.
-pub(crate) fn own_id(piece: &Piece) -> Option<u32> {
-    match &piece.content {
+pub(crate) fn own_id(section: &Section) -> Option<u32> {
+    match &section.content {
         Content::Quorum(quorum) => quorum.node,
         Content::Links(links) => links.node,
         _ => None,
     }
 }
 
-/// Returns the last part of a path that may be a host's name, without its extension, and how many parts come after it.
+/// Returns the last part of a path that may be a host's name, without its extension, and how many parts follow it.
 pub(crate) fn own_part(path: &Path) -> Option<(usize, &str)> {
     let parts = path.iter().rev().filter_map(|part| part.to_str());
     let stems = parts.map(|part| part.split('.').next().unwrap_or(part));

@@ -1,4 +1,5 @@
-//! What surrounds an answer: the chain of events, the other incidents, what lines mean, and the warnings that nothing explains.
+//! The context that `ringwright explain` prints below its answer: a timeline of the incident, the other incidents in the logs, the meanings
+//! of single lines, and the warnings that no rule knows.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -8,46 +9,56 @@ use serde::Serialize;
 
 use super::case::Case;
 use super::event::LogEvent;
-use super::host::Host;
+use super::host::HostEvidence;
 use super::known::Role;
 use super::time::Moment;
 
+/// The maximum width of the output in columns.
 const WIDTH: usize = 80;
 
-/// Lines of each list that are shown without `-v`.
+/// The maximum number of steps in the timeline without `-v`.
 const CHAIN_MAX: usize = 12;
+/// The maximum number of unknown warnings without `-v`.
 const UNKNOWN_MAX: usize = 5;
 
-/// A line of a list: a time or a judgement, and a text.
+/// One row of a list.
 #[derive(Debug, Serialize)]
 pub struct Item {
+    /// The left column: a time, a file and line, or a rating such as `harmless`.
     pub lead: String,
+    /// The right column.
     pub text: String,
 }
 
+/// The lists that are printed below an answer. They are also part of the JSON output.
 #[derive(Debug, Default, Serialize)]
 pub struct Story {
     /// When the explained incident began, if there are others.
     pub incident: Option<String>,
+    /// The other incidents, each with its time and a summary.
     pub other_incidents: Vec<Item>,
-    /// Nothing happened near the time that was asked for.
+    /// True if nothing happened near the time that the user asked for.
     #[serde(skip)]
-    pub is_elsewhen: bool,
-    /// Incidents that aren't listed.
+    pub is_at_another_time: bool,
+    /// The number of further incidents that aren't listed.
     pub older_incidents: usize,
+    /// The timeline of the incident.
     chain: Vec<Item>,
-    /// The chain has steps outside the ring.
+    /// True if the timeline has steps outside the ring, such as messages of the kernel. Only then is it shown without `-v`.
     #[serde(skip)]
     is_long: bool,
+    /// The known lines, each with its rating and meaning.
     lines: Vec<Item>,
+    /// The warnings that no rule knows.
     unknown: Vec<Item>,
-    /// A line is more than harmless.
+    /// True if a known line is a fault, or may be a cause or an effect of one.
     #[serde(skip)]
     has_warnings: bool,
 }
 
-/// Returns a step of the chain. Those that all hosts log name none of them.
-fn step(case: &Case, host: &Host, event: &LogEvent) -> Option<String> {
+/// Describes an event as a step of the timeline. Events that all hosts log are described without a host's name, so that they only appear
+/// once.
+fn step(case: &Case, host: &HostEvidence, event: &LogEvent) -> Option<String> {
     let name = case.host_name(host);
     Some(match event {
         LogEvent::Link { up: false, .. } => "Links between nodes go down.".into(),
@@ -72,7 +83,7 @@ fn step(case: &Case, host: &Host, event: &LogEvent) -> Option<String> {
     })
 }
 
-/// Returns the first time of each step, in order.
+/// Returns the timeline of the incident: each different step once, at its first time.
 fn chain(case: &Case) -> Vec<Item> {
     let entries = case
         .hosts
@@ -175,7 +186,7 @@ impl Story {
         story
     }
 
-    /// Returns what to say if no cause was found.
+    /// Returns the message for the user if no cause was found.
     pub fn without_cause(&self) -> &'static str {
         if self.has_warnings || !self.unknown.is_empty() {
             "These files have warnings, but don't show their cause. The other nodes' logs may."
@@ -198,7 +209,7 @@ impl Story {
                 String::new()
             }
         };
-        let far = if self.is_elsewhen {
+        let far = if self.is_at_another_time {
             "Nothing happened on the day that you asked for.\n"
         } else {
             ""

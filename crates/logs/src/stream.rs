@@ -1,4 +1,7 @@
-//! Reads a log of any length in little memory. Only lines with a word of the cluster are parsed.
+//! Reads a log of any length in constant memory.
+//!
+//! Parsing every line of a large journal would be slow, so the bytes are first searched for words that concern a cluster. Only the lines
+//! with such a word go to the [`Reader`].
 
 use std::io::{self, Read};
 use std::sync::LazyLock;
@@ -10,22 +13,22 @@ use super::input::Reader;
 use super::line::Line;
 use super::paste;
 
-/// Bytes that are searched at a time. They stay in the processor's cache; a longer line is split.
+/// The number of bytes that are searched at a time, small enough for the processor's cache. A longer line is split.
 const CHUNK: usize = 256 << 10;
 
-/// Bytes of a line that are parsed.
+/// The maximum number of bytes of a line that are parsed.
 const LINE_MAX: usize = 8 << 10;
 
-/// One of these is in each line of a journal that is an event, or in `known.txt`.
+/// Matches every journal line that can be an event or an entry of `known.txt`. A new pattern there may need a new word here.
 static WORDS: LazyLock<Regex> = LazyLock::new(|| {
     let words = "corosync|Corosync|ringwright|pacemaker|crmd|stonith|pengine|pmxcfs|pve-ha|watchdog|sbd\\[|dlm_|kernel|Network|network|firewall|\
                  nftables|fsfreeze|ackup|UPID|chronyd|ifreload|TOTEM|KNET|QUORUM|VOTEQ|MAIN  ";
     Regex::new(words).expect("a valid expression")
 });
 
-/// Gives the reader the lines of `all` that may matter. `head` is its beginning.
+/// Gives the reader the lines of `all` that may matter. `head` is a copy of its beginning, from which the format is detected.
 pub(super) fn read(mut reader: Reader<'_>, head: &[u8], mut all: impl Read) -> io::Result<()> {
-    // The daemon's own file doesn't name it in its lines.
+    // In ringwright's own log file, the lines don't name the program and may have none of the words, so all are read.
     let head = String::from_utf8_lossy(head);
     let is_own = head
         .lines()
@@ -80,10 +83,13 @@ pub(super) fn is_utf16(head: &[u8]) -> bool {
     matches!(head, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) || zeros(0) || zeros(1)
 }
 
-/// Converts UTF-16 to UTF-8. Characters that take two units are replaced: no message has them.
+/// A reader that converts UTF-16 to UTF-8. Surrogate pairs are replaced, because no known message has them.
 pub(super) struct Utf16<R> {
+    /// The source of UTF-16.
     inner: R,
+    /// The byte order of the source.
     is_big_endian: bool,
+    /// The text that has been converted, and how much of it has been read.
     converted: io::Cursor<String>,
 }
 

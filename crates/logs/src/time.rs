@@ -1,4 +1,5 @@
-//! Times in logs.
+//! Parses and formats the timestamps of logs, and the time that a user gives with `--at`. Years and time zones are ignored: the module
+//! `merge` aligns the clocks of different logs instead.
 
 use std::fmt;
 use std::sync::LazyLock;
@@ -40,10 +41,13 @@ const MONTHS: [&[&str]; 12] = [
 /// Days before each month of a leap year.
 const DAYS_BEFORE: [u32; 12] = [0, 31, 60, 91, 121, 152, 182, 213, 244, 274, 305, 335];
 
+/// The seconds in a day.
 const DAY: f64 = 86_400.0;
+/// The seconds in a year. Every year counts as a leap year, so that February 29 can be parsed.
 const YEAR: f64 = 366.0 * DAY;
 
-/// Seconds since the start of the year: most logs name no year, and times of one cluster are compared with one another only.
+/// A time in a log, as seconds since the start of the year. Most logs name no year, and the times of one cluster are only compared with
+/// each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd)]
 pub struct Moment(pub f64);
 
@@ -119,14 +123,16 @@ impl fmt::Display for Moment {
     }
 }
 
-/// A time that a reader asks for. It recurs each year, or without a date each day.
+/// A time that the user asks for with `--at`. It recurs every year, or every day if it has no date.
 #[derive(Clone, Copy, Debug)]
-pub struct Asked {
+pub struct RequestedTime {
+    /// The first occurrence in the year.
     at: Moment,
+    /// The seconds between two occurrences.
     period: f64,
 }
 
-impl Asked {
+impl RequestedTime {
     /// Parses a time as in logs. The seconds, and either the time or the date, may be missing.
     pub fn parse(text: &str) -> Option<Self> {
         let mut forms = [("", YEAR), ("Jan 1 ", DAY)].into_iter();
@@ -143,7 +149,7 @@ impl Asked {
         })
     }
 
-    /// Returns the seconds between it and a span of time.
+    /// Returns the seconds between the nearest occurrence and the interval from `from` to `to`; 0 if it is inside.
     pub fn distance(self, from: Moment, to: Moment) -> f64 {
         let after = self.at.since(from).rem_euclid(self.period);
         (after - to.since(from)).max(0.0).min(self.period - after)

@@ -1,4 +1,8 @@
-//! Output of the operator's tools: `corosync-quorumtool`, `-cfgtool` and `-cmapctl`, `pvecm status`, `crm_mon`, `pcs status`, `ip neigh`.
+//! Parsers for the output of an operator's tools: `corosync-quorumtool`, `corosync-cfgtool`, `corosync-cmapctl`, `pvecm status`, `crm_mon`,
+//! `pcs status` and `ip neigh`.
+//!
+//! Each type has `is_start`, which recognises the first line of an output, and `read`, which takes its lines one by one. The module `input`
+//! calls both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -10,8 +14,9 @@ use super::time::Moment;
 /// A daemon that tools connect to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Daemon {
+    /// corosync, or ringwright in its place.
     Corosync,
-    /// It runs only where corosync does.
+    /// Pacemaker, which only runs where corosync does.
     Pacemaker,
 }
 
@@ -62,24 +67,32 @@ fn node_id(text: &str) -> Option<u32> {
 /// The output of `corosync-quorumtool -s` or `pvecm status`.
 #[derive(Clone, Debug, Default)]
 pub struct Quorum {
+    /// The time at which the tool ran.
     pub at: Option<Moment>,
-    /// The node on which it ran.
+    /// The id of the node on which the tool ran.
     pub node: Option<u32>,
+    /// The name of that node in the list of members.
     pub name: Option<String>,
-    /// Sequence number of the ring: it only grows. Printed in decimal or hexadecimal, and only compared.
+    /// The sequence number of the ring, which only grows. Tools print it in decimal or hexadecimal. It is always parsed as hexadecimal,
+    /// which keeps the order.
     pub ring: Option<u64>,
     /// Number of ring members, printed before the list.
     pub count: Option<usize>,
+    /// True if the partition has quorum.
     pub quorate: bool,
+    /// The expected votes of the whole cluster.
     pub expected: u32,
+    /// The votes that are present.
     pub total: u32,
+    /// The votes that are needed for quorum.
     pub needed: u32,
-    /// `None` if the output was cut off before them.
+    /// The flags, such as `2Node` and `WaitForAll`; `None` if the output was truncated before them.
     pub flags: Option<Vec<String>>,
+    /// The listed members: their names by node id.
     pub members: BTreeMap<u32, String>,
     /// The quorum device, if one is configured: its current and its maximum votes.
     pub device: Option<(u32, u32)>,
-    /// The device's daemon on this node no longer reports to corosync.
+    /// True if corosync-qdevice on this node no longer reports to corosync.
     pub is_device_dead: bool,
 }
 
@@ -145,6 +158,7 @@ impl Quorum {
         }
     }
 
+    /// Returns true if the output has this flag.
     pub fn has(&self, flag: &str) -> bool {
         self.flags.iter().flatten().any(|known| known == flag)
     }
@@ -165,19 +179,21 @@ impl Quorum {
 /// The output of `corosync-cfgtool -s` or `-n`.
 #[derive(Clone, Debug, Default)]
 pub struct Links {
+    /// The id of the node on which the tool ran.
     pub node: Option<u32>,
-    /// True for each link to another node that works.
+    /// Whether each link is connected, by the other node's id and the link's number.
     pub works: BTreeMap<(u32, u8), bool>,
-    /// Configured addresses of the nodes.
+    /// The node id for each address in the output.
     pub addresses: BTreeMap<String, u32>,
-    /// With udp and udpu, corosync prints the address of any node as its own.
+    /// True unless the transport is udp or udpu. With those, the tool may print any node's address as its own.
     pub is_knet: bool,
     /// True if the output includes the node itself; otherwise it may be truncated.
     names_self: bool,
-    /// `-n` omits nodes that no link reaches.
+    /// True for the output of `-n`, which omits the nodes that no link reaches.
     pub omits: bool,
-    /// The link and the node of the next lines.
+    /// The number of the link that the following lines describe.
     link: u8,
+    /// The node that the following lines describe, in the output of `-n`.
     peer: Option<u32>,
 }
 
@@ -265,29 +281,36 @@ impl Links {
 /// The output of `crm_mon -1` or `pcs status`.
 #[derive(Clone, Debug, Default)]
 pub struct Resources {
+    /// Whether the partition has quorum, if the output says so.
     pub quorate: Option<bool>,
+    /// The names of the nodes that are online.
     pub online: BTreeSet<String>,
+    /// The names of the nodes that are offline.
     pub offline: BTreeSet<String>,
     /// Offline nodes that may still run something, as they were not fenced.
     pub unclean: BTreeSet<String>,
     /// Where each resource runs.
     pub runs: BTreeMap<String, BTreeSet<String>>,
+    /// The resources that are stopped.
     pub stopped: BTreeSet<String>,
+    /// The failed actions that are listed.
     pub failures: Vec<FailedAction>,
-    /// Fencing is on, and there is no device.
+    /// True if fencing is enabled, but no fence device is configured.
     pub lacks_device: bool,
-    /// Pacemaker is in maintenance mode.
+    /// True if Pacemaker is in maintenance mode.
     pub is_idle: bool,
-    /// Pacemaker's daemons have not elected a coordinator yet.
+    /// True if Pacemaker's daemons haven't elected a coordinator (DC) yet.
     pub lacks_coordinator: bool,
 }
 
 /// An action of a resource that failed.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FailedAction {
+    /// The resource's id.
     pub resource: String,
     /// `start`, `stop`, `monitor` and so on.
     pub action: String,
+    /// The node on which the action failed.
     pub node: String,
     /// The agent's result, with its reason if there is one.
     pub answer: String,

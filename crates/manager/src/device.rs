@@ -1,4 +1,6 @@
-//! Fence devices: their configuration, the members that may use them, and plans for using them.
+//! Fence devices: reads them from the configuration, and finds the members that may use each device.
+//!
+//! The module `fencing` combines these devices into a [`Plan`] for one target node.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -12,7 +14,7 @@ use ringwright_placement::{Cause, Options, place};
 use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
-use crate::config::intent::is_wanted;
+use crate::config::intent::is_enabled;
 use crate::config::options::duration;
 use crate::config::stored_cib::StoredCib;
 use crate::input::cib::drop_pairs;
@@ -21,19 +23,19 @@ use crate::resource::{Agent, FenceOperation, Fencing};
 /// An enabled fence device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Device {
-    /// Id of its resource.
+    /// The id of the device's resource in the configuration.
     pub id: String,
     /// The fence agent's name.
     pub agent: String,
     /// Parameters, including those that begin with `pcmk_`.
     pub parameters: BTreeMap<String, String>,
-    /// Members that no constraint bars from using it.
+    /// The members that may use the device, because no location constraint bans them from it.
     pub users: BTreeSet<NodeId>,
 }
 
 impl Device {
-    /// Creates a request to this device about a node. `timeout` applies unless a parameter overrides it.
-    pub(super) fn ask(
+    /// Creates a request to this device about the node named `target`. `timeout` applies unless a parameter of the device overrides it.
+    pub(super) fn request(
         &self,
         operation: FenceOperation,
         target: &str,
@@ -54,10 +56,10 @@ impl Device {
         action.is_some_and(|action| action == "off")
     }
 
-    /// Returns the minimum and maximum delay before a node is fenced: `pcmk_delay_base`, which may name nodes, and
-    /// `pcmk_delay_max`.
+    /// Returns the minimum and the maximum delay before `target` is fenced. They come from the parameters `pcmk_delay_base`, which is
+    /// either one duration or a list such as `node1:0s;node2:5s`, and `pcmk_delay_max`.
     pub(super) fn delay(&self, target: &str) -> (Duration, Duration) {
-        let base = self
+        let delay_base = self
             .parameters
             .get("pcmk_delay_base")
             .map_or("", String::as_str);
@@ -65,11 +67,11 @@ impl Device {
             let (name, time) = pair.split_once(':')?;
             name.eq_ignore_ascii_case(target).then(|| duration(time))?
         };
-        let least = if base.contains(':') {
-            let mut pairs = base.split([';', ' ', '\t']);
+        let least = if delay_base.contains(':') {
+            let mut pairs = delay_base.split([';', ' ', '\t']);
             pairs.find_map(named)
         } else {
-            duration(base)
+            duration(delay_base)
         };
         let least = least.unwrap_or_default();
         let most = self
@@ -93,7 +95,7 @@ impl Device {
     }
 }
 
-/// Fencing levels of a node, in order. Each level needs all of its devices.
+/// The fencing levels of a node, in the order in which they are tried. A level succeeds only if all of its devices succeed.
 pub type FenceLevels = Vec<Vec<Device>>;
 
 /// Plan for fencing a node.
@@ -103,14 +105,15 @@ pub struct Plan {
     pub by: NodeId,
     /// The levels to try, in this order.
     pub levels: FenceLevels,
-    /// Delay before the node is fenced, in addition to the devices' own delays.
-    pub head_start: Duration,
+    /// An extra delay before the node is fenced, in addition to the devices' own delays.
+    pub extra_delay: Duration,
 }
 
-/// Returns all enabled devices for these members, in the order of the configuration.
+/// Returns all enabled fence devices, in the order of the configuration, each with the `members` that may use it.
 ///
-/// Location constraints, including rules, determine whether a node can use a device. As in Pacemaker, it doesn't matter where
-/// the device's resource runs, whether it fails or whether it is managed. So placement gets only the devices.
+/// Location constraints, including their rules, determine whether a node can use a device. As in Pacemaker, it doesn't matter where the
+/// device's resource runs, whether it has failed or whether it is managed. So the scheduler is run on a configuration that has only the
+/// devices.
 pub(super) fn devices(cib: &Cib, members: &[(NodeId, &str)], now: Option<i64>) -> Vec<Device> {
     let asked = Options {
         now,
@@ -131,6 +134,7 @@ pub(super) fn devices(cib: &Cib, members: &[(NodeId, &str)], now: Option<i64>) -
             let located = matches!(reason.cause, Cause::Location(_));
             located && base_id(&reason.resource) == id && *reason.node == *name
         });
+        // Without a location constraint, a node may use the device only in a symmetric (opt-out) cluster.
         last.map_or(symmetric, |reason| {
             reason.after.is_some_and(|score| score >= 0)
         })
@@ -148,7 +152,7 @@ pub(super) fn devices(cib: &Cib, members: &[(NodeId, &str)], now: Option<i64>) -
         Some(Device {
             id: id.to_string(),
             agent: agent.kind,
-            parameters: translated(parameters.collect()),
+            parameters: translate_action_parameter(parameters.collect()),
             users: users.map(|(node, _)| *node).collect(),
         })
     });
@@ -156,18 +160,20 @@ pub(super) fn devices(cib: &Cib, members: &[(NodeId, &str)], now: Option<i64>) -
 }
 
 /// Returns the ids of the disabled devices.
-pub(super) fn disabled(base: &StoredCib) -> Vec<String> {
-    let cib = base.document();
+pub(super) fn disabled(config: &StoredCib) -> Vec<String> {
+    let cib = config.document();
     let devices = primitives(cib).into_iter().filter_map(|(primitive, _)| {
         let agent = agent(cib, primitive).ok().filter(Agent::is_device);
         agent.map(|_| primitive.attrs.id())
     });
-    let disabled = devices.filter(|id| !is_wanted(base, id));
+    let disabled = devices.filter(|id| !is_enabled(config, id));
     disabled.map(ToString::to_string).collect()
 }
 
-/// Replaces the parameter `action`, which no device should have. Pacemaker uses its value instead of other actions.
-fn translated(mut parameters: BTreeMap<String, String>) -> BTreeMap<String, String> {
+/// Translates the obsolete device parameter `action` into `pcmk_reboot_action` and `pcmk_off_action`, as Pacemaker does.
+fn translate_action_parameter(
+    mut parameters: BTreeMap<String, String>,
+) -> BTreeMap<String, String> {
     let action = parameters.remove("action").unwrap_or_default();
     let replaced_by: &[&str] = match action.as_str() {
         "" | "reboot" => &[],
@@ -181,9 +187,10 @@ fn translated(mut parameters: BTreeMap<String, String>) -> BTreeMap<String, Stri
     parameters
 }
 
-/// Returns the cluster with only its fence devices, none of them started.
+/// Returns a copy of the CIB that has only the fence devices as resources, none of them started, and nothing that would keep them from
+/// starting.
 fn devices_only(cib: &Cib, members: &[(NodeId, &str)]) -> Cib {
-    let held_back = |name: &str, _: &str| {
+    let prevents_start = |name: &str, _: &str| {
         let counted = name.starts_with("fail-count-") || name.starts_with("last-failure-");
         let node_states = [
             "standby",
@@ -215,9 +222,9 @@ fn devices_only(cib: &Cib, members: &[(NodeId, &str)]) -> Cib {
     unfenced.pairs.push(pair);
     devices_only.crm_config.push(unfenced);
     for node in &mut devices_only.nodes {
-        drop_pairs(&mut node.attributes, held_back);
+        drop_pairs(&mut node.attributes, prevents_start);
     }
-    drop_pairs(&mut devices_only.rsc_defaults, held_back);
+    drop_pairs(&mut devices_only.rsc_defaults, prevents_start);
     devices_only.resources = cib
         .resources
         .iter()
@@ -225,9 +232,9 @@ fn devices_only(cib: &Cib, members: &[(NodeId, &str)]) -> Cib {
         .collect();
     for resource in &mut devices_only.resources {
         match resource {
-            Resource::Primitive(r) => drop_pairs(&mut r.meta, held_back),
-            Resource::Group(r) => drop_pairs(&mut r.meta, held_back),
-            Resource::Clone(r) => drop_pairs(&mut r.meta, held_back),
+            Resource::Primitive(r) => drop_pairs(&mut r.meta, prevents_start),
+            Resource::Group(r) => drop_pairs(&mut r.meta, prevents_start),
+            Resource::Clone(r) => drop_pairs(&mut r.meta, prevents_start),
             Resource::Bundle(_) => {}
         }
     }
@@ -240,7 +247,7 @@ fn devices_only(cib: &Cib, members: &[(NodeId, &str)]) -> Cib {
     });
     let states = states.map(|state| {
         let mut transient = state.transient.clone();
-        drop_pairs(&mut transient, held_back);
+        drop_pairs(&mut transient, prevents_start);
         NodeState {
             attrs: state.attrs.clone(),
             transient,
@@ -254,6 +261,7 @@ fn devices_only(cib: &Cib, members: &[(NodeId, &str)]) -> Cib {
     devices_only
 }
 
+/// Returns the resource without its members that aren't fence devices, or `None` if no device is left.
 fn devices_of(cib: &Cib, resource: &Resource) -> Option<Resource> {
     let is_device =
         |primitive: &Primitive| agent(cib, primitive).is_ok_and(|agent| agent.is_device());

@@ -1,4 +1,7 @@
-//! The steps of a transition, their order and their progress: the same on all members.
+//! The transition graph: the steps that take the cluster from its current state to the desired state, their order, and their progress.
+//!
+//! The module `plan` builds a [`Graph`] from the scheduler's result. Every member then runs the same [`Transition`] on the same ordered
+//! messages, so all members agree on which step may start, although each carries out only its own steps.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -11,50 +14,50 @@ use super::io::AbandonReason;
 use crate::resource::{Action, FenceOperation, Operation};
 use crate::{Instant, NodeId};
 
-/// The work of a step.
+/// What a step does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Work {
-    /// Synchronises other steps; there is nothing to do.
-    Point(String),
+    /// A pseudo-action, with its name. It does nothing, and only orders other steps.
+    Pseudo(String),
     /// Run an agent's action.
     Agent {
-        /// The node.
+        /// The node on which the agent runs.
         node: NodeId,
         /// The action. The node fills in the attempt and the lease.
         action: Action,
         /// The expected exit code.
         expected: u8,
-        /// Digests of the parameters: attributes of the outcome in a CIB.
+        /// Digests of the resource's parameters, by the attribute names under which a CIB stores them with the result.
         digests: BTreeMap<String, String>,
     },
     /// End a recurring operation.
     Cancel {
-        /// The node.
+        /// The node on which the operation recurs.
         node: NodeId,
-        /// The resource.
+        /// The id of the resource.
         resource: String,
         /// Operation and interval, as in the name of its outcome in a CIB: `monitor_30000`.
         key: String,
     },
-    /// Forget the failures of a resource.
-    Forgive {
-        /// The node.
+    /// Reset the fail count of a resource.
+    ClearFailCount {
+        /// The node whose fail count is reset.
         node: NodeId,
-        /// The resource.
+        /// The id of the resource.
         resource: String,
     },
     /// Forget the history of a resource that was replaced or removed.
-    Forget {
-        /// The node.
+    DeleteHistory {
+        /// The node whose history is deleted.
         node: NodeId,
-        /// The resource.
+        /// The id of the resource.
         resource: String,
     },
     /// Fence a node.
     Fence {
-        /// The node.
+        /// The node to fence.
         target: NodeId,
-        /// The operation.
+        /// Whether the node is rebooted, switched off or switched on.
         operation: FenceOperation,
         /// The node that carries it out, and the requests to its devices.
         plan: Plan,
@@ -64,24 +67,24 @@ pub enum Work {
 /// A step, and the steps that must be done before it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
-    /// Number in the graph.
+    /// The step's number, which is unique within its graph.
     pub id: u32,
-    /// The work.
+    /// What the step does.
     pub work: Work,
     /// Numbers of the steps that must be done first.
     pub after: BTreeSet<u32>,
 }
 
 impl Step {
-    /// Returns true for a notification after an action, and its pseudo-steps: instances must learn what was done, even if a new plan
-    /// is needed by then.
+    /// Returns true for a notification after an action, and for the pseudo-actions around it. These steps still run in an abandoned
+    /// transition, because the instances of a clone must learn what was done.
     fn is_post_notification(&self) -> bool {
         match &self.work {
             Work::Agent { action, .. } => {
                 let kind = action.meta.get("notify_type");
                 action.operation == Operation::Notify && kind.is_some_and(|kind| kind == "post")
             }
-            Work::Point(key) => {
+            Work::Pseudo(key) => {
                 let ends = ["_running_0", "_stopped_0", "_promoted_0", "_demoted_0"];
                 key.contains("post_notify_") || ends.iter().any(|end| key.ends_with(end))
             }
@@ -105,7 +108,8 @@ impl Step {
 pub struct Graph {
     /// The steps, by number.
     pub steps: Vec<Step>,
-    /// When to plan again if nothing happens, since time alone may change the result. Seconds since 1970.
+    /// When to plan again even if nothing happens, in seconds since 1970. Time alone may change the plan, for example when a failure
+    /// expires.
     pub recheck: Option<u64>,
 }
 
@@ -136,22 +140,28 @@ pub struct Limits {
 /// A graph that is being carried out.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Transition {
+    /// The transition's number, which is the same on all members.
     number: u32,
+    /// Each step and its progress, by the step's number.
     steps: BTreeMap<u32, (Step, Progress)>,
     /// For each step, the steps that wait for it.
-    followers: BTreeMap<u32, Vec<u32>>,
+    dependents: BTreeMap<u32, Vec<u32>>,
     /// For each step that can't start yet, the number of steps it still waits for.
-    waits: BTreeMap<u32, usize>,
-    /// Steps that can start but haven't, grouped by the limits that they share.
-    ready: BTreeMap<Lane, BTreeSet<u32>>,
+    unmet_dependencies: BTreeMap<u32, usize>,
+    /// Steps that wait for no other step but haven't started, grouped by the limits that apply to them.
+    ready: BTreeMap<LimitClass, BTreeSet<u32>>,
+    /// The numbers of the steps that are running.
     running: BTreeSet<u32>,
+    /// Counts of the running steps, to compare with `limits`.
     load: Load,
+    /// How many actions may run at once.
     limits: Limits,
-    /// Reason why no new steps are started.
+    /// Why no new steps are started, if the transition was abandoned.
     abandoned: Option<AbandonReason>,
 }
 
 impl Transition {
+    /// Prepares a graph for execution. No step has started yet.
     pub(super) fn new(number: u32, graph: Graph, limits: Limits) -> Self {
         let steps = graph.steps.into_iter();
         let steps: BTreeMap<_, _> = steps
@@ -159,8 +169,8 @@ impl Transition {
             .collect();
         let mut transition = Self {
             number,
-            followers: BTreeMap::new(),
-            waits: BTreeMap::new(),
+            dependents: BTreeMap::new(),
+            unmet_dependencies: BTreeMap::new(),
             ready: BTreeMap::new(),
             running: BTreeSet::new(),
             load: Load::default(),
@@ -169,20 +179,21 @@ impl Transition {
             steps: BTreeMap::new(),
         };
         for (id, (step, _)) in &steps {
+            // The graph may name steps that the planner has left out. Nothing waits for those steps.
             let before = step
                 .after
                 .iter()
                 .filter(|before| steps.contains_key(before));
             let mut count = 0;
             for before in before {
-                transition.followers.entry(*before).or_default().push(*id);
+                transition.dependents.entry(*before).or_default().push(*id);
                 count += 1;
             }
             if count == 0 {
-                let lane = Lane::from_step(step);
+                let lane = LimitClass::from_step(step);
                 transition.ready.entry(lane).or_default().insert(*id);
             } else {
-                transition.waits.insert(*id, count);
+                transition.unmet_dependencies.insert(*id, count);
             }
         }
         transition.steps = steps;
@@ -202,13 +213,13 @@ impl Transition {
             .map(|(step, progress)| (step, *progress))
     }
 
-    /// Reason why no new steps are started.
+    /// Returns why no new steps are started, if the transition was abandoned.
     #[must_use]
     pub fn abandoned(&self) -> Option<AbandonReason> {
         self.abandoned
     }
 
-    /// Lets running steps complete, and starts no new ones except notifications of what was done.
+    /// Abandons the transition: running steps complete, and no new steps start, except notifications of completed actions.
     pub(super) fn abandon(&mut self, why: AbandonReason) {
         self.abandoned.get_or_insert(why);
     }
@@ -232,38 +243,39 @@ impl Transition {
     }
 
     /// Returns the first step that the limits allow.
-    fn next(&self) -> Option<(u32, Lane)> {
+    fn next(&self) -> Option<(u32, LimitClass)> {
         let open = self
             .ready
             .iter()
-            .filter(|(lane, _)| self.load.has_room(**lane, &self.limits));
+            .filter(|(lane, _)| self.load.has_capacity(**lane, &self.limits));
         let may_begin =
             |id: &&u32| self.abandoned.is_none() || self.steps[*id].0.is_post_notification();
         open.filter_map(|(lane, ids)| Some((*ids.iter().find(may_begin)?, *lane)))
             .min()
     }
 
-    /// A running step has ended. Returns `None` if it wasn't running.
-    pub(super) fn end(&mut self, id: u32, done: bool) -> Option<&Step> {
+    /// Marks a running step as done or failed, and releases the steps that waited for it. Returns the step, or `None` if it wasn't running.
+    pub(super) fn end(&mut self, id: u32, succeeded: bool) -> Option<&Step> {
         let (step, progress) = self.steps.get_mut(&id)?;
         if !matches!(progress, Progress::Running(_)) {
             return None;
         }
-        *progress = if done {
+        *progress = if succeeded {
             Progress::Done
         } else {
             Progress::Failed
         };
         self.running.remove(&id);
-        self.load.remove(Lane::from_step(step));
+        self.load.remove(LimitClass::from_step(step));
         let mut freed = Vec::new();
-        if done {
-            for follower in self.followers.get(&id).into_iter().flatten() {
-                if let Some(count) = self.waits.get_mut(follower) {
+        // The steps after a failed step never become ready.
+        if succeeded {
+            for dependent in self.dependents.get(&id).into_iter().flatten() {
+                if let Some(count) = self.unmet_dependencies.get_mut(dependent) {
                     *count -= 1;
                     if *count == 0 {
-                        self.waits.remove(follower);
-                        freed.push(*follower);
+                        self.unmet_dependencies.remove(dependent);
+                        freed.push(*dependent);
                     }
                 }
             }
@@ -271,7 +283,7 @@ impl Transition {
         for id in freed {
             if let Some((step, _)) = self.steps.get(&id) {
                 self.ready
-                    .entry(Lane::from_step(step))
+                    .entry(LimitClass::from_step(step))
                     .or_default()
                     .insert(id);
             }
@@ -288,8 +300,8 @@ impl Transition {
         })
     }
 
-    /// Returns true if any action is more than a notification.
-    pub(super) fn acts(&self) -> bool {
+    /// Returns true if the transition has any agent action other than a notification.
+    pub(super) fn has_real_actions(&self) -> bool {
         let acts = |step: &Step| match &step.work {
             Work::Agent { action, .. } => action.operation != Operation::Notify,
             _ => false,
@@ -297,25 +309,29 @@ impl Transition {
         self.steps.values().any(|(step, _)| acts(step))
     }
 
-    /// Returns true if nothing is running. Only meaningful when no step can start.
+    /// Returns true if no step is running. This means that the transition has ended only if [`Self::begin`] has just returned no steps.
     pub(super) fn is_over(&self) -> bool {
         self.running.is_empty()
     }
 }
 
-/// Steps that share the same limits.
+/// A class of steps to which the same concurrency limits apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum Lane {
-    /// Steps without an agent's action or fencing.
-    Free,
+enum LimitClass {
+    /// Steps that neither run an agent nor fence a node. No limit applies to them.
+    Unlimited,
+    /// Fencing steps, which only count towards `batch-limit`.
     Fence,
+    /// Agent actions on one node.
     Agent {
+        /// The node on which the agent runs.
         node: NodeId,
+        /// True for `migrate_to` and `migrate_from`, which also count towards `migration-limit`.
         migrates: bool,
     },
 }
 
-impl Lane {
+impl LimitClass {
     fn from_step(step: &Step) -> Self {
         match &step.work {
             Work::Agent { node, action, .. } => Self::Agent {
@@ -323,42 +339,46 @@ impl Lane {
                 migrates: is_migration(action),
             },
             Work::Fence { .. } => Self::Fence,
-            _ => Self::Free,
+            _ => Self::Unlimited,
         }
     }
 }
 
-/// Numbers of running steps.
+/// Counts of the running steps.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Load {
+    /// Agent actions and fencings on all nodes together.
     all: usize,
+    /// Agent actions on each node.
     nodes: BTreeMap<NodeId, usize>,
+    /// Migrations on each node.
     migrations: BTreeMap<NodeId, usize>,
 }
 
 impl Load {
-    fn add(&mut self, lane: Lane) {
-        self.all += usize::from(lane != Lane::Free);
-        if let Lane::Agent { node, migrates } = lane {
+    fn add(&mut self, lane: LimitClass) {
+        self.all += usize::from(lane != LimitClass::Unlimited);
+        if let LimitClass::Agent { node, migrates } = lane {
             *self.nodes.entry(node).or_default() += 1;
             *self.migrations.entry(node).or_default() += usize::from(migrates);
         }
     }
 
-    fn remove(&mut self, lane: Lane) {
-        self.all -= usize::from(lane != Lane::Free);
-        if let Lane::Agent { node, migrates } = lane {
+    fn remove(&mut self, lane: LimitClass) {
+        self.all -= usize::from(lane != LimitClass::Unlimited);
+        if let LimitClass::Agent { node, migrates } = lane {
             *self.nodes.entry(node).or_default() -= 1;
             *self.migrations.entry(node).or_default() -= usize::from(migrates);
         }
     }
 
-    fn has_room(&self, lane: Lane, limits: &Limits) -> bool {
+    /// Returns true if the limits allow another step of this class to start.
+    fn has_capacity(&self, lane: LimitClass, limits: &Limits) -> bool {
         let is_below = |count: usize, limit: Option<usize>| limit.is_none_or(|limit| count < limit);
         let (node, migrates) = match lane {
-            Lane::Free => return true,
-            Lane::Fence => return is_below(self.all, limits.all),
-            Lane::Agent { node, migrates } => (node, migrates),
+            LimitClass::Unlimited => return true,
+            LimitClass::Fence => return is_below(self.all, limits.all),
+            LimitClass::Agent { node, migrates } => (node, migrates),
         };
         let of = |counts: &BTreeMap<NodeId, usize>| counts.get(&node).copied().unwrap_or(0);
         is_below(self.all, limits.all)
@@ -385,7 +405,7 @@ mod tests {
     fn graph() -> Graph {
         let step = |id, after: &[u32]| Step {
             id,
-            work: Work::Point("x".into()),
+            work: Work::Pseudo("x".into()),
             after: after.iter().copied().collect(),
         };
         Graph {
@@ -497,7 +517,7 @@ mod tests {
             expected: 0,
             digests: BTreeMap::new(),
         };
-        let point = |key: &str| Work::Point(key.into());
+        let point = |key: &str| Work::Pseudo(key.into());
         let steps = [
             (point("db-clone_promote_0"), &[][..]),
             (point("db-clone_promoted_0"), &[1]),

@@ -1,4 +1,8 @@
-//! Inputs and outputs of the resource manager.
+//! The interface of the resource manager: its [`Settings`], the [`Input`]s that it accepts, and the [`Output`]s and [`Event`]s that it
+//! produces.
+//!
+//! Most outputs are requests to the *executor*, which is the caller's code that runs agents and changes the host. The executor answers with
+//! an input.
 
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
@@ -10,7 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::stored_cib::{CibVersion, ConfigMark, StoredCib};
 use crate::resource::{
-    Action, AttemptId, ExitCode, Fencing, Operation, Outcome, Renewal, Ticket, WatchdogLease,
+    Action, AttemptId, ExitCode, Fencing, Operation, Outcome, Renewal, RevocationNonce,
+    WatchdogLease,
 };
 use crate::shared::change::{Change, ChangeError};
 use crate::{Instant, NodeId};
@@ -18,20 +23,27 @@ use crate::{Instant, NodeId};
 /// Settings passed to the resource manager at startup.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
-    pub(crate) base: Option<StoredCib>,
+    /// The configuration that was last stored on this node's disk, if any.
+    pub(crate) stored_config: Option<StoredCib>,
+    /// The time of day at [`Instant::ZERO`], in seconds since 1970.
     pub(crate) unix_at_zero: u64,
+    /// True if the executor ends leases precisely, and not in whole seconds.
     pub(crate) exact_leases: bool,
+    /// The secret from which this node's revocation nonces are derived; 0 disables revocation.
     pub(crate) secret: [u64; 2],
+    /// How many agents may run at once; 0 for the default.
     pub(crate) jobs: u32,
+    /// The timeout of the host's watchdog, if it has one.
     pub(crate) watchdog: Option<Duration>,
+    /// The announced reset delay and the guarded services that an earlier process on this host has left.
     pub(crate) watchdog_lease: Option<(Duration, BTreeSet<String>)>,
 }
 
 impl Settings {
     /// Sets the last stored configuration. Default: none, as on the first start, or if it was damaged.
     #[must_use]
-    pub fn with_base(mut self, base: Option<StoredCib>) -> Self {
-        self.base = base;
+    pub fn with_stored_config(mut self, config: Option<StoredCib>) -> Self {
+        self.stored_config = config;
         self
     }
 
@@ -50,7 +62,8 @@ impl Settings {
         self
     }
 
-    /// Sets the secret of this node's [`Ticket`]s, which must be random and new at each start. Default 0: its leases can't be revoked.
+    /// Sets the secret from which this node's [`RevocationNonce`]s are derived. It must be random, and new at each start. The default is 0,
+    /// with which this node's leases can't be revoked.
     #[must_use]
     pub fn with_secret(mut self, secret: [u64; 2]) -> Self {
         self.secret = secret;
@@ -73,41 +86,41 @@ impl Settings {
         self
     }
 
-    /// Sets the watchdog's lease that an earlier process has left since the host was started. Default: none.
+    /// Sets the watchdog lease that an earlier process has left on this host since it was booted. Default: none.
     #[must_use]
     pub fn with_watchdog_lease<T>(mut self, lease: Option<WatchdogLease<T>>) -> Self {
-        self.watchdog_lease = lease.map(|lease| (lease.promise, lease.services));
+        self.watchdog_lease = lease.map(|lease| (lease.reset_delay, lease.services));
         self
     }
 }
 
-/// Events and requests concerning resources.
+/// An answer from the executor, or a caller's request for a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Input {
     /// An executor answered [`Output::Act`].
     Done {
-        /// The attempt.
+        /// The id that the request carried.
         attempt: AttemptId,
         /// The result.
         outcome: Outcome,
     },
     /// An executor answered [`Output::Renew`].
     Renewed {
-        /// The resource.
+        /// The id of the resource.
         resource: String,
-        /// The requested end.
+        /// The end of the lease that was requested.
         until: Instant,
         /// The result.
         renewal: Renewal,
     },
     /// An executor completed [`Output::Revoke`]. Failures aren't reported.
     Revoked {
-        /// The attempt.
+        /// The id that the request carried.
         attempt: AttemptId,
     },
     /// [`Output::Store`] was carried out for the configuration with this mark ([`StoredCib::mark`]).
     Stored(ConfigMark),
-    /// Someone requests a change, to be answered with [`Output::Changed`].
+    /// A client requests a change. The manager answers with [`Output::Changed`].
     Change {
         /// Chosen by the caller, and returned with the answer.
         id: u64,
@@ -117,9 +130,9 @@ pub enum Input {
 }
 
 impl Input {
-    /// Returns the answer of a node without a resource manager, if the input needs one.
+    /// Returns the answer that a node without a resource manager gives to this input, if the input needs an answer.
     #[must_use]
-    pub fn unmanaged(self) -> Option<Output> {
+    pub fn answer_without_manager(self) -> Option<Output> {
         let Self::Change { id, .. } = self else {
             return None;
         };
@@ -128,50 +141,52 @@ impl Input {
     }
 }
 
-/// Requests and answers of the resource manager.
+/// A request from the resource manager to its executor, an answer to a client, or an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Make this durable, then answer with [`Input::Stored`]. Until then the node continues, but doesn't report that it has
-    /// the configuration. If several are queued, storing the last is enough.
+    /// Write this configuration to disk, then answer with [`Input::Stored`]. The node keeps working meanwhile, but doesn't tell the other
+    /// members that it has stored the configuration. If several of these requests are queued, it is enough to store the last.
     Store(StoredCib),
-    /// Carry out an action, and answer.
+    /// Run an agent's action, and answer with [`Input::Done`].
     Act(Action),
-    /// Answer with [`Input::Done`] once this host is connected to the network that this start needs. The nodes that this node misses may
-    /// be quorate too, so a host that is cut off must not take over from them.
+    /// Answer with [`Input::Done`] once this host is connected to the network that the start needs.
+    ///
+    /// This is requested in a partition that is quorate without a majority, as with `two_node`. The missing nodes may be quorate too, and a
+    /// host whose own cable is unplugged must not take over from them.
     AwaitNetwork {
-        /// The attempt.
+        /// The id to answer with.
         attempt: AttemptId,
         /// The start that waits.
         action: Action,
     },
-    /// The attempt is no longer needed. No answer is required.
+    /// The request with this id is no longer needed. No answer is required.
     Cancel(AttemptId),
-    /// Move the end of a resource's lease, to a later or an earlier time, and answer.
+    /// Move the end of a resource's lease to a later or an earlier time, and answer with [`Input::Renewed`].
     Renew {
-        /// The resource.
+        /// The id of the resource.
         resource: String,
-        /// The new end.
+        /// The new end of the lease.
         until: Instant,
     },
-    /// Make the host of a node that disappeared without notice release everything it holds on leases, whatever the state of its
-    /// process. Answer once it is known to have done so. This is useful until the leases have expired.
+    /// Ask the kernel of a lost node's host to release everything that the node holds on leases, which works even if the node's process is
+    /// dead or stopped. Answer with [`Input::Revoked`] once the host has confirmed it. This shortens the wait for the leases to expire.
     Revoke {
-        /// The attempt.
+        /// The id to answer with.
         attempt: AttemptId,
-        /// The node whose host this concerns.
+        /// The lost node.
         node: NodeId,
-        /// That node's ticket.
-        ticket: Ticket,
-        /// When its leases will have expired.
+        /// The nonce that the lost node's host accepts.
+        nonce: RevocationNonce,
+        /// When the node's leases will have expired anyway, so that further attempts are useless.
         until: Instant,
     },
-    /// From now on this host obeys an [`Output::Revoke`] with this ticket only, or none.
-    Ticket(Option<Ticket>),
-    /// From now on the watchdog is only fed during this lease. Without one, it is fed for as long as the node runs.
+    /// From now on, this host must obey only revocation requests that carry this nonce. With `None`, it obeys no request.
+    RevocationNonce(Option<RevocationNonce>),
+    /// From now on, feed the watchdog only until this lease ends. With `None`, feed it for as long as the node runs.
     Watchdog(Option<WatchdogLease>),
-    /// Send a request to a fence agent, and answer.
+    /// Send a request to a fence agent, and answer with [`Input::Done`].
     Fence {
-        /// The attempt.
+        /// The id to answer with.
         attempt: AttemptId,
         /// The request.
         request: Fencing,
@@ -180,26 +195,26 @@ pub enum Output {
     Changed {
         /// The id chosen by the caller.
         id: u64,
-        /// The result.
+        /// The version of the configuration after the change, or why the change failed.
         result: Result<CibVersion, ChangeError>,
     },
     /// An event to report.
     Event(Event),
 }
 
-/// An event concerning resources.
+/// Something that happened in the resource manager. The daemon writes these events to its log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {
-    /// The members agree on one state.
+    /// After a membership change, all members have the same state again.
     Settled {
         /// The members, ascending.
         members: Vec<NodeId>,
-        /// True if they may change it.
+        /// True if the members have quorum, and so may change the configuration.
         quorate: bool,
         /// The configuration's version.
         version: CibVersion,
-        /// The member that coordinates and reports.
+        /// The member that tools show as the designated controller.
         dc: NodeId,
     },
     /// The configuration was changed.
@@ -220,99 +235,99 @@ pub enum Event {
     },
     /// An action ended on some node.
     Done {
-        /// The node.
+        /// The node on which the agent ran.
         node: NodeId,
-        /// The resource.
+        /// The id of the resource.
         resource: String,
         /// The operation.
         operation: Operation,
-        /// Interval of a recurring operation.
+        /// The interval of a recurring operation; zero for other operations.
         interval: Duration,
-        /// Status and exit code, as in a CIB.
+        /// The execution status (`op-status` in a CIB) and the agent's exit code.
         result: (u8, u8),
         /// The exit code that was expected.
         expected: u8,
-        /// The reason, in one line.
+        /// The agent's explanation of the result, in one line. It may be empty.
         reason: String,
     },
     /// A resource can't be started here until the leases of all other nodes have expired.
-    Waits {
-        /// The resource.
+    WaitingForLeases {
+        /// The id of the resource.
         resource: String,
-        /// End of the wait.
+        /// When the other nodes' leases will have expired.
         until: Instant,
-        /// Nodes that may hold it. If empty, any node that isn't a member.
+        /// The nodes that may hold the resource. An empty set stands for all nodes that aren't members.
         holders: BTreeSet<NodeId>,
     },
     /// A resource failed several times in a row, and will be restarted after a pause.
-    Pauses {
-        /// The resource.
+    RestartDelayed {
+        /// The id of the resource.
         resource: String,
-        /// Number of failures.
+        /// The number of consecutive failures.
         failures: u32,
-        /// Length of the pause.
+        /// The time until the next start on this node.
         pause: Duration,
     },
     /// The host of an absent node released everything it held on leases, so there is no need to wait for them.
     Revoked {
-        /// The node.
+        /// The absent node.
         node: NodeId,
     },
-    /// This node is leaving, and holds resources that can't be stopped while it is in maintenance. It leaves once they are stopped.
-    Stays {
+    /// This node is leaving, but holds resources that can't be stopped because the node is in maintenance. It leaves once they are stopped.
+    LeaveBlockedByMaintenance {
         /// This node's name.
         node: String,
-        /// The resources.
+        /// The ids of the resources.
         resources: Vec<String>,
     },
     /// This node is leaving, and its agents couldn't stop these resources. It leaves once they are stopped.
-    Stuck {
-        /// The resources.
+    LeaveBlockedByFailedStop {
+        /// The ids of the resources.
         resources: Vec<String>,
     },
     /// This node's lease expired, and it no longer holds the resource.
-    Lapsed {
-        /// The resource.
+    LeaseExpired {
+        /// The id of the resource.
         resource: String,
     },
-    /// A lease couldn't be renewed. The last one remains valid.
+    /// A lease couldn't be renewed. It remains valid until its previous end.
     NotRenewed {
-        /// The resource.
+        /// The id of the resource.
         resource: String,
-        /// The reason.
+        /// The executor's answer.
         renewal: Renewal,
     },
     /// A node was fenced, or fencing it failed.
     Fenced {
-        /// The node.
+        /// The target of the fencing.
         node: NodeId,
         /// The reason, if fencing failed.
         failure: Option<String>,
     },
-    /// The members fence this node, and no device can: its watchdog is no longer fed.
-    Resets,
-    /// An attempt to fence a node failed. The fencing goes on, with this device or the next.
+    /// The members want to fence this node, and no device can do it. So this node has stopped feeding its watchdog.
+    SelfFencing,
+    /// One attempt to fence a node failed. The fencing goes on, with the same device or the next device.
     FenceFailed {
-        /// The node.
+        /// The target of the fencing.
         node: NodeId,
         /// The device and its answer.
         why: String,
     },
-    /// Part of the configuration can't be planned, or none of it if placement rejects it.
+    /// A part of the configuration can't be planned, or the scheduler has rejected all of it. The text says why.
     NotPlaced(String),
-    /// The members run different versions. Members with an older one get no resources.
-    Features {
+    /// The members run different versions of the managers' protocol. Members with an older version get no resources.
+    MixedVersions {
         /// Lowest and highest version among the members.
         range: (u32, u32),
     },
-    /// A member has come with the configuration of another installation, and gets that of this one.
-    Stranger {
-        /// The member.
+    /// A node has joined with the configuration of another cluster. Its configuration is replaced by this cluster's.
+    ForeignConfiguration {
+        /// The node that has joined.
         node: NodeId,
     },
-    /// A member's message was dropped.
+    /// A message from another member was dropped.
     Dropped {
-        /// The member.
+        /// The sender.
         from: NodeId,
         /// The reason.
         why: &'static str,
@@ -330,16 +345,16 @@ pub enum AbandonReason {
     Time,
     /// An action had an unexpected result.
     Unexpected,
-    /// An action of an earlier transition has ended.
-    Earlier,
+    /// An action that belongs to an earlier transition has ended.
+    EarlierResult,
     /// A node's attribute changed.
     Attribute,
     /// A node hasn't answered in time.
     Overdue,
     /// A node could not be fenced.
     NotFenced,
-    /// An action came too late for its lease.
-    Late,
+    /// A start was delayed for so long that its lease had expired.
+    StartTooLate,
 }
 
 impl fmt::Display for AbandonReason {
@@ -349,11 +364,11 @@ impl fmt::Display for AbandonReason {
             Self::Quorum => "the quorum changed",
             Self::Time => "time has passed",
             Self::Unexpected => "an unexpected result",
-            Self::Earlier => "a result of an earlier transition",
+            Self::EarlierResult => "a result of an earlier transition",
             Self::Attribute => "a node attribute changed",
             Self::Overdue => "an action is overdue",
             Self::NotFenced => "fencing failed",
-            Self::Late => "an action came too late for its lease",
+            Self::StartTooLate => "an action came too late for its lease",
         })
     }
 }
@@ -398,20 +413,20 @@ impl Event {
                 None => write!(f, "transition {transition}: done"),
                 Some(why) => write!(f, "transition {transition}: abandoned: {why}"),
             },
-            Self::Waits {
+            Self::WaitingForLeases {
                 resource, holders, ..
             } if holders.is_empty() => write!(
                 f,
                 "{resource}: waiting until the leases of absent nodes have expired"
             ),
-            Self::Waits {
+            Self::WaitingForLeases {
                 resource, holders, ..
             } => write!(
                 f,
                 "{resource}: waiting until the lease of {} has expired",
                 list(holders, name)
             ),
-            Self::Pauses {
+            Self::RestartDelayed {
                 resource,
                 failures,
                 pause,
@@ -426,7 +441,7 @@ impl Event {
                     name(*node)
                 )
             }
-            Self::Stays { node, resources } => {
+            Self::LeaveBlockedByMaintenance { node, resources } => {
                 let resources = resources.join(", ");
                 write!(
                     f,
@@ -435,7 +450,7 @@ impl Event {
                     maintenance-mode=true`)"
                 )
             }
-            Self::Stuck { resources } => {
+            Self::LeaveBlockedByFailedStop { resources } => {
                 let resources = resources.join(" ");
                 write!(
                     f,
@@ -443,7 +458,7 @@ impl Event {
                     resource cleanup {resources}`"
                 )
             }
-            Self::Lapsed { resource } => {
+            Self::LeaseExpired { resource } => {
                 write!(
                     f,
                     "{resource}: the lease expired; it is no longer held here"
@@ -459,17 +474,17 @@ impl Event {
             Self::FenceFailed { node, why } => {
                 write!(f, "an attempt to fence node {} failed: {why}", name(*node))
             }
-            Self::Resets => f.write_str(
+            Self::SelfFencing => f.write_str(
                 "this node is being fenced: its watchdog is no longer fed, and will reset the host",
             ),
             Self::NotPlaced(why) => write!(f, "cannot be planned: {why}"),
-            Self::Features { range: (low, high) } => write!(
+            Self::MixedVersions { range: (low, high) } => write!(
                 f,
                 "members run versions {low} to {high}; those below {high} get no resources"
             ),
-            Self::Stranger { node } => write!(
+            Self::ForeignConfiguration { node } => write!(
                 f,
-                "node {} has the configuration of another installation: it is replaced, and kept there as cib.foreign.xml",
+                "node {} has the configuration of another cluster: it is replaced, and kept on that node as cib.foreign.xml",
                 name(*node)
             ),
             Self::Dropped { from, why } => {
@@ -514,7 +529,7 @@ impl Event {
     }
 }
 
-/// Returns the names of nodes, separated by spaces.
+/// Returns the names of `nodes`, separated by spaces.
 fn list<'a>(
     nodes: impl IntoIterator<Item = &'a NodeId>,
     name: &dyn Fn(NodeId) -> String,

@@ -16,7 +16,7 @@ const DELAY: Duration = Duration::from_micros(100);
 const PID: u32 = 1;
 
 fn main() {
-    let mut cluster = Cluster::start();
+    let mut cluster = ThreeNodes::start();
     cluster.run_until("one ring of three", |node| {
         node.members().len() == 3 && node.engine().is_synchronised()
     });
@@ -42,8 +42,10 @@ fn main() {
 }
 
 /// Nodes 1, 2 and 3, and the network between them.
-struct Cluster {
+struct ThreeNodes {
+    /// The simulated time.
     now: Instant,
+    /// The nodes, in the order of their ids.
     nodes: Vec<Node>,
     /// Datagrams in flight: arrival time, destination and content. All have the same latency.
     network: VecDeque<(Instant, NodeId, bytes::Bytes)>,
@@ -51,7 +53,7 @@ struct Cluster {
     seen: Vec<Vec<String>>,
 }
 
-impl Cluster {
+impl ThreeNodes {
     fn start() -> Self {
         let now = Instant::ZERO;
         let start = |me| Node::new(Config::new(me, 1..=3), Stable::default(), 7, now);

@@ -1,4 +1,5 @@
-//! Configuration of a node.
+//! The configuration of a [`Node`](crate::Node): the nodelist, the ring's timers, the quorum options and the settings of the resource
+//! manager. A program builds it in code, or `ringwright-config` builds it from corosync.conf.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -68,16 +69,26 @@ impl NodeEntry {
     reason = "`config_version` is corosync's name"
 )]
 pub struct Config {
+    /// This node's id.
     me: NodeId,
+    /// The nodelist, in order.
     nodes: Vec<NodeEntry>,
+    /// The ring's timers and constants.
     timing: Timing,
+    /// The maximum size of a packet, in bytes.
     net_mtu: usize,
+    /// `totem.config_version`; 0 for none.
     config_version: u64,
+    /// True if the transport drops datagrams from addresses outside the nodelist.
     block_unlisted: bool,
+    /// The options of votequorum; `None` without a quorum provider.
     quorum: Option<quorum::Options>,
-    pub(crate) is_quorum_told: bool,
+    /// True if quorum comes from the embedded cluster's voters instead of votequorum.
+    pub(crate) uses_registry_quorum: bool,
+    /// The settings of the resource manager; `None` for a node without one.
     resources: Option<manager::Settings>,
-    reserves: bool,
+    /// True if ring sequence numbers are stored in the background before they are needed.
+    preallocates: bool,
 }
 
 impl Config {
@@ -93,9 +104,9 @@ impl Config {
             config_version: 0,
             block_unlisted: true,
             quorum: Some(quorum::Options::new(nodes.iter().map(|node| node.id.0))),
-            is_quorum_told: false,
+            uses_registry_quorum: false,
             resources: None,
-            reserves: false,
+            preallocates: false,
             nodes,
         }
     }
@@ -141,8 +152,8 @@ impl Config {
     /// Takes the quorum from the cluster's agreed voters in place of votequorum. The node has no quorum until
     /// [`Input::Coordination`](crate::Input::Coordination) has started its cluster.
     #[must_use]
-    pub fn with_told_quorum(mut self) -> Self {
-        (self.quorum, self.is_quorum_told) = (None, true);
+    pub fn with_registry_quorum(mut self) -> Self {
+        (self.quorum, self.uses_registry_quorum) = (None, true);
         self
     }
 
@@ -154,11 +165,12 @@ impl Config {
         self
     }
 
-    /// Declares that the caller carries out [`Output::Reserve`](crate::Output::Reserve), so that no ring waits for this node's disk.
-    /// A running node keeps its setting. Default: no; the commit token then waits for each [`Output::Store`](crate::Output::Store).
+    /// Declares that the caller carries out [`Output::Preallocate`](crate::Output::Preallocate), which stores ring sequence numbers in the
+    /// background, so that no ring waits for this node's disk. A running node keeps its setting. Default: no; the commit token then waits
+    /// for each [`Output::Store`](crate::Output::Store).
     #[must_use]
-    pub fn with_reservation(mut self, reserves: bool) -> Self {
-        self.reserves = reserves;
+    pub fn with_preallocation(mut self, preallocates: bool) -> Self {
+        self.preallocates = preallocates;
         self
     }
 
@@ -217,6 +229,7 @@ impl Config {
         entry.map_or_else(|| id.to_string(), NodeEntry::cib_name)
     }
 
+    /// Returns the part of the configuration that the Totem engine needs.
     pub(crate) fn totem(&self) -> ringwright_totem::Config {
         let nodes: Vec<_> = self.nodes.iter().map(|node| node.id).collect();
         ringwright_totem::Config::new(self.me, &nodes)
@@ -224,7 +237,7 @@ impl Config {
             .with_net_mtu(self.net_mtu)
             .with_config_version(self.config_version)
             .with_quorum(self.quorum.clone())
-            .with_reservation(self.reserves)
+            .with_preallocation(self.preallocates)
     }
 }
 

@@ -1,4 +1,5 @@
-//! Inputs and outputs of a node, for both the protocol and the resource manager.
+//! The interface of a [`Node`](crate::Node): the [`Input`]s that its caller passes in, and the [`Output`]s that the caller carries out.
+//! They extend the Totem engine's inputs and outputs by those of the resource manager and the replicas.
 
 use alloc::boxed::Box;
 
@@ -17,14 +18,14 @@ pub enum Input {
     Datagram(Bytes),
     /// The deadline from [`Node::poll_timeout`](crate::Node::poll_timeout) passed.
     Timeout,
-    /// The host has information about the path to other nodes. It may speed up the membership protocol, but never excludes a
-    /// node by itself.
+    /// The transport has learned something about the path to a peer. That may speed up the membership protocol, but never excludes a node
+    /// by itself.
     LinkHint(LinkHint),
-    /// [`Output::Reserve`] was carried out for this ring sequence.
-    Reserved(u64),
-    /// Programs that may fence a node or give it up, such as Pacemaker, have begun (true) or ceased (false) to follow the membership
-    /// here. Meanwhile the ring is [patient](crate::ring::Mode).
-    Followed(bool),
+    /// The write that [`Output::Preallocate`] asked for has completed. The number is its ring sequence.
+    Preallocated(u64),
+    /// Pass `true` while a local client, such as Pacemaker, dlm or sbd, fences nodes that leave the membership. The whole ring is then
+    /// [patient](crate::ring::Mode): it uses corosync's timeouts, so that a short pause fences nobody.
+    ConservativeTimeouts(bool),
     /// A local process joins a group.
     JoinGroup {
         /// The process.
@@ -70,7 +71,7 @@ pub enum Input {
     Kill {
         /// The member.
         node: NodeId,
-        /// For its log.
+        /// The reason, which the member logs.
         reason: KillReason,
     },
     /// This node takes step 1 or 2 of a key change, once [`Event::Rekey`] reports it. Only with knet.
@@ -86,7 +87,7 @@ pub enum Input {
     Resource(manager::Input),
     /// This node leaves cleanly: leaderships are given up, resources are stopped and pending messages sent. [`Output::Left`] is the last output.
     Leave,
-    /// The resources are stopped as for [`Input::Leave`], but the node stays in the ring until that follows. It runs no resources again.
+    /// Stops the resources as [`Input::Leave`] does, but the node stays in the ring until it gets that input. It starts no resources again.
     StopResources,
 }
 
@@ -95,9 +96,9 @@ pub enum Input {
 pub enum Output {
     /// Make this durable before carrying out any later output.
     Store(Stable),
-    /// Make this durable while later outputs are carried out, but before a later [`Output::Store`]; then answer with
-    /// [`Input::Reserved`]. Only with [`Config::with_reservation`], and one at a time.
-    Reserve(Stable),
+    /// Make this state durable in the background, and then pass [`Input::Preallocated`]. Later outputs need not wait for the write, except
+    /// for a later [`Output::Store`]. This output only occurs with [`Config::with_preallocation`], and never while another is pending.
+    Preallocate(Stable),
     /// Send a datagram.
     Transmit {
         /// Destination.
@@ -109,8 +110,8 @@ pub enum Output {
     Group(group::Event),
     /// Discard all datagrams queued in the sockets.
     Drain,
-    /// Ping this node's host once, and report an answer as [`LinkHint::HostUp`]. Hosts that can't do so ignore this: a dead host is
-    /// then noticed later.
+    /// Ping the given node's host once, and report an answer as [`LinkHint::HostUp`]. A caller that can't send pings ignores this output; a
+    /// dead host is then noticed later.
     Ping(NodeId),
     /// An event to report.
     Event(Event),
@@ -126,7 +127,7 @@ impl From<totem::Output> for Output {
     fn from(output: totem::Output) -> Self {
         match output {
             totem::Output::Store(stable) => Self::Store(stable),
-            totem::Output::Reserve(stable) => Self::Reserve(stable),
+            totem::Output::Preallocate(stable) => Self::Preallocate(stable),
             totem::Output::Transmit { to, bytes } => Self::Transmit { to, bytes },
             totem::Output::Group(event) => Self::Group(event),
             totem::Output::Drain => Self::Drain,

@@ -1,4 +1,7 @@
-//! A cluster node.
+//! The [`Node`], which connects the Totem engine with the two optional parts above it: the resource manager, and the coordinator of
+//! replicas, leaders and shards.
+//!
+//! Each input goes to the part that it is meant for. The node then passes outputs between the parts until all are idle.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -19,15 +22,33 @@ use crate::io::{Input, Output};
 use crate::member::{Member, MemberState};
 use crate::resources::{ResourceManager, Resources};
 
-/// A cluster node without clock or socket.
+/// A cluster node without clock or socket. The caller passes [`Input`]s with their times, and carries out the [`Output`]s in order.
+///
+/// ```
+/// use ringwright_node::{Config, Input, Instant, Node, Stable};
+///
+/// // A cluster of one node needs no network, only its timers.
+/// let mut node = Node::new(Config::new(1, [1]), Stable::default(), 7, Instant::ZERO)?;
+/// while !node.is_quorate() {
+///     while let Some(_output) = node.poll_output() {} // a real caller stores and sends here
+///     let now = node.poll_timeout().expect("a running node has a timer");
+///     node.handle_input(now, Input::Timeout)?;
+/// }
+/// assert_eq!(node.members().len(), 1);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Node {
+    /// The configuration in force.
     config: Config,
-    /// Nodes removed from the nodelist.
+    /// The entries of the nodes that a reload has removed from the nodelist.
     former: Vec<NodeEntry>,
+    /// Totem, votequorum and the process groups.
     engine: Engine,
+    /// All current and former members.
     members: BTreeMap<NodeId, Member>,
+    /// True if this partition had quorum when that was last reported.
     quorate: bool,
     /// The resource manager; `None` if the configuration has no settings for resources.
     resources: Option<Resources>,
@@ -37,6 +58,7 @@ pub struct Node {
         serde(default, skip_serializing_if = "Option::is_none")
     )]
     coordinator: Option<Box<Coordinator>>,
+    /// The outputs that the caller hasn't polled yet.
     #[cfg_attr(feature = "snapshot", serde(skip))]
     outputs: VecDeque<Output>,
 }
@@ -44,11 +66,16 @@ pub struct Node {
 impl Node {
     /// Starts a node. Its first datagrams are among the outputs.
     ///
-    /// `stable` is what the last [`Output::Store`] made durable, or the default on first start. `seed` feeds the only source of
-    /// randomness, the delay set by `totem.send_join`.
+    /// `stable` is what the last [`Output::Store`] made durable, or the default on first start. `seed` feeds the only source of randomness,
+    /// the delay set by `totem.send_join`.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`ConfigError`] if the nodelist, the packet size or the quorum options are invalid.
     ///
     /// # Panics
-    /// Never: a new node's queue has room for the first message.
+    ///
+    /// Never: a new node's queue can always take the first message.
     pub fn new(
         config: Config,
         stable: Stable,
@@ -56,7 +83,7 @@ impl Node {
         now: Instant,
     ) -> Result<Self, ConfigError> {
         let engine = Engine::new(config.totem(), stable, seed, now)?;
-        let quorate = config.quorum().is_none() && !config.is_quorum_told;
+        let quorate = config.quorum().is_none() && !config.uses_registry_quorum;
         let resources = Resources::start(&config, now);
         let mut node = Self {
             config,
@@ -76,15 +103,20 @@ impl Node {
         Ok(node)
     }
 
-    /// Processes one input. A rejected input changes nothing, nor does any input after [`Output::Left`].
+    /// Processes one input. `now` must not go backwards. Inputs after [`Output::Left`] change nothing.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Rejected`] for a request that can't be carried out, such as a message when the send queue is full. The node is then
+    /// unchanged. Datagrams and timeouts are never rejected.
     pub fn handle_input(&mut self, now: Instant, input: Input) -> Result<(), Rejected> {
         if self.engine.has_left() {
             return match input {
                 Input::Datagram(_)
                 | Input::Timeout
                 | Input::Resource(_)
-                | Input::Reserved(_)
-                | Input::Followed(_)
+                | Input::Preallocated(_)
+                | Input::ConservativeTimeouts(_)
                 | Input::Leave => Ok(()),
                 _ => Err(Rejected::Leaving),
             };
@@ -101,7 +133,8 @@ impl Node {
         result
     }
 
-    /// Passes an input to the coordinator if it is meant for that, and otherwise returns it.
+    /// Passes an input to the coordinator if the input is meant for it. `Continue` returns an input that the rest of the node has to
+    /// handle.
     fn coordinate(
         &mut self,
         now: Instant,
@@ -146,7 +179,8 @@ impl Node {
         }
     }
 
-    /// Makes leases outlast the silence that a patient ring sits out.
+    /// In a patient ring, makes the leases of leaders and shards as long as the ring's own timeouts, so that a pause that keeps a node in
+    /// the ring costs it nothing.
     fn pass_least_lease(&mut self) {
         if let Some(coordinator) = &mut self.coordinator {
             let timing = self.config.timing();
@@ -158,6 +192,7 @@ impl Node {
         }
     }
 
+    /// Passes an input to the resource manager or to the Totem engine.
     fn feed(&mut self, now: Instant, input: Input) -> Result<(), Rejected> {
         let intercepted = match &mut self.resources {
             Some(resources) => resources.intercept(now, input, &self.engine, &self.config),
@@ -179,8 +214,8 @@ impl Node {
             Input::Leave => totem::Input::Leave,
             Input::Datagram(datagram) => totem::Input::Datagram(datagram),
             Input::LinkHint(sign) => totem::Input::LinkHint(sign),
-            Input::Reserved(seq) => totem::Input::Reserved(seq),
-            Input::Followed(applies) => totem::Input::Need {
+            Input::Preallocated(seq) => totem::Input::Preallocated(seq),
+            Input::ConservativeTimeouts(applies) => totem::Input::NeedsPatience {
                 cause: Cause::Program,
                 applies,
             },
@@ -209,8 +244,9 @@ impl Node {
         self.engine.handle_input(now, input)
     }
 
-    fn on_told_quorum(&mut self, quorate: bool) {
-        if self.config.is_quorum_told {
+    /// Reports the quorum of the embedded cluster's voters, if that replaces votequorum.
+    fn on_registry_quorum(&mut self, quorate: bool) {
+        if self.config.uses_registry_quorum {
             self.quorate = quorate;
             self.outputs.push_back(Output::Event(Event::Quorum {
                 quorate,
@@ -388,7 +424,7 @@ impl Node {
         match output {
             totem::Output::Event(Event::Synchronised(_)) => coordinator.on_ring(now),
             totem::Output::Event(Event::Ring(ring::Event::Mode(..))) => self.pass_least_lease(),
-            // Replicas send nothing through the ring, and no session gets what a stranger sends to their groups.
+            // Replicas send nothing through the ring. A message to one of their groups comes from a foreign process, and is dropped.
             totem::Output::Group(group::Event::Message { group, .. }) => {
                 return coordinator.is_process(coordination::PID, group);
             }
@@ -401,7 +437,8 @@ impl Node {
         false
     }
 
-    /// Takes the coordinator's outputs, and passes its requests to the ring while that has room. Returns true if the ring took any.
+    /// Takes the coordinator's outputs, and passes its requests to the ring as long as the send queue accepts them. Returns true if the
+    /// ring took any.
     fn drain_coordinator(&mut self, now: Instant) -> bool {
         let time = now.since(Instant::ZERO);
         while let Some(output) = self
@@ -414,7 +451,7 @@ impl Node {
                     let to = Target::Node(NodeId(to));
                     self.outputs.push_back(Output::Transmit { to, bytes });
                 }
-                coordination::Output::Quorum(quorate) => self.on_told_quorum(quorate),
+                coordination::Output::Quorum(quorate) => self.on_registry_quorum(quorate),
                 output => self
                     .outputs
                     .push_back(Output::Coordination(Box::new(output))),
@@ -434,7 +471,7 @@ impl Node {
                 },
             };
             match self.engine.handle_input(now, input) {
-                // There is room again after the next delivery.
+                // The request is repeated after the next delivery, which frees space in the queue.
                 Err(Rejected::QueueFull { .. }) => break,
                 // After another error the node is leaving, and the request is no longer needed.
                 Ok(()) | Err(_) => coordinator.ring_request_taken(),
@@ -444,6 +481,7 @@ impl Node {
         has_fed_ring
     }
 
+    /// Updates the records of the members, and the quorum, from an event of the engine.
     fn observe(&mut self, event: &Event) {
         match event {
             Event::Transitional(Configuration { left, .. }) => {

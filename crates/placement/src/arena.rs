@@ -1,4 +1,7 @@
-//! Vectors that can only be indexed by one type of id.
+//! Typed ids, and the vectors that they index.
+//!
+//! Nodes, resources, actions and colocations refer to each other in cycles, so the scheduler keeps each kind in an [`Arena`] and links them
+//! by id. Separate id types prevent mixing them up.
 
 use alloc::vec::Vec;
 use core::marker::PhantomData;
@@ -6,8 +9,8 @@ use core::ops::{Index, IndexMut};
 
 /// An index into an arena.
 pub(crate) trait Id: Copy + Eq + Ord {
-    fn new(place: usize) -> Self;
-    fn place(self) -> usize;
+    fn new(index: usize) -> Self;
+    fn index(self) -> usize;
 }
 
 macro_rules! id {
@@ -17,10 +20,10 @@ macro_rules! id {
         pub(crate) struct $name(u32);
 
         impl $crate::arena::Id for $name {
-            fn new(place: usize) -> Self {
-                Self(u32::try_from(place).expect("fewer than 2^32"))
+            fn new(index: usize) -> Self {
+                Self(u32::try_from(index).expect("fewer than 2^32"))
             }
-            fn place(self) -> usize {
+            fn index(self) -> usize {
                 self.0 as usize
             }
         }
@@ -28,26 +31,28 @@ macro_rules! id {
 }
 
 id!(
-    /// A node.
+    /// Identifies a node within one run of the scheduler.
     NodeId
 );
 id!(
-    /// A resource or an instance of a clone.
+    /// Identifies a resource, or an instance of a clone, within one run of the scheduler.
     RscId
 );
 id!(
-    /// An action.
+    /// Identifies an action within one run of the scheduler.
     ActionId
 );
 id!(
-    /// A colocation.
+    /// Identifies a colocation within one run of the scheduler.
     ColocationId
 );
 
-/// Values indexed by id.
+/// A vector of `T` that only grows, and is indexed by ids of type `I`.
 #[derive(Clone, Debug)]
 pub(crate) struct Arena<I, T> {
+    /// The values, in the order in which they were added.
     values: Vec<T>,
+    /// Ties the arena to its id type.
     id: PhantomData<I>,
 }
 
@@ -78,12 +83,12 @@ impl<I: Id, T> Arena<I, T> {
 impl<I: Id, T> Index<I> for Arena<I, T> {
     type Output = T;
     fn index(&self, id: I) -> &T {
-        &self.values[id.place()]
+        &self.values[id.index()]
     }
 }
 
 impl<I: Id, T> IndexMut<I> for Arena<I, T> {
     fn index_mut(&mut self, id: I) -> &mut T {
-        &mut self.values[id.place()]
+        &mut self.values[id.index()]
     }
 }

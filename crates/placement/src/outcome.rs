@@ -1,4 +1,6 @@
-//! Simulates the result: all steps that Pacemaker carries out have their expected outcomes.
+//! Predicts the status after a transition graph has been executed, assuming that every step succeeds.
+//!
+//! The result can be scheduled again, which is how `ringwright place` shows the final state, and how tests check that a plan is complete.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -9,7 +11,7 @@ use crate::cib::{Attrs, Cib, HistoryEntry, HistoryResource, NodeState, Text};
 use crate::graph::{Graph, Step};
 
 impl Graph {
-    /// Returns a copy of the base with the status after all steps, except those that are [`stuck`](Self::stuck).
+    /// Returns a copy of `cib` whose status shows all steps as successfully executed, except those that are [`stuck`](Self::stuck).
     pub fn simulate(&self, cib: &Cib) -> Cib {
         let mut after = cib.clone();
         let entries = || cib.status.nodes.iter().flat_map(|n| &n.history);
@@ -34,10 +36,12 @@ impl Graph {
     }
 }
 
+/// Records a fencing step: the node is down, and its history and transient attributes are gone.
 fn fence(cib: &mut Cib, step: &Step) {
     let Some(node) = step.node.as_deref() else {
         return;
     };
+    // Unfencing takes no node down, and the fencing of a guest node is only a pseudo action.
     if step.fence.as_deref() == Some("on") || step.pseudo {
         return;
     }
@@ -56,6 +60,7 @@ fn fence(cib: &mut Cib, step: &Step) {
     cib.status.capacity.remove(&id);
 }
 
+/// Returns the status entry of the node with this name, adding one if necessary.
 fn node_state<'c>(cib: &'c mut Cib, node: &str) -> &'c mut NodeState {
     let id = cib
         .nodes
@@ -79,6 +84,7 @@ fn node_state<'c>(cib: &'c mut Cib, node: &str) -> &'c mut NodeState {
     &mut nodes[place]
 }
 
+/// Records the successful execution of an agent's action in the node's history. `moment` is in seconds since the Unix epoch.
 fn execute(cib: &mut Cib, step: &Step, moment: i64) {
     let (Some(node), Some(recorded_id), Some(history)) =
         (&step.node, &step.recorded_id, &step.history)
@@ -106,7 +112,7 @@ fn execute(cib: &mut Cib, step: &Step, moment: i64) {
         }));
         state.history.len() - 1
     });
-    // Call ids are counted per record; if a resource has several records, ignore them all.
+    // Call ids are counted within one history record. If the resource has several records on this node, start again from 1.
     let named = |h: &&Arc<HistoryResource>| h.id == state.history[place].id;
     let one = state.history.iter().filter(named).nth(1).is_none();
     let ops = &mut Arc::make_mut(&mut state.history[place]).ops;

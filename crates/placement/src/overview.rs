@@ -1,4 +1,6 @@
-//! An overview of the cluster: nodes and resources according to the status section.
+//! A read-only view of the current state of all nodes and resources, like the output of `crm_mon`.
+//!
+//! [`overview`] only interprets the status section and makes no decisions. The command line uses it to print a cluster's status.
 
 use alloc::format;
 use alloc::string::String;
@@ -7,12 +9,12 @@ use alloc::vec::Vec;
 use crate::arena::RscId;
 use crate::cib::{Cib, Text};
 use crate::placement::{Options, UnsupportedFeatures};
-use crate::state::{Cluster, Kind, NodeKind, Role};
+use crate::state::{Kind, NodeKind, Role, WorkingSet};
 
 /// Nodes and resources of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overview {
-    /// Fencing is on, but no device is configured: nothing is started or stopped.
+    /// True if fencing is enabled but no fence device is configured. Nothing is started or stopped in that case.
     pub lacks_fencing: bool,
     /// Nodes, sorted by name.
     pub nodes: Vec<NodeOverview>,
@@ -31,23 +33,23 @@ pub struct NodeOverview {
     pub name: Text,
     /// The node's id.
     pub id: Text,
-    /// Remote or guest node, reached through a connection resource.
+    /// True for a remote or guest node, which the cluster reaches through a connection resource.
     pub remote: bool,
-    /// Active member of the cluster.
+    /// True if the node is an active member of the cluster.
     pub online: bool,
-    /// The state of its resources is uncertain; if fencing is enabled, it must be fenced.
+    /// True if the state of the node's resources is unknown. If fencing is enabled, the node must be fenced.
     pub unclean: bool,
-    /// On standby: runs no resources.
+    /// True if the node is on standby, and therefore may not run resources.
     pub standby: bool,
-    /// On standby because of a failure.
+    /// True if the node is on standby because an operation with `on-fail=standby` has failed.
     pub standby_by_failure: bool,
-    /// Has joined the ring, but not yet the cluster.
+    /// True if the node is in the membership, but its resource manager hasn't joined yet.
     pub pending: bool,
-    /// Shutting down: leaves once all its resources are stopped.
+    /// True if the node is shutting down. It leaves once all its resources are stopped.
     pub shutting_down: bool,
-    /// In maintenance mode: its resources are left alone.
+    /// True if the node is in maintenance mode, so that its resources are left alone.
     pub maintenance: bool,
-    /// Designated coordinator.
+    /// True if the node is the designated coordinator (DC), which runs the scheduler.
     pub is_dc: bool,
 }
 
@@ -81,19 +83,19 @@ pub struct ResourceOverview {
     pub role: Role,
     /// The nodes on which it is active.
     pub nodes: Vec<Text>,
-    /// The last operation failed.
+    /// True if the resource has failed.
     pub failed: bool,
-    /// The resource has failed, but the failure is ignored.
+    /// True if an operation has failed, but the failure is ignored.
     pub failure_ignored: bool,
-    /// Can be neither started nor stopped because of a failure.
+    /// True if a failure prevents the resource from being started or stopped.
     pub blocked: bool,
-    /// Not managed by the cluster.
+    /// True if the cluster neither starts nor stops the resource.
     pub unmanaged: bool,
-    /// Neither managed nor monitored.
+    /// True if the resource is in maintenance mode: it is neither managed nor monitored.
     pub maintenance: bool,
-    /// Running, but not configured.
+    /// True if the resource is in a node's history, but no longer in the configuration.
     pub orphan: bool,
-    /// Configured to be stopped.
+    /// True if the resource has `target-role=Stopped`.
     pub disabled: bool,
     /// For a clone: its instances are distinguishable.
     pub unique: bool,
@@ -101,7 +103,7 @@ pub struct ResourceOverview {
     pub promotable: bool,
     /// The operation in progress.
     pub pending: Option<Text>,
-    /// Members, instances, or the resources inside.
+    /// The members of a group, the instances of a clone, or the parts of a bundle.
     pub children: Vec<ResourceOverview>,
 }
 
@@ -110,7 +112,7 @@ pub struct ResourceOverview {
 /// # Errors
 /// Same as [`crate::place`].
 pub fn overview(cib: &Cib, options: &Options) -> Result<Overview, UnsupportedFeatures> {
-    let cluster = Cluster::new(cib, options.rules(cib), options.time(cib), false);
+    let cluster = WorkingSet::new(cib, options.rules(cib), options.time(cib), false);
     if !cluster.unsupported.is_empty() {
         return Err(UnsupportedFeatures {
             features: cluster.unsupported,
@@ -119,7 +121,7 @@ pub fn overview(cib: &Cib, options: &Options) -> Result<Overview, UnsupportedFea
     Ok(cluster.overview())
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     fn overview(&self) -> Overview {
         let nodes = self.node_order.iter().map(|id| &self.nodes[*id]);
         let nodes = nodes.filter(|n| n.kind != NodeKind::Ping);

@@ -1,46 +1,47 @@
-//! Entry points and results.
+//! The scheduler's entry points [`place`] and [`active`], with their options and results. `WorkingSet::decide` lists the stages of a run in
+//! order.
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
 
 use crate::cib::value::leading_integer;
 use crate::cib::{Cib, Score, Text};
 use crate::graph::Graph;
 use crate::reason::{Cause, Reason};
 use crate::release::Release;
-use crate::state::{Cluster, Role};
+use crate::state::{Role, WorkingSet};
 
-/// Inputs besides the cluster information base.
+/// The scheduler's inputs other than the cluster information base (CIB).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
-    /// The release of Pacemaker whose rules decide. Default: the one that fits the base, see [`Release::detect`].
+    /// The Pacemaker release whose behaviour to reproduce. By default it is detected from the CIB; see [`Release::detect`].
     pub release: Option<Release>,
-    /// Time to decide for, in seconds since the epoch; overrides the base. Default: none.
+    /// The time at which rules and timeouts are evaluated, in seconds since the Unix epoch. It overrides the CIB's `execution-date`.
     pub now: Option<i64>,
-    /// Time in seconds since the epoch, for a base without `execution-date`. Default: 0.
+    /// The time to use if neither `now` nor the CIB's `execution-date` is set, in seconds since the Unix epoch. Default: 0.
     pub clock: i64,
-    /// Record the scores of each step, and their reasons. Default: no.
+    /// Whether to fill in [`Placement::scores`] and [`Placement::reasons`]. Default: `false`.
     pub scores: bool,
-    /// Include the agents' instructions in the steps. Default: no.
+    /// Whether to fill in each step's [`Instructions`](crate::Instructions), which are needed to run its agent. Default: `false`.
     pub instructions: bool,
 }
 
 impl Options {
-    /// Returns the effective time: `now`, else the base's `execution-date`, else the clock.
+    /// Returns the time for which the scheduler decides, in seconds since the Unix epoch: `now`, else the CIB's `execution-date`, else
+    /// `clock`.
     pub fn time(&self, cib: &Cib) -> i64 {
         self.now
             .or_else(|| cib.attrs.get("execution-date").map(leading_integer))
             .unwrap_or(self.clock)
     }
 
-    /// Returns the release whose rules decide: `release`, else the one that fits the base.
+    /// Returns the Pacemaker release whose behaviour is reproduced: `release`, or else the one detected from the CIB.
     pub fn rules(&self, cib: &Cib) -> Release {
         self.release.unwrap_or_else(|| Release::detect(cib))
     }
 }
 
-/// The change to a resource or node.
+/// The kind of a [`Change`] to a resource or node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verb {
     /// The node is fenced.
@@ -86,7 +87,7 @@ impl Verb {
     }
 }
 
-/// A line of the summary.
+/// What will happen to one resource or node, such as a move. A change summarizes several steps of the graph.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// The kind of change.
@@ -101,13 +102,13 @@ pub struct Change {
     pub role: Option<Role>,
     /// The future role, if different.
     pub next_role: Option<Role>,
-    /// The change is needed, but cannot be carried out.
+    /// True if the change is needed, but cannot be carried out.
     pub blocked: bool,
-    /// The reason.
+    /// Why the change is made or blocked, in Pacemaker's words.
     pub reason: Option<String>,
 }
 
-/// An active resource.
+/// A resource that is currently running, with its node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Active {
     /// The resource, including the instance number; for a replica, the bundle.
@@ -120,10 +121,10 @@ pub struct Active {
     pub node: Text,
 }
 
-/// A score at one step of the assignment.
+/// A resource's score on a node, at one stage of the assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScoreEntry {
-    /// The step.
+    /// The stage, under the name that `crm_simulate --show-scores` prints, such as `pcmk__primitive_assign`.
     pub step: &'static str,
     /// The resource.
     pub resource: Text,
@@ -133,42 +134,54 @@ pub struct ScoreEntry {
     pub score: Score,
 }
 
-/// The result of a decision.
+/// The result of [`place`]: the planned changes, and the actions that make them.
 #[derive(Clone, Debug)]
 pub struct Placement {
     /// The changes: fencing first, then resources in order.
     pub changes: Vec<Change>,
     /// Actions and their dependencies.
     pub graph: Graph,
-    /// Scores, if requested.
+    /// The score of each resource on each node. Empty unless [`Options::scores`] is set.
     pub scores: Vec<ScoreEntry>,
-    /// Reasons for the scores, in order, if requested.
+    /// The contributions to each score, in the order in which they were made. Empty unless [`Options::scores`] is set.
     pub reasons: Vec<Reason>,
     /// The resources that are currently active.
     pub now: Vec<Active>,
 }
 
-/// The configuration uses unsupported features.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The error for a configuration that uses features which this scheduler doesn't support.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("not supported: {}", features.join(", "))]
 pub struct UnsupportedFeatures {
     /// The names of these features.
     pub features: Vec<String>,
 }
 
-impl fmt::Display for UnsupportedFeatures {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "not supported: {}", self.features.join(", "))
-    }
-}
-
-impl core::error::Error for UnsupportedFeatures {}
-
 /// Decides where resources run, and which actions are needed.
 ///
 /// # Errors
 /// Fails if the configuration uses unsupported features, which are listed; nothing is decided then.
+///
+/// # Examples
+///
+/// ```
+/// use ringwright_placement::cib::{Location, Primitive};
+/// use ringwright_placement::{Cib, Options, Verb, place};
+///
+/// let cib = Cib::builder()
+///     .option("stonith-enabled", "false")
+///     .node("n1")
+///     .node("n2")
+///     .resource(Primitive::new("web", "systemd:nginx"))
+///     .constraint(Location::new("web", "n2", 100))
+///     .build()?;
+/// let placement = place(&cib, &Options::default())?;
+/// assert_eq!(placement.changes[0].verb, Verb::Start);
+/// assert_eq!(placement.changes[0].dest.as_deref(), Some("n2"));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 pub fn place(cib: &Cib, options: &Options) -> Result<Placement, UnsupportedFeatures> {
-    let mut cluster = Cluster::new(cib, options.rules(cib), options.time(cib), options.scores);
+    let mut cluster = WorkingSet::new(cib, options.rules(cib), options.time(cib), options.scores);
     if !cluster.unsupported.is_empty() {
         return Err(UnsupportedFeatures {
             features: core::mem::take(&mut cluster.unsupported),
@@ -205,7 +218,7 @@ pub fn place(cib: &Cib, options: &Options) -> Result<Placement, UnsupportedFeatu
 /// # Errors
 /// Same as [`place`].
 pub fn active(cib: &Cib, options: &Options) -> Result<Vec<Active>, UnsupportedFeatures> {
-    let cluster = Cluster::new(cib, options.rules(cib), options.time(cib), false);
+    let cluster = WorkingSet::new(cib, options.rules(cib), options.time(cib), false);
     if cluster.unsupported.is_empty() {
         Ok(cluster.active())
     } else {
@@ -215,8 +228,8 @@ pub fn active(cib: &Cib, options: &Options) -> Result<Vec<Active>, UnsupportedFe
     }
 }
 
-impl Cluster<'_> {
-    /// Runs all steps of the decision in order.
+impl WorkingSet<'_> {
+    /// Runs all stages of the scheduler. Their order matters, because each stage builds on the scores and actions of the earlier ones.
     fn decide(&mut self) {
         self.apply_health();
         self.unpack_constraints();
@@ -254,7 +267,7 @@ impl Cluster<'_> {
     pub(crate) fn active(&self) -> Vec<Active> {
         let mut out = Vec::new();
         for &top in &self.top {
-            // Skip groups and clones that are only blocked on lost nodes: as they cannot be reached, they are listed as stopped.
+            // A group or clone whose only active parts are blocked on lost nodes has no nodes of its own, and is listed as stopped.
             let lost = !self.rscs[top].is_primitive() && self.rscs[top].running_on.is_empty();
             if !lost {
                 self.collect_active(top, &mut out);
@@ -294,6 +307,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Returns the role to report for a running resource. An instance of a promotable clone is `Unpromoted` rather than `Started`.
     fn shown_role(&self, rsc: crate::arena::RscId) -> Role {
         let r = &self.rscs[rsc];
         let promotable = self.clone_of(rsc).is_some_and(|c| self.rscs[c].promotable);

@@ -1,4 +1,6 @@
-//! Explains a node's score.
+//! Explanations of scores: each [`Reason`] is one contribution to a resource's score on a node, with its [`Cause`].
+//!
+//! They are recorded if [`Options::scores`](crate::Options::scores) is set, and `ringwright place --why` prints them.
 
 use alloc::string::ToString;
 use core::fmt;
@@ -6,8 +8,10 @@ use core::fmt;
 use crate::cib::score::text;
 use crate::cib::{Score, Text};
 
-/// A change to a node's score for a resource. All changes for the same resource and node add up, in order, to the score; without
-/// any, it is 0, or none if the cluster has `symmetric-cluster=false`.
+/// One change to a resource's score on a node.
+///
+/// Applied in order, the changes for a resource and node yield the final score. The initial score is 0; with `symmetric-cluster=false`, a
+/// node initially has no score and isn't a candidate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reason {
     /// The resource, including the instance number.
@@ -16,7 +20,7 @@ pub struct Reason {
     pub node: Text,
     /// The previous score; `None` if the node was not a candidate.
     pub before: Option<Score>,
-    /// The new score.
+    /// The new score; `None` if the node is no longer a candidate.
     pub after: Option<Score>,
     /// The cause of the change.
     pub cause: Cause,
@@ -32,9 +36,9 @@ pub enum Cause {
     Health,
     /// A location constraint, given by its id.
     Location(Text),
-    /// The resource is running there.
+    /// The resource is already running on the node, and has a `resource-stickiness`.
     Stickiness,
-    /// The resource has reached its migration threshold there.
+    /// The resource has failed on the node as often as its `migration-threshold` allows.
     MigrationThreshold {
         /// The number of failures.
         failures: Score,
@@ -55,15 +59,15 @@ pub enum Cause {
     Orphan,
     /// The resource was active on several nodes.
     MultipleActive,
-    /// The resource must run with or apart from another one.
-    With {
+    /// This resource is colocated with another resource, whose placement attracts or repels it.
+    ColocatedWith {
         /// The constraint; `None` between members of a group or parts of a bundle.
         constraint: Option<Text>,
         /// The other resource, which is placed first.
         primary: Text,
     },
-    /// Another resource must run with or apart from this one.
-    Followed {
+    /// Another resource is colocated with this one, so that its preferences are taken into account.
+    DependentPreference {
         /// The constraint; `None` between members of a group or parts of a bundle.
         constraint: Option<Text>,
         /// The other resource, which is placed later.
@@ -108,11 +112,11 @@ impl fmt::Display for Cause {
             Self::Ticket(ticket) => write!(f, "ticket {ticket}"),
             Self::Orphan => f.write_str("not configured"),
             Self::MultipleActive => f.write_str("active on several nodes"),
-            Self::With {
+            Self::ColocatedWith {
                 constraint,
                 primary,
             } => write!(f, "{} with {primary}", colocation(constraint.as_ref())),
-            Self::Followed {
+            Self::DependentPreference {
                 constraint,
                 dependent,
             } => write!(f, "{} of {dependent}", colocation(constraint.as_ref())),
@@ -143,7 +147,8 @@ impl fmt::Display for Reason {
 }
 
 impl Reason {
-    /// Returns the signed difference, or, with `=`, the new score.
+    /// Formats the change for display: a signed difference such as `+100`, the new score such as `=5` if the old one was infinite,
+    /// `+INFINITY`, `-INFINITY`, or `excluded`.
     pub fn amount(&self) -> alloc::string::String {
         let finite = |s: Score| s.abs() < crate::cib::INFINITY;
         match (self.before, self.after) {

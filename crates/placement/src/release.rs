@@ -1,4 +1,7 @@
 //! The Pacemaker releases whose scheduler is reproduced, and how they differ.
+//!
+//! Every difference is a named predicate on [`Release`], which the rest of the crate asks instead of comparing versions. Each predicate's
+//! comment describes the behaviour when it returns true.
 
 use crate::cib::options::old_name;
 use crate::cib::value::{parse_bool, version};
@@ -7,16 +10,16 @@ use crate::cib::{Cib, INFINITY, Score};
 /// A Pacemaker release whose scheduler is reproduced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Release {
-    /// 2.1.5.
+    /// Pacemaker 2.1.5.
     #[default]
     V2_1_5,
-    /// 3.0.2.
+    /// Pacemaker 3.0.2.
     V3_0_2,
 }
 
 impl Release {
-    /// Returns the release that fits the cluster which wrote the document: by its schema, its `dc-version`, the names of its options, its feature set, or
-    /// the times in its node states; 2.1.5 if nothing points to a newer one.
+    /// Guesses which release wrote a CIB. The evidence is, in this order: its schema and option names, its `dc-version`, its feature set,
+    /// and whether its node states contain times. Returns 2.1.5 if nothing points to a newer release.
     pub fn detect(cib: &Cib) -> Self {
         let schema = cib.attrs.get("validate-with").unwrap_or_default();
         let schema = schema.strip_prefix("pacemaker-").map_or([0; 3], version);
@@ -178,8 +181,8 @@ impl Release {
         self.is_3()
     }
 
-    /// A resource leaves a node to an anti-colocated one that has no other.
-    pub(crate) fn makes_room_for_dependents(self) -> bool {
+    /// A resource gives up a node if a dependent that must not run with it has no other node.
+    pub(crate) fn yields_node_to_dependents(self) -> bool {
         self.is_3()
     }
 
@@ -234,7 +237,7 @@ impl Release {
         self.is_3()
     }
 
-    /// An instance moves only if a better node would otherwise have none.
+    /// A clone instance stays on its node, unless all remaining instances are needed for nodes that it prefers.
     pub(crate) fn clone_instances_stay(self) -> bool {
         self.is_3()
     }
@@ -260,7 +263,7 @@ impl Release {
         self.is_3()
     }
 
-    /// Describes an action that can run, but not as part of a migration.
+    /// Returns the word in the summary for an action that can run, but not as part of a live migration.
     pub(crate) fn cannot_migrate(self) -> &'static str {
         if self.is_3() {
             "unmigrateable"
@@ -269,6 +272,7 @@ impl Release {
         }
     }
 
+    /// Returns the name under which `crm_simulate` prints the scores of a clone.
     pub(crate) fn clone_step(self) -> &'static str {
         if self.is_3() {
             "pcmk__clone_assign"
@@ -277,6 +281,7 @@ impl Release {
         }
     }
 
+    /// Returns the name under which `crm_simulate` prints the scores of a bundle.
     pub(crate) fn bundle_step(self) -> &'static str {
         if self.is_3() {
             "pcmk__bundle_assign"

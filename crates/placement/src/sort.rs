@@ -1,9 +1,12 @@
-//! A sort for comparisons that are not transitive.
+//! A merge sort that tolerates comparisons which aren't a total order.
+//!
+//! Several of Pacemaker's comparisons aren't transitive. The standard library's sort may panic on them, and the result depends on which
+//! pairs are compared, so the algorithm is fixed here.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
-/// Merge sort that halves the list: unlike the standard sort, it accepts a comparison that is not transitive.
+/// Sorts `list` with a stable, top-down merge sort.
 pub(crate) fn merge_sort<T: Copy>(list: &mut Vec<T>, compare: &mut impl FnMut(T, T) -> Ordering) {
     if list.len() < 2 {
         return;

@@ -1,21 +1,26 @@
-//! A readable list of changes by resource.
+//! Condenses the planned actions into one [`Change`] per resource, such as "move" or "restart". This corresponds to the transition summary
+//! that `crm_simulate` prints.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
 use crate::placement::{Change, Verb};
-use crate::state::{Cluster, Kind, Role};
+use crate::state::{Kind, Role, WorkingSet};
 
 /// The planned actions of a resource.
 struct Plan {
+    /// The start on the assigned node.
     start: Option<ActionId>,
+    /// The stop on the current node.
     stop: Option<ActionId>,
+    /// The promotion on the assigned node.
     promote: Option<ActionId>,
+    /// The demotion on the assigned node.
     demote: Option<ActionId>,
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(crate) fn summary(&mut self) -> Vec<Change> {
         let mut out = self.fences();
         for top in self.top.clone() {
@@ -114,6 +119,7 @@ impl Cluster<'_> {
         id.is_some_and(|a| !self.actions[a].optional)
     }
 
+    /// Adds the change for a resource whose role stays the same. It may still move, restart or reload.
     fn same_role(
         &mut self,
         rsc: RscId,
@@ -158,6 +164,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Adds the change for a resource whose role changes.
     fn other_role(
         &mut self,
         rsc: RscId,
@@ -197,6 +204,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Creates a change. It is blocked if `action` can't run, and its reason is that of `why`, or else of `action`.
     fn change(
         &self,
         verb: Verb,

@@ -104,7 +104,7 @@ fn ineffective_constraints_are_explained() {
             "the only set has sequential=false",
         ),
         (order("ip", "ip").into(), "both sides are ip"),
-        // Without another word, the second action is the first one.
+        // Without `then-action`, the second action is the same as the first.
         (
             order("db-clone", "ip")
                 .set("first-action", "promote")
@@ -144,7 +144,7 @@ fn effective_constraints_are_not_listed() {
             .set("then-action", "start")
             .into(),
         order("ip", "mail").set("kind", "Optional").into(),
-        // It waits for ever.
+        // The order has an effect: `mail` waits for ever.
         order("ip", "mail")
             .set("first-action", "promote")
             .set("then-action", "start")

@@ -40,13 +40,13 @@ enum State {
 /// A cluster without failures or unusual features. Indices are taken modulo the number of items.
 #[derive(Clone, Debug)]
 struct Spec {
-    /// Written by Pacemaker 3.
+    /// True if the cluster is written as Pacemaker 3 would write it.
     newer: bool,
     nodes: Vec<State>,
     fencing: bool,
     /// Resources, and the node where each runs, if any.
     resources: Vec<(Kind, Option<usize>)>,
-    /// Resource, node, score.
+    /// Location constraints, each as the index of a resource, the index of a node, and a score.
     locations: Vec<(usize, usize, i32)>,
     colocations: Vec<(usize, usize, i32)>,
     orders: Vec<(usize, usize, bool)>,
@@ -158,15 +158,15 @@ impl Spec {
         for &(r, n, score) in &self.locations {
             b = b.constraint(Location::new(&self.resource(r), &self.node(n), score));
         }
-        // From a higher to a lower number only: never a loop.
+        // Constraints only lead from a higher to a lower index, so that they never form a cycle.
         let pair = |x: usize, y: usize| {
             let (x, y) = (x % self.resources.len(), y % self.resources.len());
             (x != y).then(|| (self.resource(x.max(y)), self.resource(x.min(y))))
         };
         let is_clone = |n: usize| self.resources[n % self.resources.len()].0 == Kind::Clone;
         for &(x, y, score) in &self.colocations {
-            // To be rather apart from a clone counts for one instance after the other, as long as a node is left; so what
-            // it comes to depends on their order, and Pacemaker moves what it has placed.
+            // A finite negative colocation with a clone is left out. It is applied to one instance after the other while nodes remain, so
+            // the result depends on the instances' order, and Pacemaker moves resources that it has already placed.
             if (is_clone(x) || is_clone(y)) && (-INFINITY + 1..0).contains(&score) {
                 continue;
             }
@@ -215,8 +215,8 @@ proptest! {
 
     #[test]
     fn placed_resources_stay(spec in spec()) {
-        // It does not with colocations, where Pacemaker moves once more what it has placed, as it is drawn by where others
-        // stood before; and instances of a clone change places that nodes differ about.
+        // The property doesn't hold with colocations: a resource's scores then depend on where others ran before, so Pacemaker moves it
+        // once more. Nor does it hold if nodes have different scores for a clone, whose instances then swap places.
         let mut spec = spec;
         spec.colocations.clear();
         let clones: Vec<bool> = spec.resources.iter().map(|(kind, _)| *kind == Kind::Clone).collect();
@@ -224,7 +224,7 @@ proptest! {
         let cib = spec.cib();
         let once = place(&cib, &OPTIONS).unwrap().graph.simulate(&cib);
         let again = place(&once, &OPTIONS).unwrap();
-        // Impossible wishes remain.
+        // Blocked actions are planned again each time, so they don't count.
         let changes: Vec<_> = again.changes.iter().filter(|c| !c.blocked).collect();
         prop_assert!(changes.is_empty(), "{changes:?} {}", once.to_xml());
         let steps: Vec<_> = again.graph.steps.iter().filter(|s| !s.pseudo).collect();
@@ -235,7 +235,7 @@ proptest! {
     fn sibling_order_does_not_matter(spec in spec(), seed in any::<usize>()) {
         let cib = spec.cib();
         let mut turned = cib.clone();
-        // Of resources and of colocations it does mean something: who is placed first.
+        // Resources and colocations are not reordered, because their order decides which resource is placed first.
         turned.nodes.reverse();
         let states = &mut turned.status.nodes;
         let by = seed % states.len();

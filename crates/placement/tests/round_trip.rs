@@ -53,7 +53,7 @@ fn unknown_elements_are_kept_everywhere() {
         if name != "cib" {
             let changed = replaced(&format!("{}{with}", &text[e.range()]));
             let written = read(name, &changed).to_xml();
-            // Two sections of a name become one.
+            // Two sections with the same name are merged into one.
             let lost = missing_elements(&changed, &written);
             assert!(lost.is_empty(), "{name} twice: {lost:?}");
         }
@@ -138,7 +138,7 @@ fn crm_verify_agrees_on_rewritten_documents() {
     let cases = all_cases();
     let folder = tempfile::tempdir().expect("a folder");
     let written = folder.path().join("written.xml");
-    // A tool's start takes most of the time: every fifth.
+    // Starting `crm_verify` is slow, so only every fifth case is checked.
     for path in cases.iter().step_by(5) {
         let text = std::fs::read_to_string(path).expect("a readable case");
         let cib = read(&path.display().to_string(), &text);

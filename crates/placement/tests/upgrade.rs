@@ -121,7 +121,7 @@ fn normalized(name: &str, text: &str) -> Vec<String> {
             .filter(|word| !made || !word.starts_with("id="));
         lines.push(words.collect::<Vec<_>>().join(" "));
     }
-    // The root says which schema and version it is; the status stays as it was.
+    // Leave out the root element, which names the schema and the version, and the status, which an upgrade doesn't change.
     let status = lines.iter().position(|line| line.contains("<status"));
     lines.truncate(status.expect("a status"));
     lines.drain(..1);

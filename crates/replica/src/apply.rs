@@ -10,16 +10,16 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::log::Entry;
 use crate::sessions::{Answer, Sessions};
-use crate::{Culprit, Failure, State};
+use crate::{CommandExcerpt, Failure, State};
 
-/// The bytes of a command that are kept to name it.
+/// The number of bytes at the start of a command that are kept, to identify the command in a log line.
 const EXCERPT: usize = 32;
 
 /// Committed commands that the state doesn't have yet; see [`Output::Apply`](crate::Output::Apply).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Apply {
-    /// What the earlier commands have done.
+    /// The client sessions as the earlier commands have left them.
     pub(crate) sessions: Sessions,
     /// The entries with the commands.
     pub(crate) entries: Vec<Entry>,
@@ -27,7 +27,7 @@ pub struct Apply {
     pub(crate) skips: BTreeSet<u64>,
     /// The index of a command that has panicked before, and mustn't reach the state again.
     pub(crate) panicked: Option<u64>,
-    /// The commands whose answers are wanted.
+    /// This process's commands, whose answers are wanted.
     pub(crate) own: OwnCommands,
     /// True if the digest of the state is wanted after these commands.
     pub(crate) wants_digest: bool,
@@ -39,7 +39,7 @@ pub struct Apply {
 pub(crate) struct OwnCommands {
     /// This node's id.
     pub(crate) node: u32,
-    /// The random number of its session.
+    /// The random number that identifies this process's session.
     pub(crate) incarnation: u64,
     /// The session's number for the first of these commands.
     pub(crate) first: u64,
@@ -51,23 +51,24 @@ pub(crate) struct OwnCommands {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Applied {
-    /// What the commands so far have done.
+    /// The client sessions after these commands.
     pub(crate) sessions: Sessions,
     /// The number of entries that the state has taken completely.
     pub(crate) entries: u64,
-    /// Their size in bytes.
+    /// The size of those entries, in bytes.
     pub(crate) bytes: usize,
     /// The commands that the state has taken, to compare their replies with the other replicas'.
     pub(crate) effects: Vec<Effect>,
-    /// The command at which the state has stopped.
-    pub(crate) failure: Option<(Culprit, Failure)>,
+    /// The command that couldn't be applied, and why.
+    pub(crate) failure: Option<(CommandExcerpt, Failure)>,
     /// The answers to this process's commands, by the caller's numbers.
     pub(crate) answers: Vec<(u64, Answer)>,
     /// The digest of the state, if it was wanted and the state has one.
     pub(crate) digest: Option<u64>,
 }
 
-/// A command that the state has taken, and the digest of its reply.
+/// A command that the state has applied, with a digest of its reply. Replicas compare these digests to find an `apply` that isn't
+/// deterministic.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Effect {
@@ -97,9 +98,9 @@ impl Effect {
         }
     }
 
-    /// Names the command for a log line.
-    pub(crate) fn culprit(&self) -> Culprit {
-        Culprit {
+    /// Returns the description of the command for a log line.
+    pub(crate) fn command(&self) -> CommandExcerpt {
+        CommandExcerpt {
             index: self.index,
             node: self.node,
             start: self.start[..self.len.into()].into(),
@@ -107,7 +108,7 @@ impl Effect {
     }
 }
 
-/// Stands in for the state in front of a command that has panicked.
+/// Wraps the state, and fails at the command with the given index without running it, because that command has panicked before.
 struct Guarded<'a>(&'a mut dyn State, Option<u64>);
 
 impl State for Guarded<'_> {
@@ -140,7 +141,7 @@ impl Apply {
                 match applied.sessions.apply(&command, &self.skips, &mut guarded) {
                     Ok(reply) => applied.effects.extend(reply.map(effect)),
                     Err(failure) => {
-                        applied.failure = Some((effect(&[]).culprit(), failure));
+                        applied.failure = Some((effect(&[]).command(), failure));
                         break 'entries;
                     }
                 }

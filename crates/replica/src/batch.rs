@@ -6,14 +6,15 @@ use core::mem::take;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// Precedes a payload that has a fence. No payload begins with it.
+/// The byte that marks a fence in front of a payload. No encoded payload begins with this byte.
 const FENCED: u8 = 2;
 
-/// The right to issue commands, such as a leader's. A command is refused once one with the same name and a higher token is committed.
+/// A fencing token, which shows the right to issue commands, such as a leader's right. A command is refused once a command with the same
+/// name and a higher token has been committed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Fence {
-    /// What the right is to. A replica remembers each name for good.
+    /// The name of the leadership or shard. A replica remembers each name for good.
     pub name: Vec<u8>,
     /// A number that is higher for each new holder.
     pub token: u64,
@@ -22,14 +23,15 @@ pub struct Fence {
 /// A client's command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Command<'a> {
-    /// The client process: its node and a random number.
+    /// The node of the process that issued the command.
     pub(crate) node: u32,
+    /// The random number that identifies the process's session.
     pub(crate) incarnation: u64,
     /// Number of the command within the process, from 1.
     pub(crate) number: u64,
-    /// The first command whose reply the process doesn't have yet.
+    /// The number of the first command whose reply the process doesn't have yet. Earlier replies can be forgotten.
     pub(crate) awaited: u64,
-    /// `None` if the command was withdrawn.
+    /// The command's bytes; `None` if the command was withdrawn, or only carries a fence.
     pub(crate) payload: Option<&'a [u8]>,
     /// The name and the token of its [`Fence`].
     pub(crate) fence: Option<(&'a [u8], u64)>,
@@ -38,10 +40,13 @@ pub(crate) struct Command<'a> {
 /// Consecutive commands of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Batch {
+    /// The node of the process that issued the commands.
     pub(crate) node: u32,
+    /// The random number that identifies the process's session.
     pub(crate) incarnation: u64,
     /// Number of the first command.
     pub(crate) first: u64,
+    /// The number of the first command whose reply the process doesn't have yet.
     pub(crate) awaited: u64,
     /// The payloads, as [`push`] encodes them.
     pub(crate) payloads: Bytes,
@@ -49,7 +54,7 @@ pub(crate) struct Batch {
 
 /// Appends a payload to those of a batch.
 pub(crate) fn push(payloads: &mut Vec<u8>, payload: Option<&[u8]>) {
-    // Unlike a slice, which goes byte by byte, this is one copy.
+    // The length and the bytes are written separately, because serde would copy a slice byte by byte.
     let len = payload.map(<[u8]>::len);
     let pushed = postcard::to_extend(&len, take(payloads));
     *payloads = pushed.expect("serialization to a vector never fails");

@@ -1,11 +1,18 @@
-//! Settings of a replica.
+//! The settings of a [`Replica`](crate::Replica): its first voters, its limits on memory, and how its first start is decided.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;
 
 use crate::founding::{Consent, Creation};
 
-/// Settings of a replica.
+/// The settings of a replica.
+///
+/// ```
+/// use ringwright_replica::Config;
+///
+/// // Node 1 of three. The last argument is a random number.
+/// let config = Config::new(1, [1, 2, 3], 0x5eed).with_log_bytes(1 << 20);
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Config {
@@ -96,8 +103,9 @@ impl Config {
         self
     }
 
-    /// Sets how many bytes of entries may wait for the disk, and as many again behind those. A replica whose disk falls further behind
-    /// drops committed entries, and fetches them later. The sequencer keeps as many bytes for a follower whose link is behind. Default: 6 MiB.
+    /// Sets how many bytes of entries may wait for the disk. As many bytes again may wait in memory behind those. A replica whose disk
+    /// falls further behind drops committed entries, and fetches them later. The sequencer also keeps this many bytes for each follower
+    /// whose link is behind. Default: 6 MiB.
     #[must_use]
     pub fn with_buffer_bytes(mut self, bytes: usize) -> Self {
         self.buffer_bytes = bytes;

@@ -1,4 +1,10 @@
-//! Decides from the members' hellos which log continues the history, and counts the promises to follow it.
+//! Elects the sequencer of the next term.
+//!
+//! An [`Election`] looks at the members' hello messages, and finds the member with the most complete log and whether a term may begin at
+//! all. That member then proposes a term, and its [`Ballot`] counts the voters' promises, as in Paxos, to follow no earlier term.
+//!
+//! A *witness* is a voter whose log still has everything that it has ever acknowledged. A *history* is the set of logs that go back to one
+//! first start.
 
 use alloc::collections::BTreeSet;
 use core::cmp::Reverse;
@@ -8,49 +14,51 @@ use ringwright_map::VecMap;
 
 use crate::Config;
 use crate::founding::Consent;
-use crate::log::{History, Term, Trust};
+use crate::log::{History, LogCondition, Term};
 use crate::message::{Hello, Proposal};
 use crate::voter::{DiskId, Voters};
 
-/// Why no term can begin with the present members.
+/// The reason why a replica is unavailable: why no term can begin with the present members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
-pub enum Obstacle {
+pub enum UnavailabilityReason {
     /// Too few voters answer, or too few of them have the disks that their votes belong to.
     NoMajority,
-    /// All logs that this node sees are empty, and the first start needs all voters. A replacement sees no others while its predecessor runs.
+    /// All logs that this node sees are empty, and the first start needs all voters. A node that replaces another also sees no peers while
+    /// the old node runs.
     FirstStart,
     /// All voters are there with empty logs, but one of them waits for an operator to found the cluster.
     NotFounded,
     /// A majority is there with empty logs, but the cluster hasn't agreed to create the replica yet.
     NotCreated,
-    /// The replica doesn't exist yet, and this node lacks the backup that it was told to restore.
+    /// The replica doesn't exist yet, and the given node lacks the backup that it was told to restore.
     NoBackup(u32),
-    /// At the first start, this node is configured with other voters.
+    /// At the first start, the given node is configured with other voters than this node.
     Disagrees(u32),
-    /// Too few voters answer, and this node has a log of another first start, or one of the two logs is from a clone.
+    /// Too few voters answer, and the given node has the log of another cluster: from another first start, or from a clone.
     Unrelated(u32),
     /// All voters answer, but too many of their logs may have lost commands. An operator has to decide.
     TooDamaged,
 }
 
-impl fmt::Display for Obstacle {
+impl fmt::Display for UnavailabilityReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoMajority => f.write_str("no majority of the voters answers with a sound log"),
-            Self::FirstStart => f.write_str("the first start needs all voters; if this node replaces another, stop that one"),
+            Self::FirstStart => f.write_str("the first start needs all voters; if this node replaces another, stop the old node"),
             Self::NotFounded => f.write_str("this node knows of no cluster: if it is the first start, call `Node::found` once"),
             Self::NotCreated => f.write_str("the cluster hasn't agreed to create this replica yet"),
             Self::NoBackup(node) => write!(f, "node {node} can't find the backup that it was told to restore"),
             Self::Disagrees(node) => write!(f, "node {node} was started with other voters"),
-            Self::Unrelated(node) => write!(f, "node {node} and this node have logs of different installations"),
+            Self::Unrelated(node) => write!(f, "node {node} and this node have logs of different clusters"),
             Self::TooDamaged => f.write_str("too many logs may have lost commands: bring their disks back, or force the replica to go on"),
         }
     }
 }
 
-/// Returns true if a term may begin with these numbers of voters and of witnesses among them: each majority has one of the witnesses.
+/// Returns true if a term may begin with this many voters, of which this many are witnesses. The voters must be a majority, and every
+/// majority must contain one of the witnesses.
 fn is_quorum(all: &Voters, voters: usize, witnesses: usize) -> bool {
     voters > all.len() / 2 && witnesses >= all.len().div_ceil(2)
 }
@@ -61,13 +69,13 @@ fn is_quorum(all: &Voters, voters: usize, witnesses: usize) -> bool {
 pub(crate) enum Mandate {
     /// A majority of the voters' disks promises to follow it.
     Majority,
-    /// All voters promise, with the disks that they have now. Nothing that was committed is missing from these disks.
+    /// All voters promise to follow the term, with the disks that they have now. These disks have everything that was committed.
     All,
-    /// The same, but committed entries may be missing. So the term supersedes all logs that don't have it.
+    /// All voters promise, but committed entries may be missing. So the term supersedes all logs that don't have it.
     Forced,
 }
 
-/// The hellos of one history's members, and of those with empty logs.
+/// The hello messages from which the next sequencer is chosen: those of one history's members, and those of members with empty logs.
 pub(crate) struct Election<'a> {
     /// The hellos of the members that look for a term. Members with retired disks are left out.
     hellos: VecMap<u32, &'a Hello>,
@@ -77,16 +85,17 @@ pub(crate) struct Election<'a> {
     best: &'a Hello,
     /// True if a member of this history has a log, even if that member follows a term.
     has_history: bool,
-    /// A member of another history.
+    /// A member whose log belongs to another history, if any.
     unrelated: Option<u32>,
-    /// The voters that an operator has chosen.
+    /// The voters that an operator has forced, if any.
     forced: Option<&'a BTreeSet<u32>>,
     /// This member's settings.
     config: &'a Config,
 }
 
 impl<'a> Election<'a> {
-    /// Considers the hellos of the nodes in `heard`. Without an `id`, it is that of the history with the most members.
+    /// Considers the hellos of the nodes in `heard`. `id` is this member's history. A member with an empty log has none, and takes the
+    /// history with the most members.
     pub(crate) fn new(
         (all, heard): (&'a VecMap<u32, Hello>, &BTreeSet<u32>),
         id: Option<u64>,
@@ -112,7 +121,7 @@ impl<'a> Election<'a> {
             )
         })?;
         hellos.retain(|node, it| !best.voters.has_retired(*node, it.disk, it.generation));
-        // Copies of all disks have retired the originals in a forced term, and are an installation of their own.
+        // A clone of all disks has retired the originals in a forced term. It counts as another cluster.
         let is_unrelated = |node: u32, it: &Hello| {
             let is_retired = best.voters.has_retired(node, it.disk, it.generation);
             (!is_related(it) || is_retired) && it.history != best.history
@@ -141,11 +150,12 @@ impl<'a> Election<'a> {
             .map_or_else(|| self.voters().nodes(), BTreeSet::clone)
     }
 
+    /// Returns true if the next term would be the first start, because all logs are empty.
     pub(crate) fn founds(&self) -> bool {
         self.best.id().is_none()
     }
 
-    /// Returns the hellos of the nodes among these that are present, whichever disks they have.
+    /// Returns the hellos of those of these nodes that are present, whichever disks they have.
     fn present(&self, nodes: &BTreeSet<u32>) -> impl Iterator<Item = (u32, &Hello)> + Clone {
         let nodes = nodes.iter();
         nodes.filter_map(|node| Some((*node, *self.hellos.get(node)?)))
@@ -158,10 +168,10 @@ impl<'a> Election<'a> {
     /// Returns true if this disk is present, and has all that it has ever acknowledged.
     fn is_witness(&self, node: u32, disk: DiskId) -> bool {
         self.hello_of(node, disk)
-            .is_some_and(|it| it.trust != Trust::Damaged)
+            .is_some_and(|it| it.condition != LogCondition::Damaged)
     }
 
-    /// Returns the voters that are absent; if there are none, those that are no witnesses.
+    /// Returns the voters that the election is waiting for: the absent voters, or if all are present, the voters that have lost their logs.
     pub(crate) fn awaited(&self) -> BTreeSet<u32> {
         let mut nodes = self.nodes();
         let is_complete = self.present(&nodes).count() == nodes.len();
@@ -174,17 +184,17 @@ impl<'a> Election<'a> {
     }
 
     /// Returns on which grounds a term may begin, or why none can.
-    pub(crate) fn mandate(&self) -> Result<Mandate, Obstacle> {
+    pub(crate) fn mandate(&self) -> Result<Mandate, UnavailabilityReason> {
         let (voters, nodes) = (self.voters(), self.nodes());
         let is_complete = self.present(&nodes).count() == nodes.len();
         if self.founds() && self.has_history {
             // The members with logs follow a term, whose sequencer hasn't admitted this member yet.
-            return Err(Obstacle::NoMajority);
+            return Err(UnavailabilityReason::NoMajority);
         }
         if self.forced.is_some() {
             return is_complete
                 .then_some(Mandate::Forced)
-                .ok_or(Obstacle::NoMajority);
+                .ok_or(UnavailabilityReason::NoMajority);
         }
         let holders = voters.count(|node, disk| self.hello_of(node, disk).is_some());
         let witnesses = voters.count(|node, disk| self.is_witness(node, disk));
@@ -196,54 +206,57 @@ impl<'a> Election<'a> {
             return Ok(Mandate::Majority);
         }
         if !is_complete {
-            return Err(self
-                .unrelated
-                .map_or(Obstacle::NoMajority, Obstacle::Unrelated));
+            return Err(self.unrelated.map_or(
+                UnavailabilityReason::NoMajority,
+                UnavailabilityReason::Unrelated,
+            ));
         }
         // Each of two voters has everything that was committed, provided that the change to these two voters was committed itself.
         if nodes.len() == 2 && witnesses > 0 && self.best.are_nodes_committed {
             return Ok(Mandate::All);
         }
-        // Whoever replaces all disks by copies and empty ones moves or restores the whole cluster on purpose.
+        // If all disks are copies or empty, an operator has moved or restored the whole cluster on purpose.
         let is_moved = self.present(&nodes).all(|(_, hello)| {
-            hello.trust == Trust::Copied || hello.trust == Trust::Blank && hello.id().is_none()
+            hello.condition == LogCondition::Copied
+                || hello.condition == LogCondition::Blank && hello.id().is_none()
         });
         (is_moved || self.config.is_volatile)
             .then_some(Mandate::Forced)
-            .ok_or(Obstacle::TooDamaged)
+            .ok_or(UnavailabilityReason::TooDamaged)
     }
 
     /// Like [`Election::mandate`], while all logs are empty.
-    fn first_mandate(&self, has_quorum: bool) -> Result<Mandate, Obstacle> {
+    fn first_mandate(&self, has_quorum: bool) -> Result<Mandate, UnavailabilityReason> {
         if self.config.creation.is_some() && has_quorum {
             return self.check_consent().map(|()| Mandate::Majority);
         }
         self.founders()?;
         if self.config.needs_creation {
-            return Err(Obstacle::NotCreated);
+            return Err(UnavailabilityReason::NotCreated);
         }
         Ok(Mandate::All)
     }
 
     /// Returns the first voters, with the disks of those that are present, if these may begin a new history.
-    pub(crate) fn founders(&self) -> Result<Voters, Obstacle> {
+    pub(crate) fn founders(&self) -> Result<Voters, UnavailabilityReason> {
         let nodes = self.best.voters.nodes();
         let present = || self.present(&nodes);
         if let Some((node, _)) = present().find(|(_, it)| it.voters.nodes() != nodes) {
-            return Err(Obstacle::Disagrees(node));
+            return Err(UnavailabilityReason::Disagrees(node));
         }
-        // Without a record, an absent voter may have a log. With a record whose disks are missing, it certainly may.
+        // Without a record of the creation, a majority may propose one. Otherwise all voters are needed, since an absent voter may have a
+        // log.
         let is_majority_enough = self.config.needs_creation && self.config.creation.is_none();
         let count = present().count();
         if count < nodes.len() && !(is_majority_enough && count > nodes.len() / 2) {
             return Err(if self.config.needs_creation {
-                Obstacle::NoMajority
+                UnavailabilityReason::NoMajority
             } else {
-                Obstacle::FirstStart
+                UnavailabilityReason::FirstStart
             });
         }
-        if present().any(|(_, it)| it.trust == Trust::Damaged) {
-            return Err(Obstacle::TooDamaged);
+        if present().any(|(_, it)| it.condition == LogCondition::Damaged) {
+            return Err(UnavailabilityReason::TooDamaged);
         }
         self.check_consent()?;
         let disk = |node: &u32| (*node, self.hellos.get(node).map(|it| it.disk));
@@ -251,16 +264,16 @@ impl<'a> Election<'a> {
     }
 
     /// Fails unless the present voters take part in a first start.
-    fn check_consent(&self) -> Result<(), Obstacle> {
+    fn check_consent(&self) -> Result<(), UnavailabilityReason> {
         let nodes = self.best.voters.nodes();
         let mut present = self.present(&nodes);
         let is_requested = present
             .clone()
             .any(|(_, it)| it.consent == Consent::Requested);
         present.try_for_each(|(node, hello)| match hello.consent {
-            Consent::Listening => Err(Obstacle::FirstStart),
-            Consent::NoBackup => Err(Obstacle::NoBackup(node)),
-            Consent::OnRequest if !is_requested => Err(Obstacle::NotFounded),
+            Consent::Listening => Err(UnavailabilityReason::FirstStart),
+            Consent::NoBackup => Err(UnavailabilityReason::NoBackup(node)),
+            Consent::OnRequest if !is_requested => Err(UnavailabilityReason::NotFounded),
             Consent::OnRequest | Consent::Given | Consent::Requested => Ok(()),
         })
     }
@@ -308,9 +321,9 @@ pub(crate) fn members_of(hellos: &VecMap<u32, Hello>, id: u64) -> usize {
 pub(crate) struct Ballot {
     /// The member that would be the sequencer. Only that member counts the promises.
     pub(crate) proposer: u32,
-    /// What it has proposed.
+    /// The proposed term.
     pub(crate) proposal: Proposal,
-    /// The record of this member's promise, until it is sent.
+    /// The number of the log record that stores this member's promise, until the promise has been sent.
     pub(crate) promise: Option<u64>,
     /// The voters that have promised, and whether they are witnesses.
     promises: VecMap<u32, bool>,
@@ -344,6 +357,7 @@ impl Ballot {
         self.clone().on_promised(node, disk, is_witness)
     }
 
+    /// Returns the voters that haven't promised yet.
     pub(crate) fn awaited(&self) -> BTreeSet<u32> {
         let mut nodes = self.proposal.voters.nodes();
         nodes.retain(|node| !self.promises.contains_key(node));

@@ -1,4 +1,5 @@
-//! The state of a term that this member follows: what each member has stored, the pending read barrier, and the probes.
+//! The state that a member keeps while it follows a term: how far the log is stored and committed, the read that is being confirmed, and
+//! the probes of the other members. It is dropped when the term ends.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -24,32 +25,33 @@ pub(crate) struct Following {
     pub(crate) sequencer: u32,
     /// The sequencer's part; `None` on the other members.
     pub(crate) sequencing: Option<Box<Sequencer>>,
-    /// The random number under which the sequencer has admitted this member.
+    /// The random number under which the sequencer has admitted this member. Each request to the sequencer carries it.
     pub(crate) admission: u64,
     /// The index of the term's first entry.
-    pub(crate) first: u64,
+    pub(crate) first_index: u64,
     /// The index of the term's last entry when this member was admitted, but at least `first`. A log that reaches it has all that was
     /// committed until then, and all that this member has ever acknowledged in the term.
-    pub(crate) joined: u64,
+    pub(crate) admission_index: u64,
     /// The index of the entry that names the latest voters.
     pub(crate) voters_index: u64,
     /// True once this member's log is known to be a beginning of the term's log.
     pub(crate) is_matched: bool,
-    /// False while this member waits for its node's vote. Its commands would end the session of the machine that still has the vote.
+    /// False while this member's new disk waits for its node's vote. Its commands would end the session of the old machine, which still has
+    /// the vote.
     pub(crate) sends_commands: bool,
-    /// The members in the sequencer's opinion.
+    /// The members, as the sequencer sees them.
     pub(crate) members: BTreeSet<u32>,
     /// Each follower's disk, and the index up to which it has stored the log; 0 until it has caught up. Only the sequencer has the latest
     /// figures.
     pub(crate) stored: VecMap<u32, (DiskId, u64)>,
-    /// The index up to which a majority has stored the log: of the voters at that time, which may have changed since.
-    pub(crate) majority: u64,
-    /// The index up to which entries are committed.
-    pub(crate) committed: u64,
-    /// The index up to which this member has stored the log.
-    pub(crate) saved: u64,
-    /// The index that this member has last reported as stored.
-    pub(crate) reported: u64,
+    /// The highest index that a majority has stored. The majority is of the voters at that time, which may have changed since.
+    pub(crate) majority_index: u64,
+    /// The commit index: entries up to here are committed.
+    pub(crate) commit_index: u64,
+    /// The highest index that is synced to this member's disk.
+    pub(crate) durable_index: u64,
+    /// The highest index that this member has acknowledged to the sequencer.
+    pub(crate) ack_sent_index: u64,
     /// The read barrier that is under way.
     pub(crate) barrier: Option<ReadBarrier>,
     /// The number of the last read barrier.
@@ -58,13 +60,13 @@ pub(crate) struct Following {
     pub(crate) lease: Lease,
     /// How promptly the other members answer.
     pub(crate) probes: Probes,
-    /// The index of the voters that this member has proposed to change.
+    /// The `voters_index` of the voters that this member has last proposed to change.
     pub(crate) proposed: u64,
-    /// The command whose panic this member has reported.
+    /// The index of the command whose panic this member has last reported.
     pub(crate) reported_panic: u64,
 }
 
-/// A question to all voters, whose answers confirm the term before reads are answered.
+/// A request to all voters to confirm that the term is still current. Linearizable reads wait for it.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct ReadBarrier {
@@ -93,9 +95,10 @@ impl ReadBarrier {
 impl Following {
     /// Returns true once the term's first entry is committed.
     pub(crate) fn is_established(&self) -> bool {
-        self.committed >= self.first
+        self.commit_index >= self.first_index
     }
 
+    /// Returns the index up to which a node has stored the log; 0 if that isn't known.
     pub(crate) fn stored_by(&self, node: u32) -> u64 {
         self.stored.get(&node).map_or(0, |it| it.1)
     }
@@ -111,13 +114,15 @@ impl Following {
     }
 
     /// Finds up to which index a majority of these voters has stored the log.
-    pub(crate) fn count(&mut self, voters: &Voters) {
+    pub(crate) fn update_majority_index(&mut self, voters: &Voters) {
         let indices = self.stored.values().map(|it| it.1);
         let has_majority = |index: &u64| {
-            *index > self.majority
+            *index > self.majority_index
                 && self.is_majority(voters, |node| self.stored_by(node) >= *index)
         };
-        self.majority = indices.filter(has_majority).fold(self.majority, u64::max);
+        self.majority_index = indices
+            .filter(has_majority)
+            .fold(self.majority_index, u64::max);
     }
 }
 
@@ -131,8 +136,8 @@ mod tests {
         let voters = Voters::first((1..=4).map(|node| (node, Some(node.into()))));
         let mut on_stored = |(from, disk, index)| {
             following.stored.insert(from, (disk, index));
-            following.count(&voters);
-            following.majority
+            following.update_majority_index(&voters);
+            following.majority_index
         };
         // Node 4 has another disk than the one with its vote, and node 5 is no voter.
         let reports = [(1, 1, 7), (4, 9, 7), (5, 5, 7), (2, 2, 6), (3, 3, 9)];

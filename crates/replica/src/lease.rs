@@ -18,9 +18,9 @@ const GRANTS_MAX: usize = 256;
 #[derive(Clone, Copy, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Lease {
-    /// When it expires.
+    /// When the lease expires.
     pub(crate) until: Duration,
-    /// The entries up to this index may be committed without this member.
+    /// The lease only covers later entries. Entries up to this index may be committed without this member.
     pub(crate) after: u64,
 }
 
@@ -42,11 +42,11 @@ impl Grants {
     pub(crate) fn grant(&mut self, holder: (u32, DiskId), lease: Lease) -> bool {
         self.0
             .retain(|it| (it.0, it.1.after) != (holder, lease.after));
-        let has_room = self.0.len() < GRANTS_MAX;
-        if has_room {
+        let is_below_limit = self.0.len() < GRANTS_MAX;
+        if is_below_limit {
             self.0.push_back((holder, lease));
         }
-        has_room
+        is_below_limit
     }
 
     /// Returns up to which index the leases let entries be committed. `stored` says what a node's disk has stored.

@@ -17,18 +17,21 @@ const TIMEOUTS_MAX: u32 = 8;
 /// A message with more bytes is long. The parts of a snapshot and the batches of ordinary commands are shorter.
 const LONG_BYTES: usize = 512 << 10;
 
-/// A datagram.
+/// A datagram between two replicas.
 #[derive(Debug, Serialize, Deserialize)]
 struct Packet {
-    /// For the stream in the other direction.
+    /// An acknowledgement for the stream in the other direction.
     ack: Option<Ack>,
-    /// What else it carries.
+    /// The rest of the datagram; `None` for a pure acknowledgement.
     body: Option<Body>,
 }
+/// The content of a datagram.
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Body {
+    /// A part of the sender's stream.
     Segment(Segment),
+    /// A message that needs no order or retransmission.
     Signal(Signal),
     /// The sender doesn't have the beginning of this stream.
     Reset(StreamId),
@@ -46,6 +49,7 @@ pub(crate) struct Received {
     /// True if the datagram, or a message that it completes, can't be decoded.
     pub(crate) is_malformed: bool,
 }
+/// The connection to one other member.
 
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(Serialize, Deserialize))]
@@ -103,10 +107,10 @@ impl Links {
         Some(self.links.get(&to)?.outgoing.as_ref()?.unsent_bytes)
     }
 
-    /// Returns true if a stream to a node is open, and keeps up.
-    pub(crate) fn has_room(&self, to: u32) -> bool {
+    /// Returns true if a stream to a node is open, and has less than one segment of unsent bytes.
+    pub(crate) fn can_send(&self, to: u32) -> bool {
         let outgoing = self.links.get(&to).and_then(|it| it.outgoing.as_ref());
-        outgoing.is_some_and(Outgoing::has_room)
+        outgoing.is_some_and(Outgoing::can_send)
     }
 
     /// Returns true if a long message is under way from or to a node for which `matters` holds.
@@ -125,7 +129,7 @@ impl Links {
     }
 
     /// Returns the round trip to a node without the time in queues; zero if it isn't known.
-    pub(crate) fn distance(&self, to: u32) -> Duration {
+    pub(crate) fn base_round_trip(&self, to: u32) -> Duration {
         let link = self.links.get(&to);
         link.and_then(|it| it.path.round_trip_min)
             .unwrap_or_default()
@@ -171,6 +175,7 @@ impl Links {
         match body {
             Some(Body::Segment(segment)) => {
                 let (id, known) = (segment.stream, link.incoming.as_ref().map(|it| it.id));
+                // This segment belongs to a stream that its sender has since replaced.
                 if known.is_some_and(|it| it.process == id.process && it.number > id.number) {
                     return received;
                 }

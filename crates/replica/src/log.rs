@@ -1,4 +1,7 @@
-//! The log of a replica, and its records on disk.
+//! A replica's log: a snapshot, and the entries after it, as in Raft.
+//!
+//! The log is changed only through [`Record`]s, which the caller appends to a file. Replaying the stored records in order restores the log
+//! after a restart.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -10,11 +13,12 @@ use crate::batch::{Batch, Command};
 use crate::sessions::Sessions;
 use crate::voter::{DiskId, Generation, Identity, Voters};
 
-/// The time in which one sequencer orders the entries. Later terms are greater, and no two are equal.
+/// Raft's term: the period in which one sequencer orders the entries. Later terms are greater, and no two terms are equal.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub(crate) struct Term {
+    /// The term's number, which is one more than the highest that its proposer knew.
     pub(crate) number: u64,
     /// A random number, in case two members begin a term with the same number.
     pub(crate) nonce: u64,
@@ -23,8 +27,9 @@ pub(crate) struct Term {
 /// The identity of all logs that go back to one first start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct History {
+    /// The random number that was drawn at the first start.
     pub(crate) id: u64,
-    /// The last term that an operator has forced. It supersedes all logs with an earlier one.
+    /// The last term that an operator has forced. A log with this term supersedes all logs whose last forced term is earlier.
     pub(crate) forced: Term,
 }
 
@@ -40,35 +45,40 @@ impl History {
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub(crate) struct Position {
+    /// The term in which the entry was appended.
     pub(crate) term: Term,
+    /// The entry's index in the log, from 1.
     pub(crate) index: u64,
 }
 
 /// Whether a log still has everything that its replica has acknowledged.
 ///
-/// A log that is found in any other condition than sound gets a new identity, and so loses its vote. A log that is damaged while its
-/// replica runs keeps its vote, but is no witness of what was committed. Each log becomes sound once it has stored the beginning of a term
-/// that witnesses have agreed on.
+/// A log that isn't sound when it is opened gets a new identity, and so loses its vote. A log that is damaged while its replica runs keeps
+/// its vote, but can't testify to what was committed. Each log becomes sound again once it has stored the beginning of a term that sound
+/// logs have agreed on.
 ///
 /// Source: Alagappan and others, "Protocol-Aware Recovery for Consensus-Based Storage", 2018.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
-pub enum Trust {
-    /// A part of it is lost.
+pub enum LogCondition {
+    /// A part of the log is lost.
     Damaged,
-    /// It is new, or its disk was wiped.
+    /// The log is new, or its disk was wiped.
     #[default]
     Blank,
-    /// Another program has written its file, which may be an old backup.
+    /// Another program has written the log's file, which may be an old backup.
     Copied,
-    /// It has everything.
+    /// The log has everything.
     Sound,
 }
+/// One entry of the log.
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Entry {
+    /// The term in which the entry was appended.
     pub(crate) term: Term,
+    /// The entry's content.
     pub(crate) kind: EntryKind,
 }
 
@@ -98,52 +108,62 @@ impl Entry {
         }
     }
 }
+/// The content of an entry.
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum EntryKind {
+    /// Commands for the state.
     Commands(Batch),
     /// These are the voters from this entry on. Each term begins with one.
     Voters(Voters),
-    /// The command with this index, in an earlier entry, isn't applied.
+    /// The command with this index, in an earlier entry, is not applied, because it has panicked on a majority.
     Skip(u64),
 }
 
-/// The bytes of a snapshot, which the caller keeps.
+/// Describes the file of a snapshot. The caller keeps the bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct File {
-    /// Their number.
+pub struct SnapshotFile {
+    /// The file's length in bytes.
     pub len: u64,
-    /// Their checksum.
+    /// The checksum of the file's bytes.
     pub sum: u64,
-    /// The [version](crate::Config::with_version) of the state in them.
+    /// The [version](crate::Config::with_version) of the state in the file.
     pub version: u32,
 }
 
 /// The state after an entry, which replaces all entries up to there.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Snapshot {
+    /// The position of the last entry that the snapshot includes.
     pub(crate) last: Position,
+    /// The voters at that entry.
     pub(crate) voters: Voters,
+    /// The client sessions at that entry.
     pub(crate) sessions: Sessions,
-    /// `None` if the state's own store has it.
-    pub(crate) file: Option<File>,
+    /// The file with the program's state; `None` if the state's own store has the state.
+    pub(crate) file: Option<SnapshotFile>,
 }
 
 /// The stored part of a replica, from which it resumes after a restart.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Log {
-    /// Its identity; `None` until a replica has drawn one.
+    /// The identity of this log's disk; `None` until a replica has drawn one.
     pub(crate) disk: Option<DiskId>,
     /// When this disk last got a vote, by any entry that the log has ever had.
     pub(crate) generation: Option<Generation>,
+    /// The first start that this log goes back to.
     pub(crate) history: History,
-    /// This replica follows no earlier term.
+    /// The term that this replica has promised to follow. It follows no earlier term.
     pub(crate) promised: Term,
-    pub(crate) trust: Trust,
-    /// `None` until the replica has its history's first state, or a later one. There are no entries without it.
+    /// Whether the log still has everything that it has acknowledged.
+    pub(crate) condition: LogCondition,
+    /// The snapshot that the entries follow. It is `None` until the replica has its history's first state or a later state, and there are
+    /// no entries until then.
     pub(crate) base: Option<Snapshot>,
+    /// The entries after the snapshot.
     entries: VecDeque<Entry>,
-    /// The entries up to this index were committed. It only serves to notice that the others have lost them, and may lag behind.
+    /// The entries up to this index are known to be committed. The index may lag. It only serves to notice that the other members have lost
+    /// committed entries.
     pub(crate) committed: u64,
     /// The sum of the entries' sizes.
     bytes: usize,
@@ -152,6 +172,7 @@ pub struct Log {
 /// A change of a [`Log`]. Storing all records in order stores the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Record(pub(crate) Change);
+/// The kinds of [`Record`].
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Change {
@@ -159,12 +180,15 @@ pub(crate) enum Change {
     Disk(DiskId),
     /// Follow no earlier term than this one.
     Promise(Term),
-    Trust(History, Trust),
+    /// The log now belongs to this history, and is in this condition.
+    Condition(History, LogCondition),
     /// Drop the entries after this index.
     Truncate(u64),
+    /// Append this entry.
     Append(Entry),
+    /// The entries up to this index are committed.
     Committed(u64),
-    /// The whole log.
+    /// Replace the whole log.
     All(Box<Log>),
 }
 
@@ -182,9 +206,10 @@ impl Log {
         match record.0 {
             Change::Disk(disk) => self.disk = Some(disk),
             Change::Promise(term) => self.promised = term,
-            Change::Trust(history, trust) => (self.history, self.trust) = (history, trust),
+            Change::Condition(history, trust) => (self.history, self.condition) = (history, trust),
             Change::Truncate(index) => {
-                let kept = length(index.saturating_sub(self.covered())).min(self.entries.len());
+                let kept =
+                    length(index.saturating_sub(self.snapshot_index())).min(self.entries.len());
                 self.bytes -= self
                     .entries
                     .drain(kept..)
@@ -207,19 +232,19 @@ impl Log {
         self.generation = self.generation.max(generation);
     }
 
-    /// Says in which condition the log was found. Unless that is [`Trust::Sound`], the log loses its identity, because it may have lost
-    /// something, and a copy's original may still be running. Store [`Log::to_record`] before any other record.
-    pub fn doubt(&mut self, trust: Trust) {
-        self.trust = self.trust.min(trust);
-        if trust != Trust::Sound {
+    /// Records the condition in which the log's file was found. Unless that is [`LogCondition::Sound`], the log loses its identity: it may
+    /// have lost entries, and the original of a copy may still be running. Store [`Log::to_record`] before any other record.
+    pub fn set_found_condition(&mut self, condition: LogCondition) {
+        self.condition = self.condition.min(condition);
+        if condition != LogCondition::Sound {
             (self.disk, self.generation) = (None, None);
         }
     }
 
-    /// Returns what the log is.
+    /// Returns the identities of the log's cluster and disk, and its committed voters.
     #[must_use]
     pub fn identity(&self) -> Identity {
-        let committed = self.voters_at(self.committed.max(self.covered()));
+        let committed = self.voters_at(self.committed.max(self.snapshot_index()));
         Identity {
             history: (!self.is_empty()).then_some(self.history.id),
             disk: self.disk,
@@ -231,7 +256,7 @@ impl Log {
     /// Drops the snapshot and the entries, because the state is lost. Store [`Log::to_record`] before any other record.
     pub fn lose_state(&mut self) {
         self.rebase(None);
-        self.doubt(Trust::Damaged);
+        self.set_found_condition(LogCondition::Damaged);
     }
 
     /// Drops the snapshot of an [empty](Log::is_empty) log, so that the state is the initial one. Store [`Log::to_record`] before any other
@@ -251,7 +276,7 @@ impl Log {
     /// Returns the snapshot's file, which the state is to be loaded from, and the number of commands in the snapshot; `None` if the
     /// state is the initial one. Without a file, the state's own store must have at least these commands.
     #[must_use]
-    pub fn snapshot(&self) -> Option<(Option<File>, u64)> {
+    pub fn snapshot(&self) -> Option<(Option<SnapshotFile>, u64)> {
         let base = self.base.as_ref()?;
         Some((base.file, base.sessions.commands))
     }
@@ -262,7 +287,7 @@ impl Log {
         self.last().index == 0
     }
 
-    pub(crate) fn file(&self) -> Option<File> {
+    pub(crate) fn file(&self) -> Option<SnapshotFile> {
         self.base.as_ref()?.file
     }
 
@@ -271,13 +296,13 @@ impl Log {
     }
 
     /// Returns the index of the snapshot's last entry.
-    pub(crate) fn covered(&self) -> u64 {
+    pub(crate) fn snapshot_index(&self) -> u64 {
         self.base.as_ref().map_or(0, |base| base.last.index)
     }
 
     /// Returns the last entry's position.
     pub(crate) fn last(&self) -> Position {
-        let index = self.covered() + self.entries.len() as u64;
+        let index = self.snapshot_index() + self.entries.len() as u64;
         self.position(index).unwrap_or_default()
     }
 
@@ -303,14 +328,14 @@ impl Log {
                 .partition_point(|entry| entry.term <= term)
                 .max(at + 1);
             ends.pop_if(|end| end.term == term);
-            let index = self.covered() + at as u64;
+            let index = self.snapshot_index() + at as u64;
             ends.push(Position { term, index });
         }
         ends
     }
 
-    /// Returns the last position that this log shares with one whose terms have these [ends](Self::ends), if it still knows it. All logs
-    /// have the same entries in a term, up to where they end.
+    /// Returns the last position that this log shares with another log, whose terms end at the positions `others`. Returns `None` if the
+    /// snapshot has replaced that position. Within one term, all logs have the same entries up to where they end.
     pub(crate) fn shared(&self, others: &[Position]) -> Option<Position> {
         let shared = self.ends().into_iter().filter_map(|own| {
             let other = others.iter().find(|other| other.term == own.term)?;
@@ -326,29 +351,33 @@ impl Log {
     }
 
     pub(crate) fn voters_at(&self, index: u64) -> Option<&Voters> {
-        let before = self.entries.iter().take(length(index - self.covered()));
+        let before = self
+            .entries
+            .iter()
+            .take(length(index - self.snapshot_index()));
         let base = self.base.as_ref().map(|base| &base.voters);
         before.rev().find_map(Entry::voters).or(base)
     }
 
     /// Returns an entry that the snapshot doesn't cover.
     pub(crate) fn entry(&self, index: u64) -> Option<&Entry> {
-        let after = index.checked_sub(self.covered() + 1)?;
+        let after = index.checked_sub(self.snapshot_index() + 1)?;
         self.entries.get(length(after))
     }
 
     /// Returns the entries after index `after` and up to `until` that the snapshot doesn't cover.
     pub(crate) fn between(&self, after: u64, until: u64) -> impl Iterator<Item = &Entry> {
-        let place =
-            |index: u64| length(index.saturating_sub(self.covered())).min(self.entries.len());
+        let place = |index: u64| {
+            length(index.saturating_sub(self.snapshot_index())).min(self.entries.len())
+        };
         self.entries.range(place(after)..place(until.max(after)))
     }
 
-    /// Replaces the snapshot. The entries after the new one stay if they follow from it.
+    /// Replaces the snapshot. The entries after the new snapshot stay if this log has the snapshot's last entry.
     pub(crate) fn rebase(&mut self, base: Option<Snapshot>) {
         let last = base.as_ref().map(|base| base.last);
         let dropped = match last.filter(|last| self.contains(*last)) {
-            Some(last) => length(last.index - self.covered()),
+            Some(last) => length(last.index - self.snapshot_index()),
             None => self.entries.len(),
         };
         self.bytes -= self

@@ -1,5 +1,5 @@
-//! What the members tell each other. A [`Message`] travels in a stream, so it arrives in its order or the stream begins anew. A [`Signal`]
-//! is one datagram, which may be lost, but waits behind nothing.
+//! The messages between replicas. A [`Message`] travels in a reliable stream, so it arrives in order, or else the stream begins anew. A
+//! [`Signal`] is a single datagram, which may be lost, but is never queued behind other data.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -12,40 +12,49 @@ use serde::{Deserialize, Serialize};
 
 use crate::batch::Batch;
 use crate::founding::Consent;
-use crate::log::{Entry, File, History, Position, Snapshot, Term, Trust};
+use crate::log::{Entry, History, LogCondition, Position, Snapshot, SnapshotFile, Term};
 use crate::voter::{DiskId, Generation, Voters};
+/// A message in a reliable stream.
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Message {
     /// Each stream begins with a hello, and has another one whenever its sender follows a new term.
     Hello {
+        /// The description of the sender's log.
         hello: Box<Hello>,
         /// True at the beginning of a stream. The end of the sender's last stream may be lost then.
         is_first: bool,
     },
+    /// The sender asks to be the sequencer of a new term.
     Proposal(Box<Proposal>),
     /// The sender promises to follow no term before the receiver's proposed term.
     Promised {
+        /// The proposed term.
         term: Term,
         /// The sender's disk, which has stored the promise.
         disk: DiskId,
         /// False if the sender's log has lost something that it had acknowledged.
         is_witness: bool,
     },
+    /// The sequencer lets the receiver follow its term.
     Admission(Box<Admission>),
     /// A committed change of the voters has retired this disk.
     Retired(DiskId),
-    /// An operator has decided that these voters go on without a majority of the earlier ones.
+    /// An operator has decided that these voters continue without a majority of the earlier voters.
     Force(BTreeSet<u32>),
-    /// For the sequencer, from the follower that it has admitted under this number.
+    /// A follower's request to the sequencer, with the number under which the follower was admitted.
     Request(u64, Request),
-    /// For a member that follows this term.
-    During(Term, TermMessage),
-    /// A part of a snapshot that the receiver has asked for. The first one says what the snapshot is.
+    /// A message that only counts if the receiver follows this term.
+    InTerm(Term, TermMessage),
+    /// A part of a snapshot that the receiver has asked for.
     Part {
+        /// The snapshot's metadata; only in the first part.
         snapshot: Option<Box<Snapshot>>,
-        file: File,
+        /// The snapshot's file.
+        file: SnapshotFile,
+        /// The position of this part in the file, in bytes.
         offset: u64,
+        /// The part's bytes.
         bytes: Bytes,
     },
 }
@@ -53,35 +62,46 @@ pub(crate) enum Message {
 /// What a follower wants of the sequencer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Request {
+    /// The sender wants these commands appended to the log.
     Commands(Batch),
     /// The sender has stored all entries up to this index.
     Stored(u64),
-    /// The sender proposes to replace the voters of entry `after` by these.
+    /// The sender proposes a change of the voters.
     Voters {
+        /// The index of the entry that names the present voters. The change is ignored if another change came first.
         after: u64,
+        /// The new voters.
         voters: Voters,
     },
     /// The command with this index has panicked at the sender.
     Panicked(u64),
 }
+/// A message between the members of one term.
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum TermMessage {
     /// The sequencer's next entries, if any. The receiver has to fetch what it lacks up to `after`.
     Append {
+        /// The position of the entry before `entries`.
         after: Position,
+        /// The new entries.
         entries: Vec<Entry>,
         /// The index up to which entries are committed.
         committed: u64,
     },
+    /// The sequencer's present list of voters and members.
     Roster(Roster),
     /// The receiver has all entries, and is to propose the next term.
     TakeOver,
+    /// The sender asks for entries that its log lacks.
     Fetch(Fetch),
-    /// The entries after a position, for a [`Fetch`] that has shown this admission.
+    /// The answer to a [`Fetch`].
     Entries {
+        /// The admission number from the request.
         admission: u64,
+        /// The position of the entry before `entries`.
         after: Position,
+        /// The requested entries.
         entries: Vec<Entry>,
     },
     /// The sender doesn't have yet what the receiver wants to fetch.
@@ -121,15 +141,20 @@ pub(crate) struct Roster {
 /// A datagram for the members that follow a term.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Signal {
+    /// The term that the sender follows.
     pub(crate) term: Term,
+    /// The signal's content.
     pub(crate) kind: SignalKind,
 }
+/// The content of a [`Signal`].
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum SignalKind {
+    /// Asks whether the receiver still follows the term.
     Probe(Probe),
     /// The sender still followed the term when this probe arrived.
     Answer {
+        /// The probe that is answered.
         probe: Probe,
         /// The sender's disk.
         disk: DiskId,
@@ -138,26 +163,29 @@ pub(crate) enum SignalKind {
         /// What the sequencer adds for a read barrier.
         read_index: Option<ReadIndex>,
     },
+    /// Digests of the sender's replies and state, for comparison.
     Digests(Digests),
 }
 
 /// Asks whether the receiver still follows the term.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Probe {
-    /// The sender's admission. It tells the answers from those to an earlier process.
+    /// The sender's admission number. It lets the sender tell the answers from answers to an earlier process.
     pub(crate) admission: u64,
     /// When the probe was sent, by its sender's clock.
     pub(crate) sent: Duration,
+    /// Why the probe was sent.
     pub(crate) purpose: Purpose,
 }
+/// The reason for a probe.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Purpose {
-    /// The sender only watches the others.
+    /// The sender only monitors the other members.
     Watch,
-    /// The sender depends on the sequencer, so the other voters should probe the sequencer too.
+    /// The sender has a command or a read that depends on the sequencer, so the other voters should probe the sequencer too.
     Call,
-    /// The same, and a client of the sender wants to read everything that is committed now.
+    /// Like `Call`, and the sender also needs a read index for a linearizable read.
     Barrier {
         /// The number of the read barrier.
         number: u64,
@@ -177,7 +205,7 @@ pub(crate) struct ReadIndex {
     pub(crate) lease_after: Option<u64>,
 }
 
-/// A member introduces itself.
+/// The message with which a member introduces itself and describes its log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Hello {
     /// A random number that changes whenever the member gives up a term, or loses its log.
@@ -185,11 +213,15 @@ pub(crate) struct Hello {
     /// True if it follows a term, and so takes no part in an election.
     pub(crate) is_following: bool,
     /// The term whose sequencer a majority has just found slow.
-    pub(crate) shuns: Option<Term>,
+    pub(crate) quarantined_term: Option<Term>,
+    /// The first start that the member's log goes back to.
     pub(crate) history: History,
+    /// The latest term that the member has promised to follow.
     pub(crate) promised: Term,
+    /// The position of the last entry in the member's log.
     pub(crate) last: Position,
-    pub(crate) trust: Trust,
+    /// Whether the member's log still has everything that it has acknowledged.
+    pub(crate) condition: LogCondition,
     /// The identity of its log.
     pub(crate) disk: DiskId,
     /// When that disk last got a vote; `None` if it has never had one.
@@ -200,8 +232,9 @@ pub(crate) struct Hello {
     pub(crate) are_nodes_committed: bool,
     /// Whether it takes part in a first start.
     pub(crate) consent: Consent,
-    /// The version of its state, and the number of commands in its initial one.
+    /// The version of the member's state type.
     pub(crate) version: u32,
+    /// The number of commands that the member's initial state already has, as after a restore.
     pub(crate) commands: u64,
 }
 
@@ -215,12 +248,15 @@ impl Hello {
 /// Proposes a term, whose sequencer is the sender.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Proposal {
+    /// The history that the term continues or founds.
     pub(crate) history: History,
+    /// The proposed term.
     pub(crate) term: Term,
     /// The sender's last entry, which the term's entries follow. If it has none, the term founds a history.
     pub(crate) last: Position,
+    /// The voters of the term.
     pub(crate) voters: Voters,
-    /// True if too few voters are witnesses, so that all must promise.
+    /// True if too few voters have sound logs, so that all voters must promise.
     pub(crate) needs_all: bool,
 }
 
@@ -231,23 +267,26 @@ pub(crate) struct Fetch {
     pub(crate) admission: u64,
     /// The last position of each term in the sender's log.
     pub(crate) ends: Vec<Position>,
-    /// Set if the sender's state waits in front of a command, so that it wants a snapshot, which must reach this index.
+    /// Set if the sender can't apply a command, and so wants a snapshot. The snapshot must reach this index.
     pub(crate) snapshot_after: Option<u64>,
     /// The sender has received the entries after this index.
     pub(crate) until: u64,
     /// The snapshot that it has begun to receive, and how many bytes it has.
-    pub(crate) begun: Option<(File, u64)>,
+    pub(crate) begun: Option<(SnapshotFile, u64)>,
     /// The number of bytes that it wants at a time.
     pub(crate) bytes: usize,
 }
 
-/// What the sender's last commands have done.
+/// Digests of what the sender's last commands have done.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Digests {
+    /// The version of the sender's state type. Only equal versions are compared.
     pub(crate) version: u32,
-    /// The index of the last command, the digests of the replies up to it, and that of the state after it.
+    /// The index of the last command that the sender has applied.
     pub(crate) index: u64,
+    /// The digests of the replies to the last commands, up to `index`.
     pub(crate) replies: Vec<u16>,
+    /// The digest of the state after that command, if it was computed.
     pub(crate) state: Option<u64>,
 }
 

@@ -1,4 +1,5 @@
-//! What a replica asks of its caller, and tells it.
+//! The outputs of a [`Replica`](crate::Replica): the datagrams, disk writes and work on the program's state that its caller has to carry
+//! out, and the answers and warnings that it reports.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -8,10 +9,10 @@ use bytes::Bytes;
 
 #[cfg(doc)]
 use crate::Replica;
-use crate::log::{File, Record, Snapshot};
+use crate::log::{Record, Snapshot, SnapshotFile};
 use crate::{Answer, Apply, Compaction, Failure, Voters};
 
-/// Something that the caller must do, in order. It keeps the bytes of each [`File`] as long as [`Replica::files`] names it.
+/// Something that the caller must do, in order. The caller keeps each [`SnapshotFile`] as long as [`Replica::files`] lists it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
@@ -38,7 +39,7 @@ pub enum Output {
     /// Replace the state by the one in this file, then call [`Replica::on_loaded`]. No command is applied meanwhile.
     Load {
         /// The snapshot.
-        file: File,
+        file: SnapshotFile,
         /// The number of commands in it.
         commands: u64,
     },
@@ -48,7 +49,7 @@ pub enum Output {
     /// last one, compare the checksum and make the file durable.
     WritePart {
         /// The snapshot.
-        file: File,
+        file: SnapshotFile,
         /// The number of its bytes before these.
         offset: u64,
         /// The part.
@@ -66,20 +67,20 @@ pub enum Output {
     /// A change of the voters is committed.
     Voters(Voters),
     /// A command wasn't applied.
-    Failed(Culprit, Failure),
-    /// This command, or one since the one with index `equal`, has had another effect on `node`: `apply` isn't deterministic.
+    Failed(CommandExcerpt, Failure),
+    /// A command has had a different effect on another member, so `apply` isn't deterministic.
     Differs {
         /// The other member.
         node: u32,
         /// The first command with another reply, or the last one before the states were compared.
-        culprit: Culprit,
+        command: CommandExcerpt,
         /// The index of the last command after which no difference was seen.
         equal: u64,
     },
-    /// The state has commands that the others haven't agreed on, as after damage that no log showed. The next record drops the log, so
-    /// keep a copy of it. Pending commands get [`Answer::Unknown`].
+    /// The state has commands that the other members haven't agreed on, for example after damage that went unnoticed. The next record drops
+    /// the log, so keep a copy of the log. Pending commands get [`Answer::Unknown`].
     Diverged,
-    /// This member has a log of another first start. The two replicas ignore each other.
+    /// The given member has the log of another cluster. The two replicas ignore each other.
     Unrelated(u32),
     /// This replica has lost its vote for good: end it, and keep its log.
     Stop(Stop),
@@ -90,28 +91,30 @@ pub enum Output {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Part {
     /// The snapshot.
-    pub file: File,
+    pub file: SnapshotFile,
     /// The number of its bytes before the part.
     pub offset: u64,
     /// The length of the part in bytes.
     pub len: usize,
+    /// The member that has asked for the part.
     pub(crate) to: u32,
+    /// The snapshot's metadata, which goes with the first part.
     pub(crate) snapshot: Option<Box<Snapshot>>,
 }
 
-/// A command that has caused trouble.
+/// Identifies a command that has failed or has had different effects, for a log line.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub struct Culprit {
-    /// Its place among all commands, from 1.
+pub struct CommandExcerpt {
+    /// The command's index among all commands, from 1.
     pub index: u64,
-    /// The node that has issued it.
+    /// The node that issued the command.
     pub node: u32,
-    /// Its first bytes.
+    /// The command's first bytes.
     pub start: Vec<u8>,
 }
 
-impl fmt::Display for Culprit {
+impl fmt::Display for CommandExcerpt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { index, node, start } = self;
         write!(

@@ -1,7 +1,7 @@
 //! Measures how promptly the other members answer, and so finds a sequencer that is gone or sick.
 //!
 //! A member sends a *round* of probes to all voters at once, and only while it has a reason: an idle replica sends nothing. Silence is
-//! counted in rounds, so a member that was paused itself blames nobody. Slowness is relative to the other voters' answers to the same
+//! counted in rounds, so a member that was paused itself suspects nobody. Slowness is relative to the other voters' answers to the same
 //! rounds, so neither a slow network nor a stall of the whole machine counts against the sequencer.
 
 use alloc::collections::VecDeque;
@@ -14,6 +14,7 @@ use crate::voter::Voters;
 
 /// The shortest time between two rounds. It is longer on a slow path, and for more than [`VOTERS_MAX`] voters.
 const PERIOD: Duration = Duration::from_millis(10);
+/// With each this many voters, the time between two rounds grows by [`PERIOD`].
 const VOTERS_MAX: usize = 5;
 /// Nodes without a vote may be many, so their period is this many times as long.
 const NON_VOTER_FACTOR: u32 = 4;
@@ -29,10 +30,11 @@ const LOST_PERIODS: u32 = 10;
 /// The sequencer is slow if its delays add up to this much more than five quarters of a majority's. Three lost probes, a stall of 75 ms, or
 /// an extra 8 ms on each answer are enough.
 const EXCESS: Duration = Duration::from_millis(250);
-/// A member remembers for this long that it has left a term for the silence or slowness of others.
+/// A member remembers an *alarm* for this long. An alarm means that the member has left a term because other members were silent or slow.
 const ALARM_MEMORY: Duration = Duration::from_secs(10);
 /// This many recent alarms are normal. Each further one doubles the tolerance, at most [`DOUBLINGS_MAX`] times.
 const ALARMS_FREE: u32 = 2;
+/// The tolerance doubles at most this many times.
 const DOUBLINGS_MAX: u32 = 4;
 /// After a long message, its receiver may need this long to decode and copy it.
 const BUSY_TIME: Duration = Duration::from_secs(2);
@@ -43,8 +45,8 @@ const AVOIDANCE: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Damping {
-    /// When the recent alarms are forgotten. Each alarm adds [`ALARM_MEMORY`].
-    calm_at: Duration,
+    /// When all recent alarms will have been forgotten. Each alarm adds [`ALARM_MEMORY`].
+    alarms_forgotten_at: Duration,
     /// Until when a long message may keep a member too busy to answer.
     busy_until: Duration,
     /// The sequencers that this member has given up, and until when it avoids them.
@@ -52,13 +54,13 @@ pub(crate) struct Damping {
 }
 
 impl Damping {
-    /// This member leaves a term because of members that the ring still has. They may only have been slow.
+    /// Records that this member has left a term because of members that the ring still has. They may only have been slow.
     pub(crate) fn on_alarm(&mut self, now: Duration) {
         let limit = now + ALARM_MEMORY * (ALARMS_FREE + DOUBLINGS_MAX);
-        self.calm_at = limit.min(self.calm_at.max(now) + ALARM_MEMORY);
+        self.alarms_forgotten_at = limit.min(self.alarms_forgotten_at.max(now) + ALARM_MEMORY);
     }
 
-    /// A long message is under way. A new term would have to send it again.
+    /// Raises the tolerance while a long message is in flight, since a new term would have to send that message again.
     pub(crate) fn on_long_message(&mut self, now: Duration) {
         self.busy_until = now + BUSY_TIME;
     }
@@ -68,12 +70,12 @@ impl Damping {
         if now < self.busy_until {
             return 1 << DOUBLINGS_MAX;
         }
-        let left = self.calm_at.saturating_sub(now).as_millis();
+        let left = self.alarms_forgotten_at.saturating_sub(now).as_millis();
         let alarms = u32::try_from(left.div_ceil(ALARM_MEMORY.as_millis())).unwrap_or(u32::MAX);
         1 << alarms.saturating_sub(ALARMS_FREE).min(DOUBLINGS_MAX)
     }
 
-    /// This member gives up a sequencer.
+    /// Records that this member has given up a sequencer, so that it doesn't hand the role back soon.
     pub(crate) fn avoid(&mut self, now: Duration, node: u32) {
         self.avoided.retain(|_, until| *until > now);
         self.avoided.insert(node, now + AVOIDANCE);
@@ -83,6 +85,7 @@ impl Damping {
         self.avoided.get(&node).is_some_and(|until| *until > now)
     }
 }
+/// One probe to each voter, sent at the same time.
 
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -117,11 +120,12 @@ pub(crate) struct Probes {
     period: Duration,
     /// The number of rounds since the last [request](Probes::request); `None` before the first request.
     idle_rounds: Option<u32>,
-    /// The number of rounds for which the last call of a follower still counts. Without calls, nobody suffers from a slow sequencer.
+    /// The number of rounds for which a follower's last command or read still counts. Without such calls, nobody suffers from a slow
+    /// sequencer.
     call_rounds: u32,
-    /// The same for the last call of this member.
+    /// The number of rounds for which this member's own last command or read still counts.
     own_call_rounds: u32,
-    /// True if the sequencer's delays are on their way to the limit.
+    /// True if the sequencer's delays are approaching the limit, so that probing continues.
     is_wary: bool,
     /// True if the sequencer's delays are beyond the limit.
     pub(crate) suspects: bool,
@@ -164,8 +168,8 @@ impl Probes {
         matters: impl Fn(u32) -> bool,
         (voters, is_voter): (usize, bool),
     ) {
-        let crowd = u32::try_from(voters.div_ceil(VOTERS_MAX)).unwrap_or(1);
-        self.period = PERIOD * crowd * if is_voter { 1 } else { NON_VOTER_FACTOR };
+        let scale = u32::try_from(voters.div_ceil(VOTERS_MAX)).unwrap_or(1);
+        self.period = PERIOD * scale * if is_voter { 1 } else { NON_VOTER_FACTOR };
         for (node, round_trip) in targets {
             let first = || Peer {
                 round_trip,
@@ -243,7 +247,7 @@ impl Probes {
         let others = voters.iter().filter(|(node, _)| *node != sequencer);
         let mut totals: Vec<_> = others.map(|(node, _)| total(node)).collect();
         totals.sort_unstable();
-        // This is the slowest voter that a majority without the sequencer would need.
+        // This is the total delay of the slowest voter that a majority without the sequencer would need.
         let needed = totals
             .get(voters.len() / 2)
             .filter(|_| self.call_rounds > 0);

@@ -11,19 +11,19 @@ use crate::tail::Tail;
 use crate::voter::DiskId;
 
 /// A node counts as the only writer once no other node has issued a command or a read for this long.
-const SOLITUDE: Duration = Duration::from_secs(1);
+const SOLE_WRITER_TIME: Duration = Duration::from_secs(1);
 
 /// A member that the sequencer has admitted to its term.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Follower {
-    /// The session in the hello that it was admitted for.
+    /// The session number in the hello message for which the member was admitted.
     pub(crate) session: u64,
-    /// The random number that its requests have to show. So nothing counts that it has sent before.
+    /// The random number that the member's requests have to carry. Requests from before this admission therefore don't count.
     pub(crate) admission: u64,
     /// The identity of its log.
     pub(crate) disk: DiskId,
-    /// The entries that wait for room in its stream.
+    /// The entries that wait until the stream to the member can take them.
     pub(crate) queue: Tail,
     /// The committed index that it was last told.
     pub(crate) committed: u64,
@@ -35,7 +35,7 @@ pub(crate) struct Follower {
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Handover {
-    /// That member.
+    /// The member that is to become the sequencer.
     pub(crate) successor: u32,
     /// True once the request to take over follows the last entry in the successor's stream.
     pub(crate) is_told: bool,
@@ -47,9 +47,9 @@ pub(crate) struct Handover {
 pub(crate) struct Writers {
     /// The node that has last issued a command or a read.
     node: u32,
-    /// When it did.
+    /// When that node last issued a command or a read.
     last_at: Duration,
-    /// When another node last did.
+    /// When any other node last issued a command or a read.
     other_at: Duration,
     /// The number of batches that the node has issued in a row, without a pause.
     batches: u32,
@@ -69,7 +69,7 @@ impl Writers {
     pub(crate) fn note(&mut self, now: Duration, node: u32, batches: u32) {
         if core::mem::replace(&mut self.node, node) != node {
             (self.other_at, self.batches) = (self.last_at, 0);
-        } else if self.last_at + SOLITUDE <= now {
+        } else if self.last_at + SOLE_WRITER_TIME <= now {
             self.batches = 0;
         }
         (self.last_at, self.batches) = (now, self.batches.saturating_add(batches));
@@ -77,7 +77,7 @@ impl Writers {
 
     /// Returns the node that has been the only writer for at least this number of batches.
     pub(crate) fn only(&self, batches: u32) -> Option<u32> {
-        let is_alone = self.other_at + SOLITUDE <= self.last_at;
+        let is_alone = self.other_at + SOLE_WRITER_TIME <= self.last_at;
         (is_alone && self.batches >= batches).then_some(self.node)
     }
 }
@@ -107,7 +107,7 @@ pub(crate) struct Sequencer {
 }
 
 impl Sequencer {
-    /// Has the roster sent to all followers as soon as their streams have room.
+    /// Schedules the roster to be sent to all followers, as soon as their streams can take it.
     pub(crate) fn publish_roster(&mut self) {
         self.roster_due = None;
         for follower in self.followers.values_mut() {

@@ -1,4 +1,5 @@
-//! Applies each command once, however often it was sent, and keeps its reply until the process has it.
+//! Client sessions, as in Raft: each command is applied once, however often it was sent. A command's reply is kept until the process that
+//! issued the command has it. The sessions are part of the replicated state, and also hold the highest fencing token of each fence.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -16,17 +17,17 @@ const SKIPPED_MAX: usize = 1024;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Answer {
-    /// It was applied, and this is the result of [`State::apply`].
+    /// The command was applied, and this is the result of [`State::apply`].
     Reply(Vec<u8>),
-    /// It has panicked, and all replicas have skipped it.
+    /// The command has panicked, and all replicas have skipped it.
     Panicked,
-    /// It wasn't applied, because a higher token had passed its [fence](crate::Fence).
+    /// The command wasn't applied, because a command with a higher [fencing token](crate::Fence) came first.
     Deposed,
     /// There is no reply: the command had no payload, or the replica has lost track of it. It may have been applied.
     Unknown,
 }
 
-/// What the commands so far have done besides changing the state.
+/// The sessions of all nodes, and the rest of the replicated bookkeeping beside the program's state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Sessions {
     /// The current process of each node.
@@ -38,15 +39,17 @@ pub(crate) struct Sessions {
     /// The highest token of each fence.
     fences: VecMap<Vec<u8>, u64>,
 }
+/// The session of one process.
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Session {
+    /// The random number that identifies the process.
     incarnation: u64,
     /// Number of the last command that was applied.
     last: u64,
     /// Replies that the process may not have yet, in the order of their numbers; `None` for a command that was skipped.
     answers: VecDeque<(u64, Option<Vec<u8>>)>,
-    /// The same for commands that a fence has refused.
+    /// The numbers of the commands that a fence has refused, as long as the process may not know that.
     refused: VecDeque<u64>,
 }
 
@@ -73,6 +76,7 @@ impl Sessions {
         state: &mut impl State,
     ) -> Result<Option<&[u8]>, Failure> {
         let session = self.processes.entry(command.node).or_default();
+        // The first command of a new process replaces the session of the node's previous process.
         if session.incarnation != command.incarnation && command.number == 1 {
             *session = Session {
                 incarnation: command.incarnation,

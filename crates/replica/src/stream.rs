@@ -20,9 +20,11 @@ const SEGMENT_BYTES: usize = 1150;
 const MESSAGE_BYTES_MAX: usize = 2 << 30;
 /// The most segments that may wait for their acknowledgement.
 const SEGMENTS_MAX: usize = 1024;
-/// The least, the first and the greatest size of the window, in bytes.
+/// The smallest size of the congestion window, in bytes.
 const WINDOW_MIN: usize = 2 * SEGMENT_BYTES;
+/// The initial size of the congestion window, in bytes.
 const WINDOW_FIRST: usize = 16 * SEGMENT_BYTES;
+/// The largest size of the congestion window, in bytes.
 const WINDOW_MAX: usize = SEGMENTS_MAX * SEGMENT_BYTES;
 /// A round trip that takes this much longer than the shortest one shows a queue on the path.
 const QUEUE_DELAY: Duration = Duration::from_millis(25);
@@ -73,12 +75,16 @@ pub(crate) struct Ack {
     /// The time from the arrival of that segment until this acknowledgement.
     delay: Duration,
 }
+/// What the sender knows about a segment that it has sent.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(Serialize, Deserialize))]
-enum Fate {
+enum SegmentState {
+    /// The segment is in flight.
     UnderWay,
+    /// The receiver has acknowledged the segment.
     Arrived,
+    /// A later segment has arrived, so this segment has to be resent.
     Lost,
 }
 
@@ -91,14 +97,14 @@ struct Sent {
     /// When it was last sent.
     at: Duration,
     /// What the sender knows of that copy.
-    fate: Fate,
+    state: SegmentState,
 }
 
 /// What the sender has learnt about the path to a member. It outlasts the streams on that path.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(Serialize, Deserialize))]
 pub(crate) struct Path {
-    /// The number of bytes that may be under way.
+    /// The congestion window: the number of bytes that may be in flight.
     window: usize,
     /// When the window last shrank; `None` during the slow start, in which it doubles with each round trip.
     shrunk_at: Option<Duration>,
@@ -136,7 +142,7 @@ impl Path {
         *least = sample.min(*least);
         let has_queue = sample > *least + QUEUE_DELAY;
         if has_queue && self.window == WINDOW_MIN {
-            // So few bytes can't be the cause. The path has become longer.
+            // With the smallest window, our own bytes can't have caused a queue. So the path itself has become longer.
             *least = sample.min(round_trip);
         }
         has_queue
@@ -175,12 +181,12 @@ pub(crate) struct Outgoing {
     first: u64,
     /// The segments that wait for their acknowledgement.
     sent: VecDeque<Sent>,
-    /// The number of bytes in the segments that are under way.
-    under_way: usize,
+    /// The number of bytes in the segments that are in flight.
+    in_flight: usize,
     /// The number of segments that are lost.
     lost: usize,
     /// The number of bytes that were sent since the last urgent segment.
-    calm_bytes: usize,
+    bytes_since_urgent: usize,
     /// When to send the first segment again; `None` while all is acknowledged.
     pub(crate) due: Option<Duration>,
     /// How often that time has passed since the last acknowledgement.
@@ -204,7 +210,7 @@ impl Outgoing {
     }
 
     /// Returns true if another message wouldn't have to wait behind a whole segment.
-    pub(crate) fn has_room(&self) -> bool {
+    pub(crate) fn can_send(&self) -> bool {
         self.unsent_bytes < SEGMENT_BYTES
     }
 
@@ -215,29 +221,31 @@ impl Outgoing {
             // One segment is enough, because its acknowledgement shows which others are lost.
             self.timeouts += 1;
             0
-        } else if self.under_way >= path.window {
+        } else if self.in_flight >= path.window {
             return None;
         } else if self.lost > 0 {
-            self.sent.iter().position(|it| it.fate == Fate::Lost)?
+            self.sent
+                .iter()
+                .position(|it| it.state == SegmentState::Lost)?
         } else if self.unsent_bytes > 0 && self.sent.len() < SEGMENTS_MAX {
-            let (bytes, fate) = (self.cut(), Fate::Arrived);
+            let (bytes, fate) = (self.cut(), SegmentState::Arrived);
             self.sent.push_back(Sent {
                 bytes,
                 at: now,
-                fate,
+                state: fate,
             });
             self.sent.len() - 1
         } else {
             return None;
         };
-        self.set_fate(at, Fate::UnderWay);
+        self.set_state(at, SegmentState::UnderWay);
         self.sent[at].at = now;
         self.due.get_or_insert(now + path.timeout(self.timeouts));
-        self.calm_bytes += self.sent[at].bytes.len();
-        let is_urgent = self.calm_bytes >= path.window / 4 && self.unsent_bytes > 0
-            || self.under_way >= path.window;
+        self.bytes_since_urgent += self.sent[at].bytes.len();
+        let is_urgent = self.bytes_since_urgent >= path.window / 4 && self.unsent_bytes > 0
+            || self.in_flight >= path.window;
         if is_urgent {
-            self.calm_bytes = 0;
+            self.bytes_since_urgent = 0;
         }
         Some(Segment {
             stream: self.id,
@@ -267,17 +275,17 @@ impl Outgoing {
         bytes.into()
     }
 
-    fn set_fate(&mut self, at: usize, fate: Fate) {
+    fn set_state(&mut self, at: usize, fate: SegmentState) {
         let sent = &mut self.sent[at];
-        match core::mem::replace(&mut sent.fate, fate) {
-            Fate::UnderWay => self.under_way -= sent.bytes.len(),
-            Fate::Lost => self.lost -= 1,
-            Fate::Arrived => {}
+        match core::mem::replace(&mut sent.state, fate) {
+            SegmentState::UnderWay => self.in_flight -= sent.bytes.len(),
+            SegmentState::Lost => self.lost -= 1,
+            SegmentState::Arrived => {}
         }
         match fate {
-            Fate::UnderWay => self.under_way += sent.bytes.len(),
-            Fate::Lost => self.lost += 1,
-            Fate::Arrived => {}
+            SegmentState::UnderWay => self.in_flight += sent.bytes.len(),
+            SegmentState::Lost => self.lost += 1,
+            SegmentState::Arrived => {}
         }
     }
 
@@ -287,7 +295,7 @@ impl Outgoing {
         let Some(whole) = whole.filter(|it| ack.stream == self.id && *it <= self.sent.len()) else {
             return;
         };
-        let (before, mut lost_bytes) = (self.under_way, 0);
+        let (before, mut lost_bytes) = (self.in_flight, 0);
         let has_arrived = |at: usize| {
             let bits = |place: usize| ack.arrived.get(place / 8).map(|it| it >> (place % 8));
             at < whole || bits(at - whole).is_some_and(|it| it & 1 == 1)
@@ -299,10 +307,10 @@ impl Outgoing {
             // The segments of one burst have the same time, and were sent in their order.
             let is_overtaken = sent.at < ack.echo || sent.at == ack.echo && Some(at) < last;
             if has_arrived(at) {
-                self.set_fate(at, Fate::Arrived);
-            } else if is_overtaken && sent.fate != Fate::Lost {
+                self.set_state(at, SegmentState::Arrived);
+            } else if is_overtaken && sent.state != SegmentState::Lost {
                 lost_bytes += sent.bytes.len();
-                self.set_fate(at, Fate::Lost);
+                self.set_state(at, SegmentState::Lost);
             }
         }
         self.sent.drain(..whole);
@@ -312,13 +320,13 @@ impl Outgoing {
             path.shrink(now, ack.echo);
         } else if before >= path.window / 2 {
             // A window that isn't used says nothing about the path.
-            path.grow(before - self.under_way);
+            path.grow(before - self.in_flight);
         }
         self.timeouts = 0;
         self.due = (!self.sent.is_empty()).then(|| now + path.timeout(0));
     }
 
-    /// The receiver has sent something, so a long wait between retransmissions has lost its reason.
+    /// Ends the backoff of retransmissions, because a datagram from the receiver shows that the path works again.
     pub(crate) fn hurry(&mut self, now: Duration, path: &Path) {
         self.due = self.due.map(|at| at.min(now + path.timeout(0)));
     }

@@ -1,4 +1,5 @@
-//! The latest entries of a term, while they wait for a member's log or for its stream.
+//! A queue of a term's latest entries. A member keeps one for the entries that its log can't take yet, and the sequencer keeps one for each
+//! follower whose stream is full.
 
 use alloc::collections::VecDeque;
 
@@ -8,7 +9,7 @@ use crate::log::{Entry, Position};
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Tail {
-    /// The position before the first of them.
+    /// The position of the entry before the first queued entry.
     before: Position,
     /// The entries.
     entries: VecDeque<Entry>,
@@ -29,7 +30,7 @@ impl Tail {
         }
     }
 
-    /// The next entry follows this position. The entries stay if they end there.
+    /// Makes the next entry follow the position `last`. The queued entries are dropped unless they end there.
     pub(crate) fn resume(&mut self, last: Position) {
         if self.end() != last {
             *self = Self {
@@ -44,8 +45,8 @@ impl Tail {
         self.entries.push_back(entry);
     }
 
-    /// Drops the oldest entries while there are more than `limit` bytes, but none after the index `stored`. A majority has these, so they
-    /// can be fetched.
+    /// Drops the oldest entries while the queue has more than `limit` bytes, but none after the index `stored`. A majority has the dropped
+    /// entries, so they can be fetched later.
     pub(crate) fn trim(&mut self, limit: usize, stored: u64) {
         while self.bytes > limit && self.before.index < stored && self.pop().is_some() {}
     }

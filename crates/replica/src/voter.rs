@@ -136,7 +136,7 @@ impl Voters {
     }
 }
 
-/// What a log is, as far as other nodes have to know it before they let its node into their ring.
+/// The identity of a log. Other nodes check it before they let the log's node into their ring.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Identity {

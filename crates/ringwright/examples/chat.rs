@@ -68,6 +68,7 @@ fn of_peers(me: NodeId, addresses: &[IpAddr]) -> (Config, Network) {
     (config, Network::Udp(Udp::unicast(me, nodes)))
 }
 
+/// Starts a node with this configuration and transport.
 fn start((config, network): (Config, Network), store: impl Store) -> Result<Node, Box<dyn Error>> {
     let seed = std::process::id().into();
     // Nothing monitors the address here: binding is retried until it succeeds.

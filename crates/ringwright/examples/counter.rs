@@ -1,9 +1,9 @@
-//! A counter that is the same on every node.
+//! A counter that is replicated on every node.
 //!
-//! `counter 1 127.0.0.1,127.0.0.2,127.0.0.3` is node 1 of three. Each line of input on any node adds one, and the node prints the new
-//! total once a majority has it.
+//! `counter 1 127.0.0.1,127.0.0.2,127.0.0.3` runs node 1 of three. Each line of input on any node adds one, and that node prints the new
+//! total once a majority has the command.
 //!
-//! The nodes share the key in `~/.ringwright-example-key`, which the first one creates. Copy it to other machines.
+//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that file to other machines.
 
 use std::error::Error;
 
@@ -13,6 +13,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 
 #[derive(Default, Serialize, Deserialize)]
 struct Counter {
+    /// The sum of all commands so far.
     total: u64,
 }
 

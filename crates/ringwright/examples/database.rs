@@ -1,9 +1,9 @@
-//! A replicated map in a database of its own, redb, which may be far larger than the memory.
+//! A replicated map that is kept in an embedded database (redb), so that it may be far larger than the memory.
 //!
-//! `database 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/database1` is node 1 of three, and serves port 7000 of its address. There,
-//! `nc 127.0.0.1 7000` takes the lines `set KEY VALUE`, `get KEY` and `status`.
+//! `database 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/database1` runs node 1 of three, which serves TCP port 7000 of its address. Connect with
+//! `nc 127.0.0.1 7000`, and type `set KEY VALUE`, `get KEY` or `status`.
 //!
-//! The nodes share the key in `~/.ringwright-example-key`, which the first one creates. Copy it to other machines.
+//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that file to other machines.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -21,15 +21,19 @@ use ringwright::{Node, Replica};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
+/// The table with the map's keys and values.
 const VALUES: TableDefinition<&[u8], &[u8]> = TableDefinition::new("values");
-/// The index of the last command.
+/// The table with the index of the last command that was applied.
 const APPLIED: TableDefinition<(), u64> = TableDefinition::new("applied");
+/// The size of redb's page cache.
 const CACHE_BYTES: usize = 32 << 20;
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
+/// The replicated state.
 struct Map(Arc<Database>);
 
+/// A consistent view of the database, from which a snapshot is written.
 struct View(Arc<Database>, ReadTransaction);
 
 impl Map {
@@ -43,7 +47,8 @@ impl Map {
         Ok(Self(Arc::new(database)))
     }
 
-    /// Changes the values together with the index. The replica's log has the command, so this needn't wait for the disk.
+    /// Changes the values and the applied index in one transaction. The transaction needn't be durable, because the replica's log has the
+    /// command.
     fn change(
         &self,
         index: u64,
@@ -65,7 +70,7 @@ impl Map {
     }
 }
 
-/// Reads bytes after their length; `None` at the end of the snapshot.
+/// Reads one length-prefixed field of a snapshot; `None` at the end of the snapshot.
 fn read_field(snapshot: &mut dyn Read) -> io::Result<Option<Vec<u8>>> {
     let mut len = [0; 4];
     match snapshot.read_exact(&mut len) {
@@ -128,7 +133,7 @@ impl Storage for Map {
 
 impl Checkpoint for View {
     fn persist(&mut self) -> io::Result<()> {
-        // A durable commit includes all before it.
+        // An empty durable commit makes all earlier commits durable.
         self.0
             .begin_write()
             .map_err(io::Error::other)?

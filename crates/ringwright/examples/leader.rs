@@ -1,10 +1,11 @@
-//! One leader among the processes of a cluster.
+//! Elects one leader among the processes of a cluster.
 //!
-//! `leader --me 1 --peers 127.0.0.1,127.0.0.2,127.0.0.3` is node 1 of three, on the first address, so a second terminal on the
-//! same machine takes `--me 2`. Prints `leader` when this process becomes the leader and `follower` when it no longer is. The end
-//! of input leaves cleanly; kill the leader, and another process takes over when its lease ends: there are never two.
+//! `leader --me 1 --peers 127.0.0.1,127.0.0.2,127.0.0.3` runs node 1 of three on the first address. Use `--me 2` in a second terminal on
+//! the same machine. The program prints `leader` when it becomes the leader, and `follower` when it stops being the leader. At the end of
+//! its input it leaves cleanly. If you kill the leader, another process takes over when the lease has ended, so there are never two
+//! leaders.
 //!
-//! The nodes share the key in `~/.ringwright-example-key`, which the first one creates. Copy it to other machines.
+//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that file to other machines.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -34,7 +35,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let printing = tokio::spawn(print_role(node.lead("example").await?));
     let (mut input, mut ignored) = (tokio::io::stdin(), [0; 256]);
     while input.read(&mut ignored).await? > 0 {}
-    // Hands the leadership over first.
+    // `leave` gives up the leadership first, so that the next leader needn't wait for a lease.
     let ended = node.leave().await;
     printing.await?;
     println!("{ended}");

@@ -1,9 +1,9 @@
-//! A map that is the same on every node and survives the loss of a minority, served over TCP.
+//! A replicated map that survives the loss of a minority of the nodes, served over TCP.
 //!
-//! `map 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/map1` is node 1 of three, and serves port 7000 of its address. There,
-//! `nc 127.0.0.1 7000` takes the lines `set KEY VALUE`, `get KEY` and `watch KEY`. The answer to `set` counts the changes so far.
+//! `map 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/map1` runs node 1 of three, which serves TCP port 7000 of its address. Connect with
+//! `nc 127.0.0.1 7000`, and type `set KEY VALUE`, `get KEY` or `watch KEY`. The answer to `set` has the number of changes so far.
 //!
-//! The nodes share the key in `~/.ringwright-example-key`, which the first one creates. Copy it to other machines.
+//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that file to other machines.
 #![expect(clippy::disallowed_types, reason = "nothing uses the keys' order")]
 
 use std::collections::{BTreeMap, HashMap};
@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
+/// The replicated state: the keys and values, and the number of changes so far.
 #[derive(Default, Serialize, Deserialize)]
 struct Map(HashMap<String, String>, u64);
 

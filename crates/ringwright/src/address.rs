@@ -1,4 +1,5 @@
-//! Where a peer is: a host and a port.
+//! Parses and resolves the addresses of peers, which a program passes to [`Builder::peers`](crate::Builder::peers) and
+//! [`Node::add_peer`](crate::Node::add_peer).
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -7,9 +8,10 @@ use ringwright_knet::PORT;
 
 use crate::host;
 
-/// A host's name or IP address, and a UDP port: `app-0.app:7400`, `10.0.0.1:7400` or `[fd00::1]:7400`. Without one, the port is 5405.
+/// A host's name or IP address, and a UDP port: `app-0.app:7400`, `10.0.0.1:7400` or `[fd00::1]:7400`. The default port is 5405.
 ///
-/// It is made from a string, a [`SocketAddr`] or an [`IpAddr`]. The call that takes it reports a mistake in the string.
+/// An address is converted from a string, a [`SocketAddr`] or an [`IpAddr`]. The conversion never fails: a malformed string is reported by
+/// the call that takes the address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address(String);
 
@@ -27,16 +29,18 @@ from!(
     &str, &String, String, SocketAddr, IpAddr, Ipv4Addr, Ipv6Addr
 );
 
-/// An [`Address`] without mistakes.
+/// An [`Address`] that was parsed successfully.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum ParsedAddress {
+    /// An IP address and a port.
     Fixed(SocketAddr),
+    /// A host name in lower case, and a port.
     Named(String, u16),
 }
 
 impl Address {
-    /// Returns the place, or what is wrong.
-    pub(crate) fn parse(&self) -> Result<Place, String> {
+    /// Parses the address, or returns a message that says what is wrong with it.
+    pub(crate) fn parse(&self) -> Result<ParsedAddress, String> {
         let text = self.0.trim();
         let fixed = text
             .parse()
@@ -44,6 +48,7 @@ impl Address {
         let (name, port) = text
             .split_once(':')
             .map_or((text, Ok(PORT)), |(name, port)| (name, port.parse()));
+        // A name of only digits and dots is a mistyped IP address.
         let is_name = (1..=253).contains(&name.len())
             && name
                 .bytes()
@@ -52,34 +57,37 @@ impl Address {
         match (fixed, port) {
             (Ok(mut fixed), _) if fixed.port() != 0 => {
                 fixed.set_ip(fixed.ip().to_canonical());
-                Ok(Place::Fixed(fixed))
+                Ok(ParsedAddress::Fixed(fixed))
             }
             (Err(_), Ok(port)) if is_name && port != 0 => {
-                Ok(Place::Named(name.to_ascii_lowercase(), port))
+                Ok(ParsedAddress::Named(name.to_ascii_lowercase(), port))
             }
             _ => Err(format!(
-                "`{text}` is no address: write HOST:PORT, with a port above 0"
+                "`{text}` is not a valid address: write HOST:PORT, with a port above 0"
             )),
         }
     }
 
-    /// Like [`Address::parse`], for an address at which other nodes reach node `id`.
-    pub(crate) fn of_peer(&self, id: u32) -> Result<Place, String> {
+    /// Like [`Address::parse`], for the address at which other nodes reach node `id`. It also checks the id, and refuses wildcard and
+    /// multicast addresses.
+    pub(crate) fn of_peer(&self, id: u32) -> Result<ParsedAddress, String> {
         if id == 0 || id > u16::MAX.into() {
             return Err(format!("node id {id}: ids are 1 to 65535"));
         }
         match self.parse().map_err(|why| format!("node {id}: {why}"))? {
-            Place::Fixed(it) if it.ip().is_unspecified() || it.ip().is_multicast() => Err(format!(
-                "node {id}: nobody is reached at {it}; to listen on all addresses, use `listen`"
-            )),
+            ParsedAddress::Fixed(it) if it.ip().is_unspecified() || it.ip().is_multicast() => {
+                Err(format!(
+                    "node {id}: {it} is not the address of a single host; to listen on all addresses, use `listen`"
+                ))
+            }
             place => Ok(place),
         }
     }
 }
 
-impl Place {
-    /// Fails if the two have different versions of IP, as a node has only one socket. A name may have both.
-    pub(crate) fn check_reaches(&self, other: &Self) -> Result<(), String> {
+impl ParsedAddress {
+    /// Fails if the two addresses have different IP versions, because a node has only one socket. A host name may resolve to both versions.
+    pub(crate) fn check_same_ip_version(&self, other: &Self) -> Result<(), String> {
         match (self, other) {
             (Self::Fixed(one), Self::Fixed(other)) if one.is_ipv6() != other.is_ipv6() => Err(
                 format!("{one} can't reach {other}: all nodes need the same version of IP"),
@@ -88,7 +96,7 @@ impl Place {
         }
     }
 
-    /// Returns its socket addresses; none if its name doesn't resolve now.
+    /// Returns the socket addresses. The list is empty if the name doesn't resolve at the moment.
     pub(crate) async fn resolve(&self) -> Vec<SocketAddr> {
         match (self, host::simulated()) {
             (Self::Fixed(address), _) => vec![*address],
@@ -105,7 +113,7 @@ impl Place {
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for ParsedAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Fixed(address) => address.fmt(f),

@@ -1,4 +1,5 @@
-//! Timers that wake the loop.
+//! The timer that wakes a node's event loop at the node's next deadline. A [`Transport`](crate::Transport) chooses between tokio's timer
+//! and a kernel timer.
 
 use std::future::pending;
 
@@ -9,13 +10,14 @@ use tokio::time::{self, Instant};
 /// By default this uses tokio's timers, which follow tokio's clock even when a test or simulation moves it.
 #[derive(Debug, Default)]
 pub struct Alarm {
+    /// A timerfd; `None` if tokio's timers are used.
     #[cfg(target_os = "linux")]
     kernel: Option<kernel::Timer>,
 }
 
 impl Alarm {
-    /// Uses a kernel timer if available, for a loop on the real clock. It wakes the process once per deadline, while tokio's
-    /// timer wheel also wakes it on the way there.
+    /// Creates an alarm that uses a kernel timer if there is one, for a loop on the real clock. A kernel timer wakes the process once per
+    /// deadline, whereas tokio's timer wheel wakes it several times on the way.
     #[must_use]
     pub fn kernel() -> Self {
         Self {
@@ -67,8 +69,10 @@ mod kernel {
         }
     }
 
+    /// A timerfd that is registered with tokio.
     #[derive(Debug)]
     pub(super) struct Timer {
+        /// The timer's file descriptor.
         descriptor: AsyncFd<Descriptor>,
         /// Start of the first interval.
         origin: Instant,
@@ -93,7 +97,8 @@ mod kernel {
         }
 
         pub(super) async fn until(&mut self, deadline: Instant) -> io::Result<()> {
-            // Each visit of the token moves the deadline, mostly within its interval. Setting the timer costs a fifth of a visit.
+            // Each visit of the token moves the deadline, but mostly within the same interval. Skipping the system call then saves a fifth
+            // of the cost of a visit.
             let end = self.end_of_interval(deadline);
             if self.set != Some(end) {
                 self.set(end)?;
@@ -105,6 +110,7 @@ mod kernel {
             Ok(())
         }
 
+        /// Rounds a deadline up to the granularity.
         fn end_of_interval(&self, deadline: Instant) -> Instant {
             let since = deadline.saturating_duration_since(self.origin).as_nanos();
             let late = (GRANULARITY - since % GRANULARITY) % GRANULARITY;

@@ -1,6 +1,8 @@
-//! Builds a node from a few addresses, for programs without a corosync.conf.
+//! Starts a node from a list of addresses and a key, for programs that have no corosync.conf.
+//!
+//! [`Builder::start`] checks the settings, opens the node's directory and socket, and starts the event loop and the cluster's registry on a
+//! new thread.
 
-use std::fmt;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -16,38 +18,49 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tracing::{Instrument, info_span};
 
-use crate::address::{Address, Place};
+use crate::address::{Address, ParsedAddress};
 use crate::cluster::{self, DATA_MAX};
-use crate::directory::{Directory, Keys};
+use crate::directory::{Keys, PeerDirectory};
 use crate::driver::NodeThread;
 use crate::error::Stopped;
 use crate::heartbeat::{HANG_TIMEOUT, HangTimeout};
-use crate::knet::Bound;
+use crate::knet::BoundKnet;
 use crate::replica::OpenError;
 use crate::secret::Secret;
 use crate::{BoxFuture, Driver, FileStore, MemoryStore, Node, StartError, host};
 
-/// A node whose own name takes longer than this to resolve listens on all addresses.
-const RESOLVE_TIME: Duration = Duration::from_secs(1);
-/// Debian gives a machine's own name this address, at which no peer reaches it.
-const OWN_NAME: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
-/// A process that was just told to end may still have the port, so it is tried this often, with this pause.
+/// How long to wait for the node's own name to resolve. After that, the node listens on all addresses.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Debian resolves a machine's own name to this loopback address, at which no peer can reach it.
+const DEBIAN_OWN_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
+/// How often a port that is in use is tried. A previous process that is just ending may still have the port.
 const BIND_ATTEMPTS: u32 = 20;
+/// The pause between two attempts to bind the port.
 const BIND_PAUSE: Duration = Duration::from_millis(25);
 
 /// Settings for starting a node; see [`Node::builder`].
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Builder {
+    /// This node's id.
     me: u32,
+    /// See [`Builder::peers`].
     peers: Vec<(u32, Address)>,
+    /// See [`Builder::listen`].
     listen: Option<Address>,
+    /// See [`Builder::cluster_name`].
     name: String,
+    /// See [`Builder::key`].
     key: Option<Secret>,
+    /// See [`Builder::previous_key`].
     previous_key: Option<Secret>,
+    /// True if [`Builder::clear_text`] was called.
     is_clear: bool,
+    /// See [`Builder::store`]; `None` keeps all state in memory.
     directory: Option<PathBuf>,
+    /// See [`Builder::data`].
     data: Vec<u8>,
+    /// The token timeout and the choice of failure detection, as far as they were set.
     timing: TimingKeys,
     /// True if only [`Node::found`] founds a cluster.
     founds_on_request: bool,
@@ -55,58 +68,46 @@ pub struct Builder {
     hang_timeout: Duration,
 }
 
-/// Why a [`Builder`] can't start a node. Nothing runs then, and the other nodes have noticed nothing.
-#[derive(Debug)]
+/// Why a [`Builder`] can't start a node. After such an error nothing is running, and the other nodes have noticed nothing.
+#[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BuildError {
     /// There is neither a [key](Builder::key) nor a request for [clear text](Builder::clear_text).
+    #[error("the node has no key: give all nodes the same with `key`, or ask for `clear_text`")]
     NoKey,
-    /// A setting is wrong, as the text says.
+    /// A setting is invalid. The text says which and why.
+    #[error("{0}")]
     Invalid(String),
     /// The token timeout is out of range.
+    #[error("{0}")]
     Timing(TimingError),
     /// The node can't listen at this address, for example because the port is in use.
+    #[error("{}", listen_failure(.0, .1))]
     Listen(SocketAddr, io::Error),
     /// Another node, probably in another process, uses this directory.
+    #[error("{} is locked: another node uses it", .0.display())]
     Locked(PathBuf),
     /// The directory for state that survives a restart can't be used.
+    #[error("{shown}: {1}", shown = .0.display())]
     Store(PathBuf, io::Error),
-    /// The disk with this directory has lost its vote for good, in an earlier run: it is [retired](Stopped::Retired) or
-    /// [shut out](Stopped::ShutOut).
+    /// The voters have permanently excluded the disk with this directory in an earlier run: it is [retired](Stopped::Retired) or [shut
+    /// out](Stopped::ShutOut).
+    #[error("the node in {shown} can't start: {1}", shown = .0.display())]
     Stopped(PathBuf, Stopped),
-    /// The node can't start.
+    /// The event loop can't be started.
+    #[error("{0}")]
     Start(StartError),
 }
 
-impl fmt::Display for BuildError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoKey => f.write_str(
-                "the node has no key: give all nodes the same with `key`, or ask for `clear_text`",
-            ),
-            Self::Invalid(why) => f.write_str(why),
-            Self::Timing(error) => error.fmt(f),
-            Self::Listen(address, error) if error.kind() == io::ErrorKind::AddrNotAvailable => {
-                write!(
-                    f,
-                    "{} isn't an address of this machine; if it is forwarded here, set `listen`",
-                    address.ip()
-                )
-            }
-            Self::Listen(_, error) => write!(f, "the node can't listen: {error}"),
-            Self::Locked(directory) => {
-                write!(f, "{} is locked: another node uses it", directory.display())
-            }
-            Self::Store(directory, error) => write!(f, "{}: {error}", directory.display()),
-            Self::Stopped(directory, why) => {
-                write!(f, "the node in {} can't start: {why}", directory.display())
-            }
-            Self::Start(error) => error.fmt(f),
-        }
+/// Describes why a node can't listen at `address`.
+fn listen_failure(address: &SocketAddr, error: &io::Error) -> String {
+    if error.kind() == io::ErrorKind::AddrNotAvailable {
+        let ip = address.ip();
+        format!("{ip} isn't an address of this machine; if it is forwarded here, set `listen`")
+    } else {
+        format!("the node can't listen: {error}")
     }
 }
-
-impl std::error::Error for BuildError {}
 
 impl Builder {
     pub(crate) fn new(me: u32) -> Self {
@@ -126,59 +127,68 @@ impl Builder {
         }
     }
 
-    /// Sets the id, 1 to 65535, and the [address](Address) of every node, this one included.
+    /// Sets the id (1 to 65535) and the [address](Address) of every node, including this node.
     ///
-    /// Starting all of them with the same ids and empty directories founds a cluster, with them as its voters. A node that lists only
-    /// itself and has a directory needs [`Node::found`] for that: it can't tell its first start from the loss of its disk.
+    /// Starting all listed nodes with the same ids and with empty directories founds a cluster, with these nodes as its voters. A node that
+    /// lists only itself and has a directory needs [`Node::found`] instead, because it can't tell its first start from the loss of its
+    /// disk.
     ///
-    /// From then on the cluster's own list
-    /// holds, which [`Node::add_peer`] and [`Node::remove_peer`] change, and this one only says where to look for the others. Names are
-    /// resolved again while their node is silent.
+    /// Once the cluster exists, the list of peers that it has agreed on is in force, and [`Node::add_peer`] and [`Node::remove_peer`]
+    /// change that list. The list given here then only says where to look for the other nodes. A name is resolved again whenever its node
+    /// doesn't answer.
     pub fn peers<A: Into<Address>>(mut self, nodes: impl IntoIterator<Item = (u32, A)>) -> Self {
         self.peers = nodes.into_iter().map(|(id, at)| (id, at.into())).collect();
         self
     }
 
-    /// Lets only [`Node::found`] found a cluster. Even if all listed nodes lose their disks, or get the wrong volumes, they then wait for an
-    /// operator instead of starting a new, empty cluster. The cluster may also grow to any size without restarts. Use it in production.
+    /// Allows only [`Node::found`] to found a cluster. Use this in production.
+    ///
+    /// If all listed nodes lose their disks or get the wrong volumes, they then wait for an operator instead of starting a new, empty
+    /// cluster. Such a cluster can also grow to any size without restarts.
     pub fn found_on_request(mut self) -> Self {
         self.founds_on_request = true;
         self
     }
 
-    /// Sets how long the program may hang before this node gives up its leaderships and shards. It keeps voting, and is a candidate again
-    /// once the program runs. Default: 10 s. At least 100 ms; `Duration::MAX` means never.
+    /// Sets how long the program may hang before this node gives up its leaderships and shards. The node keeps voting, and becomes a
+    /// candidate again once the program runs. Default: 10 s. The minimum is 100 ms, and `Duration::MAX` means never.
     ///
-    /// The program hangs while the runtime that has called [`Builder::start`] runs no task, or one call of a replica's `apply` or `read`
-    /// lasts. The node notices that after this time, and before 1.5 times this time. A single task that waits for ever isn't noticed.
+    /// The program counts as hanging while the tokio runtime that called [`Builder::start`] runs no task, or while one call of a replica's
+    /// `apply` or `read` doesn't return. The node notices a hang after between 1 and 1.5 times this timeout. It doesn't notice a single
+    /// task that waits for ever.
     pub fn hang_timeout(mut self, timeout: Duration) -> Self {
         self.hang_timeout = timeout;
         self
     }
 
-    /// Sets the address to listen on, such as `0.0.0.0:7400` or `[::]:7400`. Peers are only reached by its version of IP. Default: this
-    /// node's own in [`Builder::peers`]; if that is a name for no address of this machine, all IPv4 addresses.
+    /// Sets the address to listen on, such as `0.0.0.0:7400` or `[::]:7400`. Peers are only reached over the same IP version.
+    ///
+    /// The default is this node's own address in [`Builder::peers`]. If that is a name that resolves to no address of this machine, the
+    /// node listens on all IPv4 addresses.
     pub fn listen(mut self, address: impl Into<Address>) -> Self {
         self.listen = Some(address.into());
         self
     }
 
-    /// Sets the secret with which all packets are encrypted and authenticated (AES-256, HMAC-SHA-256): at least 16 bytes that nobody can
-    /// guess, the same on all nodes. Whoever has it can read and change everything. [`key_file`](crate::key_file) keeps one in a file.
+    /// Sets the secret with which all packets are encrypted and authenticated (AES-256, HMAC-SHA-256). It must have at least 16 random
+    /// bytes, and be the same on all nodes. Whoever has the secret can read and change everything. [`key_file`](crate::key_file) creates
+    /// and reads a file with such a secret.
     pub fn key(mut self, secret: impl AsRef<[u8]>) -> Self {
         self.key = Some(Secret::new(secret.as_ref()));
         self
     }
 
-    /// Sets the secret that [`Builder::key`] replaces. The node uses it until all voters and members have the new one, so a key can be
-    /// changed by restarting one node after the other. Until the last voter has the new key, a restart with the old settings rolls back.
-    /// [`Node::change_key`] needs no restart.
+    /// Sets the old secret that [`Builder::key`] replaces.
+    ///
+    /// The node uses the old secret until all voters and members have the new secret, so the key can be changed by restarting one node
+    /// after another. Until the last voter has the new secret, a restart with the old settings rolls the change back. [`Node::change_key`]
+    /// changes the key without a restart.
     pub fn previous_key(mut self, secret: impl AsRef<[u8]>) -> Self {
         self.previous_key = Some(Secret::new(secret.as_ref()));
         self
     }
 
-    /// Does without a key. **Anybody who can send a packet to a node can then read and change everything.**
+    /// Turns encryption and authentication off. **Anybody who can send a packet to a node can then read and change everything.**
     pub fn clear_text(mut self) -> Self {
         self.is_clear = true;
         self
@@ -190,9 +200,11 @@ impl Builder {
         self
     }
 
-    /// Sets the directory for state that survives a restart: the list of peers, leaderships, and replicas. No other node may use it.
+    /// Sets the directory for state that survives a restart: the list of peers, leaderships, and replicas. No other node may use the same
+    /// directory.
     ///
-    /// Default: memory. A node that restarts then counts as new, and while a majority does, nobody leads until all voters are there.
+    /// By default, all state is kept in memory. A node that restarts then counts as a new node. If a majority has restarted, there is no
+    /// leader until all voters are present.
     pub fn store(mut self, directory: impl AsRef<Path>) -> Self {
         self.directory = Some(directory.as_ref().to_owned());
         self
@@ -204,35 +216,41 @@ impl Builder {
         self
     }
 
-    /// Sets the token timeout, after which the ring is considered lost: corosync's `token`. Default: 3 s, plus 650 ms for each node
-    /// beyond two. Must be the same on all nodes. A ring with this setting is patient: it waits that long, and then 1.2 times as long,
-    /// before it excludes a silent node, and leases last for both times together.
+    /// Sets the token timeout (corosync's `token`), after which the ring counts as broken. Default: 3 s, plus 650 ms for each node beyond
+    /// two. It must be the same on all nodes.
+    ///
+    /// Setting it also makes failure detection patient: the ring waits for this timeout, and then 1.2 times as long again, before it
+    /// excludes a silent node. Leases last for both times together.
     pub fn token_timeout(mut self, timeout: Duration) -> Self {
         self.timing.token = Some(u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX));
         self
     }
 
-    /// Sets how silence is judged. A fast ring excludes a host that is silent for a tenth of a second, and moves its leaderships; a
-    /// patient one waits as long as corosync. Default: fast, unless [`Builder::token_timeout`] is set or another member needs patience.
+    /// Chooses how quickly a silent node is excluded. A fast ring excludes a host that is silent for about a tenth of a second, and moves
+    /// its leaderships. A patient ring waits as long as corosync does. Default: fast, unless [`Builder::token_timeout`] is set or another
+    /// member needs a patient ring.
     pub fn failure_detection(mut self, choice: FailureDetection) -> Self {
         self.timing.failure_detection = choice;
         self
     }
 
-    /// Starts the node on a thread of its own, so that it goes on while the program blocks its runtime. It doesn't wait for the other nodes.
-    /// In a simulation, there is no other thread.
+    /// Starts the node on a thread of its own, so that it keeps running while the program blocks its runtime. This call doesn't wait for
+    /// the other nodes. In a simulation, the node runs on the caller's thread.
     ///
     /// Cancel safe: if the future is dropped, the node leaves again.
     ///
     /// # Errors
-    /// If there is no key, a setting is wrong, the port is in use, or the directory is locked, unusable or retired.
+    ///
+    /// Fails if there is no key, a setting is invalid, the port is in use, or the directory is locked, unusable or retired.
     ///
     /// # Panics
-    /// Outside a tokio runtime.
+    ///
+    /// Panics outside a tokio runtime.
     pub async fn start(self) -> Result<Node, BuildError> {
         self.launch_boxed().await
     }
 
+    /// Starts the node's thread, and runs [`Self::launch`] on it.
     fn launch_boxed(self) -> BoxFuture<'static, Result<Node, BuildError>> {
         let span = info_span!("node", id = self.me);
         let start = async move {
@@ -252,20 +270,24 @@ impl Builder {
         Box::pin(start.instrument(span))
     }
 
-    /// Starts the node. This runs on `thread`, so that the sockets and the directory's task belong to it.
+    /// Starts the node. This runs on `thread`, so that the sockets and the task of the peer directory belong to that thread's runtime.
     async fn launch(self, thread: NodeThread) -> Result<Node, BuildError> {
         let hang_timeout = HangTimeout::new(self.hang_timeout);
         let hang_timeout = hang_timeout.map_err(|why| BuildError::Invalid(why.to_string()))?;
-        let (keys, places) = (self.keys()?, self.places().map_err(BuildError::Invalid)?);
+        let (keys, places) = (
+            self.keys()?,
+            self.parse_peers().map_err(BuildError::Invalid)?,
+        );
         Timing::resolve(&self.timing, places.len()).map_err(BuildError::Timing)?;
-        let listens = self.listens(&places[&self.me]).await?;
+        let listens = self.listen_addresses(&places[&self.me]).await?;
         let addresses = places.iter().map(|(id, place)| (*id, place.to_string()));
         let addresses: VecMap<_, _> = addresses.collect();
-        // A node without a disk has nothing to lose, and `add_peer` refuses to let a cluster outgrow it.
+        // A single node with a directory can't tell its first start from the loss of its disk, so it doesn't found a cluster by itself. A
+        // node without a directory has nothing to lose, and `add_peer` refuses to let the cluster outgrow it.
         let is_lone_disk = places.len() == 1 && self.directory.is_some();
         let profile = Profile {
             founds_by_itself: !self.founds_on_request && !is_lone_disk,
-            // The node fills it in.
+            // The core fills in the disk's id.
             disk: 0,
             address: addresses[&self.me].clone(),
             listed: places.keys().copied().collect(),
@@ -274,7 +296,7 @@ impl Builder {
         };
         let prepared = cluster::prepare(addresses, self.directory.clone()).await;
         let prepared = prepared.map_err(|error| self.store_error(error))?;
-        let mut directory = Directory::new(
+        let mut directory = PeerDirectory::new(
             self.me,
             places,
             keys,
@@ -308,11 +330,12 @@ impl Builder {
         let node = node.map_err(BuildError::Start)?;
         node.heartbeat.set_timeout(hang_timeout);
         let cluster = cluster::start(&node, prepared, profile, Some(directory));
-        // Nobody else has the node yet.
+        // Setting the handle can't fail, because no other code has the node yet.
         let _ = node.cluster.set(cluster);
         Ok(node)
     }
 
+    /// Converts an error from opening the registry's files.
     fn store_error(&self, error: OpenError) -> BuildError {
         let directory = self.directory.clone().unwrap_or_default();
         match error {
@@ -323,6 +346,7 @@ impl Builder {
         }
     }
 
+    /// Derives the credentials from the key settings, and checks that those settings are consistent.
     fn keys(&self) -> Result<Keys, BuildError> {
         let keys = match (&self.key, self.is_clear) {
             (None, false) => return Err(BuildError::NoKey),
@@ -334,7 +358,8 @@ impl Builder {
         keys.map_err(BuildError::Invalid)
     }
 
-    fn places(&self) -> Result<VecMap<u32, Place>, String> {
+    /// Parses and checks the addresses of all peers.
+    fn parse_peers(&self) -> Result<VecMap<u32, ParsedAddress>, String> {
         let listen = self.listen.as_ref().map(Address::parse).transpose()?;
         let mut places = VecMap::new();
         for (id, address) in &self.peers {
@@ -350,7 +375,7 @@ impl Builder {
                 });
             }
             for other in places.values().chain(&listen) {
-                other.check_reaches(&place)?;
+                other.check_same_ip_version(&place)?;
             }
             places.insert(*id, place);
         }
@@ -374,8 +399,8 @@ impl Builder {
         }
     }
 
-    /// Returns the addresses at which the node may listen, the best first.
-    async fn listens(&self, own: &Place) -> Result<Vec<SocketAddr>, BuildError> {
+    /// Returns the addresses on which the node may listen, in order of preference. `own` is its own entry among the peers.
+    async fn listen_addresses(&self, own: &ParsedAddress) -> Result<Vec<SocketAddr>, BuildError> {
         if let Some(listen) = &self.listen {
             let place = listen.parse().map_err(BuildError::Invalid)?;
             let found = Some(place.resolve().await).filter(|it| !it.is_empty());
@@ -385,11 +410,12 @@ impl Builder {
                 ))
             });
         }
-        let mut found = timeout(RESOLVE_TIME, own.resolve())
+        let mut found = timeout(RESOLVE_TIMEOUT, own.resolve())
             .await
             .unwrap_or_default();
-        if let Place::Named(_, port) = own {
-            found.retain(|it| it.ip() != OWN_NAME);
+        // A name may resolve to an address that is forwarded to this machine, as in a container. So the last resort is all addresses.
+        if let ParsedAddress::Named(_, port) = own {
+            found.retain(|it| it.ip() != DEBIAN_OWN_ADDRESS);
             found.sort_by_key(SocketAddr::is_ipv6);
             found.push((Ipv4Addr::UNSPECIFIED, *port).into());
         }
@@ -397,8 +423,11 @@ impl Builder {
     }
 }
 
-/// Binds the first of these addresses that is on this machine.
-async fn bind(directory: &mut Directory, listens: &[SocketAddr]) -> Result<Bound, BuildError> {
+/// Binds the first of these addresses that exists on this machine.
+async fn bind(
+    directory: &mut PeerDirectory,
+    listens: &[SocketAddr],
+) -> Result<BoundKnet, BuildError> {
     let (mut index, mut attempts) = (0, 1);
     loop {
         match directory.bind(listens[index]) {

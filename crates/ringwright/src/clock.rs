@@ -1,4 +1,4 @@
-//! Converts between tokio's clock and node time.
+//! Converts between tokio's clock and the node's time, which is the time that the sans-IO core is given with each input.
 
 use std::time::Duration;
 
@@ -9,19 +9,20 @@ use crate::host;
 
 const MILLION: i128 = 1_000_000;
 
-/// Nanoseconds since the loop started, by tokio's clock, which tests and simulations may move.
+/// The node's clock. It counts from the start of the event loop, and follows tokio's clock, which tests and simulations may move.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clock {
+    /// The instant at which the node's time is zero.
     origin: time::Instant,
-    /// Parts per million that a simulated machine's clock gains.
-    error: i32,
+    /// How much faster than tokio's clock a simulated machine's clock runs, in parts per million.
+    drift_ppm: i32,
 }
 
 impl Clock {
     pub(crate) fn start() -> Self {
         Self {
             origin: time::Instant::now(),
-            error: host::simulated().map_or(0, |host| host.clock_error()),
+            drift_ppm: host::simulated().map_or(0, |host| host.clock_error()),
         }
     }
 
@@ -30,27 +31,27 @@ impl Clock {
     }
 
     pub(crate) fn elapsed(self) -> Duration {
-        match self.error {
+        match self.drift_ppm {
             0 => self.origin.elapsed(),
             error => scaled(self.origin.elapsed(), MILLION + i128::from(error), MILLION),
         }
     }
 
-    /// Converts `at` to tokio's clock.
+    /// Converts a node time to an instant of tokio's clock.
     pub(crate) fn at(self, at: Instant) -> time::Instant {
         self.after(at.since(Instant::ZERO))
     }
 
-    /// Returns when `time` will have elapsed, by tokio's clock.
+    /// Returns the instant of tokio's clock at which this clock shows that `time` has elapsed since its start.
     pub(crate) fn after(self, time: Duration) -> time::Instant {
-        match self.error {
+        match self.drift_ppm {
             0 => self.origin + time,
             error => self.origin + scaled(time, MILLION, MILLION + i128::from(error)),
         }
     }
 }
 
-/// Rounds up, so that no deadline comes early.
+/// Multiplies a duration by `by / of`. The result is rounded up, so that no deadline comes early.
 fn scaled(time: Duration, by: i128, of: i128) -> Duration {
     let nanos = (time.as_nanos().cast_signed() * by + of - 1) / of;
     Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))

@@ -1,4 +1,7 @@
-//! The event loop's part of replicas, leaders and shards: passes the program's requests to the sans-IO node, and carries out its outputs.
+//! The part of the event loop that serves replicas, leaders and shards.
+//!
+//! It passes the program's requests to the sans-IO `Coordinator`. It hands the coordinator's outputs to each replica's `HostedReplica` half, which
+//! does the I/O, and to the `Publisher`, which shows leaderships and members to the program.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow::{self, Break};
@@ -15,25 +18,26 @@ use tracing::warn;
 use crate::cluster::Publisher;
 use crate::error::Stopped;
 use crate::host;
-use crate::replica::{Hosted, Message};
+use crate::replica::{HostedReplica, Message};
 
 /// The most requests that are taken in one turn of the event loop.
 const REQUESTS_MAX: usize = 1024;
 
-/// Gets the node's answer to an input that opens a replica.
+/// Receives the core's answer to the input that opens a replica.
 type Opened = oneshot::Sender<Result<(), Rejected>>;
 
-/// A request of the program, or the result of work that another task has done.
+/// A request from the program to the event loop, or the result of work that another task has done.
 pub(crate) enum Request {
-    /// Starts the cluster with this input, and with the registry's replica.
-    Start(Box<Publisher>, Box<Hosted>, Input),
-    /// Opens one of the program's replicas with this input.
-    Open(ReplicaId, Box<Hosted>, Input, Opened),
+    /// Starts the cluster. It carries the publisher, the replica that holds the registry, and the input for the core.
+    Start(Box<Publisher>, Box<HostedReplica>, Input),
+    /// Opens one of the program's replicas. It carries the replica's id, its I/O half, the input for the core, and the channel for the
+    /// answer.
+    Open(ReplicaId, Box<HostedReplica>, Input, Opened),
     /// A message for a replica.
     Replica(ReplicaId, Message),
-    /// An input for the cluster.
+    /// An input about leaderships, shards or the cluster's members.
     Cluster(ClusterInput),
-    /// The sender is dropped once the program can see the effects of all earlier inputs.
+    /// A barrier: the sender is dropped once the program can see the effects of all earlier requests.
     Flush(oneshot::Sender<()>),
 }
 
@@ -49,26 +53,27 @@ impl From<ClusterInput> for Request {
     }
 }
 
+/// The event loop's state for replicas, leaders and shards.
 pub(crate) struct Coordination {
     /// The queue of requests.
     queue: mpsc::UnboundedReceiver<Request>,
-    /// The requests that were taken from the queue, and aren't handled yet.
+    /// The requests that were taken from the queue, but aren't handled yet.
     taken: VecDeque<Request>,
-    /// The inputs for the node.
+    /// Inputs that are ready to be fed to the core.
     inputs: VecDeque<Input>,
-    /// The replicas that run, the registry's included.
-    replicas: VecMap<ReplicaId, Box<Hosted>>,
-    /// The replicas that have had a message or an output in this turn.
+    /// The running replicas, including the replica that holds the registry.
+    replicas: VecMap<ReplicaId, Box<HostedReplica>>,
+    /// The replicas that have had a message or an output in this turn of the loop.
     touched: BTreeSet<ReplicaId>,
     /// The caller that waits for a replica to be opened.
     opening: Option<(ReplicaId, Opened)>,
     /// Shows the cluster to the program, while the cluster runs.
     publisher: Option<Box<Publisher>>,
-    /// See [`Request::Flush`].
+    /// The barriers to release at the end of this turn; see [`Request::Flush`].
     flushes: Vec<oneshot::Sender<()>>,
-    /// The replicas that are recording why they have stopped.
+    /// The tasks of stopped replicas that are still writing the reason to disk.
     stopping: Vec<JoinHandle<()>>,
-    /// True once the node's disk has turned out to be retired.
+    /// True once the voters have reported that they have retired this node's disk.
     pub(crate) is_retired: bool,
 }
 
@@ -103,13 +108,13 @@ impl Coordination {
         }
     }
 
-    /// Takes the requests that have arrived. Those for the same replica then share a message.
+    /// Takes the requests that have arrived. Taking them together lets the commands for one replica share a message on the ring.
     pub(crate) fn take_requests(&mut self) {
         let arrived = std::iter::from_fn(|| self.queue.try_recv().ok());
         self.taken.extend(arrived.take(REQUESTS_MAX));
     }
 
-    /// Returns the next input for the node. [`Coordination::on_fed`] must follow it.
+    /// Returns the next input for the core. The caller must call [`Coordination::on_fed`] after feeding it.
     pub(crate) fn next_input(&mut self, core: Option<&Coordinator>) -> Option<Input> {
         if self.inputs.is_empty() {
             self.handle_requests(core);
@@ -151,18 +156,18 @@ impl Coordination {
         }
     }
 
-    /// The node has taken or refused an input.
+    /// Handles the core's answer to an input: it has either accepted or refused it.
     pub(crate) fn on_fed(
         &mut self,
-        fed: Fed,
+        fed: InputKind,
         result: Result<(), Rejected>,
         core: Option<&Coordinator>,
     ) {
-        if let Fed::Open(id) | Fed::Commands(id) | Fed::Replica(id) = fed {
+        if let InputKind::Open(id) | InputKind::Commands(id) | InputKind::Replica(id) = fed {
             self.touched.insert(id);
         }
         match fed {
-            Fed::Open(id) => {
+            InputKind::Open(id) => {
                 if result.is_err() {
                     self.replicas.remove(&id);
                     self.publisher.take_if(|_| id == ReplicaId::REGISTRY);
@@ -173,7 +178,7 @@ impl Coordination {
                     .take_if(|it| it.0 == id)
                     .map(|(_, reply)| reply.send(result));
             }
-            Fed::Commands(id) => {
+            InputKind::Commands(id) => {
                 let replica = core
                     .and_then(|core| core.replica(id))
                     .filter(|_| result.is_ok());
@@ -181,18 +186,19 @@ impl Coordination {
                     hosted.on_commands_issued(replica.last_command());
                 }
             }
-            // The node only refuses other inputs once it has left.
-            Fed::Replica(_) | Fed::Other => {}
+            // The core only refuses other inputs after the node has left, when nothing matters any more.
+            InputKind::Replica(_) | InputKind::Other => {}
         }
     }
 
-    /// Ends a replica if `flow` says so.
+    /// Closes a replica if `flow` is `Break`, which carries the reason unless the program has simply dropped the replica.
     fn end_if(&mut self, id: ReplicaId, flow: ControlFlow<Option<Stopped>>) {
         let Break(why) = flow else {
             return;
         };
         self.inputs.push_back(Input::Close(id));
         if let Some((hosted, why)) = self.replicas.remove(&id).zip(why) {
+            // Retirement concerns the whole disk, and so all replicas.
             if id == ReplicaId::REGISTRY && why == Stopped::Retired {
                 self.is_retired = true;
                 for other in self.replicas.values() {
@@ -238,7 +244,7 @@ impl Coordination {
         }
     }
 
-    /// Ends a turn in which all outputs were carried out. There may be new inputs afterwards.
+    /// Ends a turn of the loop, after all outputs were carried out. This may produce new inputs.
     pub(crate) fn flush(&mut self, core: Option<&Coordinator>) {
         while let Some(id) = self.touched.pop_first() {
             if let Some((hosted, core)) = self.replicas.get_mut(&id).zip(core) {
@@ -251,31 +257,31 @@ impl Coordination {
         self.flushes.clear();
     }
 
-    /// Ends all replicas and terms, because the node has ended.
+    /// Ends all replicas and lease guards, because the node has ended.
     pub(crate) async fn finish(&mut self) {
         self.replicas.clear();
         self.publisher = None;
         for task in self.stopping.drain(..) {
-            // The task has logged its reason already.
+            // The task has already logged any failure.
             let _ = task.await;
         }
     }
 }
 
-/// What has to be remembered of an input until the node has answered it.
+/// What the loop has to remember about an input until the core has answered it.
 #[derive(Clone, Copy)]
-pub(crate) enum Fed {
-    /// It opens this replica.
+pub(crate) enum InputKind {
+    /// The input opens this replica.
     Open(ReplicaId),
-    /// It has commands for this replica.
+    /// The input has commands for this replica.
     Commands(ReplicaId),
-    /// It is another input for this replica.
+    /// Any other input for this replica.
     Replica(ReplicaId),
-    /// It is for no replica.
+    /// An input that concerns no replica.
     Other,
 }
 
-impl Fed {
+impl InputKind {
     pub(crate) fn of(input: &Input) -> Self {
         match input {
             Input::Start(_) => Self::Open(ReplicaId::REGISTRY),

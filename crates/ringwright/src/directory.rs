@@ -1,10 +1,12 @@
-//! Keeps the links and the ring of a built node in line with its cluster: where each node is, and which key is in use.
+//! The peer directory of a node that was started by a [`Builder`](crate::Builder): a task that tracks where each other node is and which
+//! key is in use, and reconfigures the links and the ring to match.
 //!
-//! The ring takes every node that has the key, so that one which was away while the cluster has changed can catch up. Only the cluster's
-//! agreed list says who votes. A silent node is looked for at the addresses of its names, and where it has last called from. A node that
-//! answers but isn't in the ring is told where the others are, as no ring takes it before it reaches all of them.
+//! The ring admits every node that has the key, so that a node which was away while the cluster changed can catch up. Only the cluster's
+//! agreed list of peers says who votes. A node that doesn't answer is looked for at the addresses that its name resolves to, and at the
+//! address from which it last pinged this node. A node that answers but isn't in the ring is told where the other nodes are, because it
+//! can't join before it reaches all of them.
 //!
-//! The links check identities, so neither a node of another cluster nor a retired disk gets into the ring.
+//! The links check the cluster id and the disk id of each peer, so neither a node of another cluster nor a retired disk gets into the ring.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -25,32 +27,37 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
-use crate::address::{Address, Place};
+use crate::address::{Address, ParsedAddress};
 use crate::error::Refusal;
-use crate::knet::{Bound, Call, Knet};
+use crate::knet::{BoundKnet, Contact, Knet};
 use crate::secret::{Secret, public_credentials};
 use crate::{Node, files, host};
 
-/// Time between two looks at the silent nodes. An address gets twice as long to answer.
+/// How often the nodes that don't answer are looked for. Each address is tried for twice this time.
 const PERIOD: Duration = Duration::from_secs(1);
-/// A node that is on no list is forgotten after this silence.
-const GUEST_SILENCE: Duration = Duration::from_mins(1);
-/// What a node that listens for its cluster allows for the way of a call, and for a late timer.
-const CALL_SLACK: Duration = Duration::from_millis(250);
-/// Calls that wait here. A caller repeats its call.
-const CALLS_MAX: usize = 64;
-/// The file with the agreed peers' addresses, and the fingerprint of the key in use, which a node needs before it can ask the others.
+/// A node that is neither in this node's settings nor in the agreed list is forgotten after it has been silent for this long.
+const UNLISTED_TIMEOUT: Duration = Duration::from_mins(1);
+/// Extra time that an empty node listens for an existing cluster, to allow for a ping's travel time and for late timers.
+const LISTEN_SLACK: Duration = Duration::from_millis(250);
+/// How many pings from unconnected nodes may be queued. Further pings are dropped, which is harmless because they are repeated.
+const CONTACTS_MAX: usize = 64;
+/// The name of the file with the agreed peers' addresses and the fingerprint of the key in use. A restarted node needs both before it can
+/// reach the other nodes.
 const FILE: &str = "peers";
 
-/// The credentials in use, and those that the cluster is about to change to.
+/// The credentials in use, and the credentials that the cluster is about to change to.
 #[derive(Debug)]
 pub(crate) struct Keys {
+    /// The cluster's name, from which the credentials are derived together with the secret.
     name: String,
+    /// The credentials with which packets are sent.
     present: Credentials,
+    /// The new credentials, which are already accepted, while a change of the key is in progress.
     next: Option<Credentials>,
 }
 
 impl Keys {
+    /// Derives the credentials. With a `previous` secret, the node starts in the middle of a change from that secret to `key`.
     pub(crate) fn new(
         name: &str,
         key: &Secret,
@@ -68,6 +75,7 @@ impl Keys {
         })
     }
 
+    /// Returns the credentials for a cluster without encryption.
     pub(crate) fn clear(name: &str) -> Self {
         Self {
             name: name.into(),
@@ -81,16 +89,17 @@ impl Keys {
         self.next.as_ref().unwrap_or(&self.present).fingerprint()
     }
 
+    /// Begins a change to a new secret, or cancels a change if `key` is the secret in use.
     fn prepare(&mut self, key: &Secret) -> Result<(), Refusal> {
         let next = key.credentials(&self.name)?;
         self.next = Some(next).filter(|next| *next != self.present);
         Ok(())
     }
 
-    /// Goes on with the credentials that the node has last used, if these are the newer of its two.
+    /// Switches to the new credentials at once if `fingerprint` shows that the node was already using them before its restart.
     ///
-    /// A node that is rolled back may have its two keys the other way round. If it sent with the key that was only tried, each node that
-    /// still has that key prepared would change to it.
+    /// The node never switches in the other direction. After a rollback, its two keys may be given in the opposite order. If it then sent
+    /// packets with the key that was only tried out, every node that still accepts that key would change to it.
     fn resume(&mut self, fingerprint: u32) {
         if let Some(next) = self.next.take_if(|it| it.fingerprint() == fingerprint) {
             self.present = next;
@@ -98,41 +107,46 @@ impl Keys {
     }
 }
 
-/// A request to accept a key, and its reply.
+/// A request to accept a new secret, and the channel for the reply.
 pub(crate) type KeyChange = (Secret, oneshot::Sender<Result<(), Refusal>>);
 
-/// Where another node is.
+/// What is known about the address of another node.
 #[derive(Debug)]
 struct Entry {
-    /// By this node's settings, and by the cluster's list.
-    given: Option<Place>,
-    agreed: Option<Place>,
-    /// The address in use, and until when it stays even if it is silent.
+    /// The node's address in this node's settings.
+    given: Option<ParsedAddress>,
+    /// The node's address in the cluster's agreed list.
+    agreed: Option<ParsedAddress>,
+    /// The socket address that the link to the node uses.
     address: Option<SocketAddr>,
+    /// Until when that socket address is kept even if the node doesn't answer.
     stays_until: Option<Instant>,
-    /// When it has last answered or called.
-    heard: Instant,
+    /// When the node last answered or sent a ping.
+    last_heard: Instant,
+    /// The link's count of pongs at the last check.
     pongs: u64,
+    /// True while the node's names are being resolved.
     is_resolving: bool,
-    /// True once it was logged that its name doesn't resolve.
-    is_unknown: bool,
+    /// True if the node's name didn't resolve last time. This is only logged once.
+    is_unresolved: bool,
 }
 
 impl Entry {
-    fn new(given: Option<Place>) -> Self {
+    fn new(given: Option<ParsedAddress>) -> Self {
         Self {
             given,
             agreed: None,
             address: None,
             stays_until: None,
-            heard: Instant::now(),
+            last_heard: Instant::now(),
             pongs: 0,
             is_resolving: false,
-            is_unknown: false,
+            is_unresolved: false,
         }
     }
 
-    fn places(&self) -> Vec<Place> {
+    /// Returns the node's addresses from the settings and from the agreed list, without duplicates.
+    fn known_addresses(&self) -> Vec<ParsedAddress> {
         let agreed = self
             .agreed
             .iter()
@@ -140,48 +154,59 @@ impl Entry {
         self.given.iter().chain(agreed).cloned().collect()
     }
 
+    /// Returns true if another socket address may be tried for the node.
     fn may_move(&self) -> bool {
         self.stays_until.is_none_or(|at| at <= Instant::now())
     }
 
+    /// Keeps the current socket address for two more periods.
     fn keep(&mut self) {
         self.stays_until = Some(Instant::now() + PERIOD * 2);
     }
 }
 
+/// The state of the task that tracks the peers' addresses and the key.
 #[derive(Debug)]
-pub(crate) struct Directory {
+pub(crate) struct PeerDirectory {
+    /// This node's id.
     me: u32,
+    /// The other nodes, by id.
     entries: VecMap<u32, Entry>,
+    /// The current and the next credentials.
     keys: Keys,
-    /// The identities of the cluster and of this node's disk, as the links have them.
+    /// The ids of the cluster, of this node's disk and of the voters' disks, as they were last given to the links.
     identity: Identity,
+    /// The timer settings, from which the timeouts are computed again when the number of nodes changes.
     timing: TimingKeys,
+    /// The node's directory on disk, if it has one.
     path: Option<PathBuf>,
-    /// What the file has.
+    /// The text that was last read from or written to the file `peers`.
     stored: String,
     /// The last task that writes the file.
     writer: Option<JoinHandle<()>>,
-    /// The transport and its address, once it is bound.
+    /// The transport and its local address, once it is bound.
     bound: Option<(Knet, SocketAddr)>,
-    callers: mpsc::Sender<Call>,
-    calls: mpsc::Receiver<Call>,
+    /// The sender through which the socket reports packets from nodes that have no working link.
+    callers: mpsc::Sender<Contact>,
+    /// The receiving end of `callers`.
+    calls: mpsc::Receiver<Contact>,
+    /// The name lookups in progress, each with the id of its node.
     lookups: JoinSet<(u32, Vec<SocketAddr>)>,
-    /// True if the node doesn't have the latest of all this.
+    /// True if something has changed that the running node hasn't been told yet.
     is_changed: bool,
 }
 
-impl Directory {
+impl PeerDirectory {
     pub(crate) async fn new(
         me: u32,
-        places: VecMap<u32, Place>,
+        places: VecMap<u32, ParsedAddress>,
         keys: Keys,
         identity: Identity,
         timing: TimingKeys,
         path: Option<PathBuf>,
     ) -> Self {
         let others = places.into_iter().filter(|(id, _)| *id != me);
-        let (callers, calls) = mpsc::channel(CALLS_MAX);
+        let (callers, calls) = mpsc::channel(CONTACTS_MAX);
         let mut this = Self {
             me,
             entries: others
@@ -200,7 +225,7 @@ impl Directory {
             is_changed: false,
         };
         if let Some(file) = this.path.as_ref().map(|it| it.join(FILE)) {
-            // It only has hints, so it may be damaged or missing.
+            // The file only has hints, so it doesn't matter if it is damaged or missing.
             let bytes = host::on_disk(move || files::read(&file))
                 .await
                 .flatten()
@@ -217,15 +242,17 @@ impl Directory {
         this
     }
 
+    /// Returns the entry for a node, and creates it unless the limit on nodes is reached.
     fn entry(&mut self, id: u32) -> Option<&mut Entry> {
-        let has_room = self.entries.len() + 1 < NODES_MAX;
-        if id != self.me && has_room && !self.entries.contains_key(&id) {
+        let has_capacity = self.entries.len() + 1 < NODES_MAX;
+        if id != self.me && has_capacity && !self.entries.contains_key(&id) {
             self.entries.insert(id, Entry::new(None));
             self.is_changed = true;
         }
         self.entries.get_mut(&id)
     }
 
+    /// Replaces the addresses from the cluster's agreed list.
     fn set_agreed<'a>(&mut self, peers: impl Iterator<Item = (u32, &'a str)>) {
         self.entries.values_mut().for_each(|it| it.agreed = None);
         for (id, address) in peers {
@@ -242,22 +269,24 @@ impl Directory {
             .expect("the builder has checked the settings")
     }
 
-    /// Returns how long an empty node with this many peers in its list listens before it founds a cluster.
+    /// Returns how long an empty node with `listed` peers in its settings listens for an existing cluster before it founds a new one.
     ///
-    /// The list may be from the first start of a cluster that has since grown to almost twice its size. The other nodes of that cluster
-    /// ping a silent node four times within their token timeout.
+    /// The settings may date from the first start of a cluster that has since grown to almost twice its size. The other nodes of that
+    /// cluster ping a silent node four times within their token timeout.
     pub(crate) fn listening_time(&self, listed: usize) -> Duration {
         let timing = Timing::resolve(&self.timing, (2 * listed - 1).min(NODES_MAX));
-        timing.unwrap_or_else(|_| self.timing()).token() / 4 + CALL_SLACK
+        timing.unwrap_or_else(|_| self.timing()).token() / 4 + LISTEN_SLACK
     }
 
+    /// Returns the ring's configuration, which lists every known node.
     pub(crate) fn config(&self) -> Config {
         let ids: BTreeSet<u32> = self.entries.keys().copied().chain([self.me]).collect();
         Config::new(self.me, ids)
             .with_timing(self.timing())
-            .with_told_quorum()
+            .with_registry_quorum()
     }
 
+    /// Builds the transport for the current addresses, identities and keys.
     fn transport(&self, listen: SocketAddr) -> Knet {
         let voters = self.identity.voters.iter();
         let identity = knet::Identity {
@@ -284,19 +313,25 @@ impl Directory {
     }
 
     /// Opens the node's socket.
-    pub(crate) fn bind(&mut self, listen: SocketAddr) -> io::Result<Bound> {
+    pub(crate) fn bind(&mut self, listen: SocketAddr) -> io::Result<BoundKnet> {
         for entry in self.entries.values_mut() {
-            entry.address = entry.places().into_iter().find_map(|place| match place {
-                Place::Fixed(address) if address.is_ipv6() == listen.is_ipv6() => Some(address),
-                _ => None,
-            });
+            entry.address = entry
+                .known_addresses()
+                .into_iter()
+                .find_map(|place| match place {
+                    ParsedAddress::Fixed(address) if address.is_ipv6() == listen.is_ipv6() => {
+                        Some(address)
+                    }
+                    _ => None,
+                });
         }
         let knet = self.transport(listen);
-        let bound = Bound::new(knet.clone())?;
+        let bound = BoundKnet::new(knet.clone())?;
         (self.bound, self.is_changed) = (Some((knet, listen)), false);
         Ok(bound)
     }
 
+    /// Passes changed addresses, identities or keys to the running node.
     async fn apply(&mut self, node: &Node) {
         if let Some((knet, listen)) = &self.bound
             && std::mem::take(&mut self.is_changed)
@@ -308,7 +343,8 @@ impl Directory {
         }
     }
 
-    /// Runs until the node ends, or the program drops its last handle. `key` gets the fingerprint of the node's newest key.
+    /// Runs the task until the node ends or the program drops its last handle. The fingerprint of the node's newest key is published
+    /// through `key`.
     pub(crate) async fn run(
         mut self,
         node: Node,
@@ -316,7 +352,7 @@ impl Directory {
         mut key_changes: mpsc::Receiver<KeyChange>,
         key: watch::Sender<u32>,
     ) {
-        let (mut due, mut introductions) = (Instant::now(), node.listen(CALLS_MAX).await);
+        let (mut due, mut introductions) = (Instant::now(), node.listen(CONTACTS_MAX).await);
         loop {
             let mut accepted = None;
             tokio::select! {
@@ -332,10 +368,10 @@ impl Directory {
                 }
                 () = sleep_until(due) => {
                     due = Instant::now() + PERIOD;
-                    self.look_around(&node).await;
+                    self.check_peers(&node).await;
                 }
                 Some(Ok((id, found))) = self.lookups.join_next() => self.on_resolved(id, found),
-                Some(call) = self.calls.recv() => self.on_call(&node, call),
+                Some(call) = self.calls.recv() => self.on_contact(&node, call),
                 Some(bytes) = introductions.recv() => {
                     let places: Vec<(u16, SocketAddr)> = postcard::from_bytes(&bytes).unwrap_or_default();
                     for (id, address) in places.into_iter().filter(|(id, _)| *id > 0) {
@@ -345,7 +381,7 @@ impl Directory {
             }
             self.apply(&node).await;
             if let Some((reply, result)) = accepted {
-                // The others only learn of the key once this node's links accept it.
+                // The other nodes are only told about the key now that this node's links accept it.
                 key.send_replace(self.keys.fingerprint());
                 node.coordinate(ClusterInput::Key(self.keys.fingerprint()).into());
                 // The caller may be gone.
@@ -354,17 +390,20 @@ impl Directory {
         }
     }
 
+    /// Handles a new view of the cluster: completes a change of the key, and stores the agreed addresses.
     fn on_view(&mut self, view: &View) {
         if view.identity != self.identity {
             (self.identity, self.is_changed) = (view.identity.clone(), true);
         }
+        // An outdated registry must not change the key or overwrite the stored addresses.
         if !view.is_current {
             return;
         }
         let (registry, key) = (&view.registry, self.keys.fingerprint());
         let ready = registry.running().filter(|(.., it)| it.key == key);
         let ready: BTreeSet<u32> = ready.map(|(_, id, _)| id).collect();
-        // A voter that is away may just be restarting, and the change can be rolled back until the last voter has the key.
+        // Absent voters are waited for too. Such a voter may just be restarting, and the change can be rolled back until the last voter has
+        // the key.
         let is_ready = view.members.is_subset(&ready) && registry.voters().is_subset(&ready);
         if let Some(next) = self.keys.next.take_if(|_| is_ready) {
             info!("all voters and members have the new key, and change to it");
@@ -387,6 +426,7 @@ impl Directory {
         }
     }
 
+    /// Writes the file `peers` in the background.
     fn store(&mut self, text: String) {
         if let Some(directory) = self.path.clone() {
             let write = move || {
@@ -394,7 +434,7 @@ impl Directory {
             };
             let earlier = self.writer.take();
             self.writer = Some(host::spawn(async {
-                // Two writers would share a temporary file, and the older text could end up in place.
+                // Two writers at once would share a temporary file, and the older text could end up in place.
                 if let Some(earlier) = earlier {
                     let _ = earlier.await;
                 }
@@ -405,8 +445,8 @@ impl Directory {
         }
     }
 
-    /// Looks for the silent nodes at their next address.
-    async fn look_around(&mut self, node: &Node) {
+    /// Notes which nodes answer, forgets unlisted nodes that have gone, and looks up the names of the silent nodes again.
+    async fn check_peers(&mut self, node: &Node) {
         let links = node.links().await.unwrap_or_default();
         introduce(node, &links).await;
         for link in links {
@@ -414,13 +454,14 @@ impl Directory {
             if let Some(entry) = self.entries.get_mut(&link.node.0)
                 && (std::mem::replace(&mut entry.pongs, pongs) < pongs || link.is_up)
             {
-                entry.heard = Instant::now();
+                entry.last_heard = Instant::now();
                 entry.keep();
             }
         }
         let count = self.entries.len();
-        self.entries
-            .retain(|_, it| !it.places().is_empty() || it.heard.elapsed() < GUEST_SILENCE);
+        self.entries.retain(|_, it| {
+            !it.known_addresses().is_empty() || it.last_heard.elapsed() < UNLISTED_TIMEOUT
+        });
         self.is_changed |= self.entries.len() < count;
         let silent = self.entries.iter().filter(|(_, it)| it.may_move());
         for id in silent.map(|(id, _)| *id).collect::<Vec<_>>() {
@@ -428,12 +469,13 @@ impl Directory {
         }
     }
 
+    /// Starts to resolve a node's names, unless that is already in progress.
     fn resolve(&mut self, id: u32) {
         let Some(entry) = self.entries.get_mut(&id).filter(|it| !it.is_resolving) else {
             return;
         };
         entry.is_resolving = true;
-        let places = entry.places();
+        let places = entry.known_addresses();
         self.lookups.spawn(async move {
             let mut found = Vec::new();
             for place in places {
@@ -443,6 +485,7 @@ impl Directory {
         });
     }
 
+    /// Handles the result of a name lookup. A silent node's link moves on to the next address in `found`, in rotation.
     fn on_resolved(&mut self, id: u32, mut found: Vec<SocketAddr>) {
         let (Some(entry), Some((_, listen))) = (self.entries.get_mut(&id), &self.bound) else {
             return;
@@ -450,11 +493,11 @@ impl Directory {
         entry.is_resolving = false;
         found.retain(|it| it.is_ipv6() == listen.is_ipv6());
         found.sort_unstable();
-        let was_unknown = std::mem::replace(&mut entry.is_unknown, found.is_empty());
+        let was_unknown = std::mem::replace(&mut entry.is_unresolved, found.is_empty());
         if let Some(place) = entry
-            .places()
+            .known_addresses()
             .first()
-            .filter(|_| entry.is_unknown && !was_unknown)
+            .filter(|_| entry.is_unresolved && !was_unknown)
         {
             let version = if listen.is_ipv6() { 6 } else { 4 };
             warn!("node {id}: {place} has no IPv{version} address now; trying again");
@@ -465,15 +508,16 @@ impl Directory {
             .or(found.first());
         if let Some(next) = next.filter(|it| entry.may_move() && Some(**it) != entry.address) {
             if entry.address.is_none_or(|it| !found.contains(&it)) {
-                info!("node {id} is looked for at {next}");
+                info!("looking for node {id} at {next}");
             }
             (entry.address, self.is_changed) = (Some(*next), true);
             entry.keep();
         }
     }
 
-    fn on_call(&mut self, node: &Node, call: Call) {
-        let Call::Ping {
+    /// Handles a packet that arrived without a working link.
+    fn on_contact(&mut self, node: &Node, call: Contact) {
+        let Contact::Ping {
             node: id,
             from,
             has_cluster,
@@ -482,8 +526,8 @@ impl Directory {
             return node.coordinate(ClusterInput::Retired.into());
         };
         if has_cluster && self.identity.history.is_none() {
-            // This node may have got an address that a node of another installation had before. Its own list says which cluster it is
-            // meant for, so a listed node is only looked for where the list says.
+            // This empty node may have been given an address that a node of another cluster had before. Its own settings say which cluster
+            // it is meant for, so a listed node is only looked for at its listed address.
             if self.entries.get(&id).is_some_and(|it| it.given.is_some()) {
                 return;
             }
@@ -492,24 +536,25 @@ impl Directory {
         self.on_heard(id, from);
     }
 
-    /// A call may be a replay, so it only moves a node that doesn't answer, and for a while.
+    /// Handles a hint that node `id` is at the address `from`. The packet may be a replay, so the hint only redirects the link to a node
+    /// that doesn't answer, and only for a while.
     fn on_heard(&mut self, id: u32, from: SocketAddr) {
         let Some(entry) = self.entry(id) else {
             return;
         };
-        let is_unheard = entry.pongs == 0 && entry.heard.elapsed() > PERIOD;
+        let is_unheard = entry.pongs == 0 && entry.last_heard.elapsed() > PERIOD;
         if entry.address == Some(from) {
             entry.keep();
         } else if entry.may_move() || is_unheard {
             info!("node {id} was heard at {from}");
-            (entry.address, entry.heard) = (Some(from), Instant::now());
+            (entry.address, entry.last_heard) = (Some(from), Instant::now());
             entry.keep();
             self.is_changed = true;
         }
     }
 }
 
-/// Tells the nodes that answer, but aren't in the ring, where the others answer.
+/// Sends the addresses of all reachable nodes to each node that answers but isn't in the ring.
 async fn introduce(node: &Node, links: &[LinkStatus]) {
     let (members, up) = (node.members().await.unwrap_or_default(), || {
         links.iter().filter(|it| it.is_up)

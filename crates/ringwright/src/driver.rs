@@ -1,4 +1,7 @@
-//! The event loop around a node.
+//! The event loop that runs a sans-IO node on tokio.
+//!
+//! The [`Driver`] waits for datagrams, timers and requests from the program's handles, feeds them to the node as inputs, and carries out
+//! the node's outputs. The submodules hold the parts of that loop.
 
 mod coordinating;
 mod outputs;
@@ -46,55 +49,70 @@ const CONSECUTIVE_BATCHES_MAX: u32 = 64;
 
 /// The event loop around a node. See [`Driver::start`].
 pub struct Driver<T: Transport> {
+    /// The node's clock.
     clock: Clock,
+    /// The node's only source of randomness.
     seed: u64,
     /// Initial configuration; `None` once the node has started, as it then keeps its own.
     config: Option<Config>,
+    /// The state that the store had at the start.
     stable: Stable,
-    /// `None` until the first socket is bound.
+    /// The sans-IO node; `None` until the first socket is bound.
     node: Option<Core>,
+    /// Creates sockets.
     transport: T,
+    /// Wakes the loop at the node's next deadline.
     alarm: Alarm,
+    /// The open socket; `None` while the node's address is missing or binding fails.
     socket: Option<T::Socket>,
-    /// Time of the next attempt to bind, and the pause after it.
+    /// When to try to bind next; `None` if no attempt is planned.
     bind_at: Option<time::Instant>,
+    /// The pause after the next failed attempt to bind.
     bind_pause: Duration,
+    /// Received datagrams that haven't been fed to the node yet.
     batch: Batch,
     /// Number of batches received since other work got a turn.
     consecutive_batches: u32,
     /// Datagrams to send together.
     outgoing: Vec<(Target, Bytes)>,
-    /// Gets the datagrams with the members' addresses.
+    /// Receives the datagrams in which other nodes' peer directories send addresses.
     listener: Option<mpsc::Sender<Bytes>>,
-    /// Replicas, leaders and shards.
+    /// The state for replicas, leaders and shards.
     coordination: Coordination,
     /// Reports whether the node's address is on this machine.
     address: watch::Receiver<bool>,
     /// True while the sender of `address` exists.
     is_address_watched: bool,
+    /// The counters of the sockets that have been closed.
     counters: Counters,
     /// Time of the last logged send failure.
     unsent_logged: Option<time::Instant>,
     /// Number of consecutive batches that couldn't all be sent.
     failed_sends: u32,
-    /// Shared by the two savers, which run beside the loop.
+    /// The store. It is shared with the futures that save the ring's state and the resource configuration while the loop runs.
     store: Arc<SharedStore>,
+    /// Saves the ring's state in the background.
     saver: StableSaver,
+    /// Logs the node's events, and summarises repeated events.
     log: Log,
     /// Control requests received while the ring's state could not be stored.
     delayed: Vec<Control>,
+    /// The channels on which the program's handles send requests.
     inbox: Inbox,
-    /// True while handles exist.
+    /// True while the program still has a handle to the node.
     has_handles: bool,
     /// True once the node must leave: no more requests are accepted.
     leaving: bool,
-    /// Requests that the node had no room for, oldest first; no others are accepted until they are handled.
-    held: VecDeque<SessionRequest>,
+    /// Requests that the node refused because its send queue was full, oldest first. No other requests are accepted until these are
+    /// handled.
+    blocked_requests: VecDeque<SessionRequest>,
     /// Reused buffer for pending requests.
     taken: Vec<SessionRequest>,
+    /// The local processes in groups, and their queues of events.
     sessions: Sessions,
     /// Conditions that handles are waiting for.
     conditions: Vec<Until>,
+    /// Broadcasts the node's events to all readers.
     feed: Feed,
     /// `None` for a node that runs no resources.
     resources: Option<Box<dyn ResourceRunner>>,
@@ -106,19 +124,28 @@ pub struct Driver<T: Transport> {
     journal: Option<Box<dyn Recorder>>,
 }
 
-/// Reason the loop woke up.
+/// The reason why the loop woke up.
 enum Wakeup {
+    /// Datagrams were received, or the socket failed.
     Received(io::Result<()>),
+    /// A control request arrived; `None` once all handles are dropped.
     Control(Option<Control>),
+    /// A request of a group session arrived.
     Request(Option<SessionRequest>),
+    /// The resource executor or the store has an answer for the resource manager.
     Resources(manager::Input),
-    Reserved(u64),
+    /// Ring sequence numbers up to this number have been saved.
+    Preallocated(u64),
+    /// The program has dropped a group session.
     Dropped(Option<Dropped>),
+    /// The node's address has appeared or disappeared. The value is false if the address is no longer monitored.
     Address(bool),
+    /// A deadline has passed, or other work is waiting.
     Time,
 }
 
 impl<T: Transport> Driver<T> {
+    /// Runs the loop until the node ends, cleans up, and returns the reason for the end.
     async fn run(mut self) -> Ended {
         let Err(ended) = self.run_loop().await;
         self.sessions.flush();
@@ -137,6 +164,7 @@ impl<T: Transport> Driver<T> {
         ended
     }
 
+    /// Runs the loop. It only returns when the node ends.
     async fn run_loop(&mut self) -> Result<Infallible, Ended> {
         let usable = *self.address.borrow_and_update();
         self.on_address(usable);
@@ -147,7 +175,8 @@ impl<T: Transport> Driver<T> {
             self.bind_if_due().await?;
             self.handle_batch().await?;
             self.handle_link_hints().await?;
-            // A node that has the floor sends at its timeout, so these messages share packets.
+            // Requests are taken before the timeout is handled: a node with the sender lease sends at its timeout, so these messages can
+            // then share packets.
             self.take_requests();
             self.coordination.take_requests();
             self.coordinate().await?;
@@ -160,10 +189,13 @@ impl<T: Transport> Driver<T> {
         }
     }
 
+    /// Waits for the next event. Datagrams come first, but after many batches in a row, other work gets a turn.
     async fn wait(&mut self) -> Wakeup {
         let deadline = self.deadline();
-        let accepts_requests =
-            self.has_handles && !self.leaving && self.node.is_some() && self.held.is_empty();
+        let accepts_requests = self.has_handles
+            && !self.leaving
+            && self.node.is_some()
+            && self.blocked_requests.is_empty();
         let receives = self.consecutive_batches < CONSECUTIVE_BATCHES_MAX;
         self.consecutive_batches += 1;
         let wakeup = tokio::select! {
@@ -172,7 +204,7 @@ impl<T: Transport> Driver<T> {
             changed = self.address.changed(), if self.is_address_watched => Wakeup::Address(changed.is_ok()),
             control = self.inbox.control.recv(), if self.has_handles => Wakeup::Control(control),
             dropped = self.inbox.dropped.recv(), if self.has_handles => Wakeup::Dropped(dropped),
-            seq = self.saver.reserved(&self.store) => Wakeup::Reserved(seq),
+            seq = self.saver.preallocated(&self.store) => Wakeup::Preallocated(seq),
             answer = resource_input(&mut self.resources, &self.store) => Wakeup::Resources(answer),
             request = self.inbox.requests.recv(), if accepts_requests => Wakeup::Request(request),
             () = self.coordination.wait(), if self.node.is_some() => Wakeup::Time,
@@ -193,7 +225,7 @@ impl<T: Transport> Driver<T> {
 
     fn on_wakeup(&mut self, wakeup: Wakeup) -> Result<(), Ended> {
         match wakeup {
-            // The socket works. If it fails later, rebind at once, before peers notice.
+            // The socket works. If it fails later, it is bound again at once, before the peers notice.
             Wakeup::Received(Ok(())) => self.bind_pause = Duration::ZERO,
             Wakeup::Time | Wakeup::Dropped(None) | Wakeup::Request(None) => {}
             Wakeup::Received(Err(error)) => {
@@ -210,7 +242,7 @@ impl<T: Transport> Driver<T> {
                 }
             }
             Wakeup::Resources(answer) => self.input(Input::Resource(answer)),
-            Wakeup::Reserved(seq) => self.input(Input::Reserved(seq)),
+            Wakeup::Preallocated(seq) => self.input(Input::Preallocated(seq)),
             Wakeup::Control(control) => self.on_control(control)?,
             Wakeup::Dropped(Some(dropped)) => self.on_dropped(dropped),
             Wakeup::Request(Some(request)) => self.on_request(request),
@@ -218,6 +250,7 @@ impl<T: Transport> Driver<T> {
         Ok(())
     }
 
+    /// Binds a new socket or closes the socket, as the node's address has appeared or disappeared.
     fn on_address(&mut self, usable: bool) {
         if usable {
             // Rebind even if the address was gone so briefly that we only see its return: the old socket may receive nothing.
@@ -277,6 +310,7 @@ impl<T: Transport> Driver<T> {
         self.handle_outputs().await
     }
 
+    /// Creates the sans-IO node, if this is the first time that a socket was bound.
     fn start_node(&mut self) -> Result<(), Ended> {
         if let Some(config) = self.config.take() {
             let now = self.clock.now();
@@ -290,11 +324,11 @@ impl<T: Transport> Driver<T> {
     }
 
     async fn handle_batch(&mut self) -> Result<(), Ended> {
-        // The whole batch takes less than a millisecond.
+        // The clock is read once for the whole batch, which takes less than a millisecond.
         let now = self.clock.now();
         while let Some(datagram) = self.batch.pop_front() {
             if let Some(content) = Topic::Addresses.content(&datagram) {
-                // Its sender repeats it.
+                // If the directory's queue is full, the datagram is dropped. Its sender repeats it.
                 let _ = self
                     .listener
                     .as_ref()
@@ -354,11 +388,12 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    /// Lets the journal begin its next part: between two turns of the loop, all of the node's outputs have been handled.
+    /// Lets the journal begin its next part. That is only possible between two turns of the loop, when all of the node's outputs have been
+    /// handled.
     fn settle_journal(&mut self) {
         let counters = self.counters();
         if let Some(journal) = &mut self.journal {
-            journal.settle(self.node.as_ref(), counters);
+            journal.end_turn(self.node.as_ref(), counters);
             if journal.is_dead() {
                 self.journal = None;
             }
@@ -366,6 +401,7 @@ impl<T: Transport> Driver<T> {
     }
 }
 
+/// Receives from the socket, or waits for ever if there is no socket.
 async fn receive<S: Socket>(socket: &mut Option<S>, batch: &mut Batch) -> io::Result<()> {
     match socket {
         Some(socket) => socket.receive(batch).await,
@@ -373,6 +409,7 @@ async fn receive<S: Socket>(socket: &mut Option<S>, batch: &mut Batch) -> io::Re
     }
 }
 
+/// Waits for the next input for the resource manager, or for ever if the node has no manager.
 async fn resource_input(
     resources: &mut Option<Box<dyn ResourceRunner>>,
     store: &SharedStore,

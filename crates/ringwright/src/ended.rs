@@ -1,6 +1,6 @@
-//! Reasons why a node has ended.
+//! The reasons why a node's event loop ends. [`Node::ended`](crate::Node::ended) returns one of them, and so do the errors of calls on a
+//! node that has ended.
 
-use std::fmt;
 use std::io;
 use std::sync::Arc;
 
@@ -9,63 +9,36 @@ use ringwright_node::{ConfigError, NodeId};
 use crate::error::Stopped;
 
 /// Why a node has stopped running.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Ended {
     /// The node left cleanly.
+    #[error("the node left the cluster")]
     Left,
     /// The node had just started with an older `totem.config_version` than a member's, and left.
+    #[error("the node left: its config_version {own} is older than the cluster's {highest}")]
     ConfigTooOld {
         /// This node's version.
         own: u64,
         /// The newest version in the ring.
         highest: u64,
     },
-    /// An operator on another node killed it.
+    /// An operator on another node has told this node to exit, as with `corosync-cfgtool -k`.
+    #[error("the node left: an operator on node {by} killed it")]
     Killed {
         /// The node where the operator requested it.
         by: NodeId,
     },
-    /// Another disk was started with this node's id, and the voters have retired this one for good.
+    /// Another disk was started with this node's id, and the voters have permanently retired this node's disk.
+    #[error("the node left: {}", Stopped::Retired)]
     Retired,
     /// The node had to leave while the ring's state could not be stored: its peers were not notified.
-    Store(Arc<io::Error>),
+    #[error("the node stopped: cannot store the ring's state: {0}")]
+    Store(#[source] Arc<io::Error>),
     /// The node can't start with its configuration.
-    Config(ConfigError),
+    #[error("the node cannot start: {0}")]
+    Config(#[source] ConfigError),
     /// The loop was aborted: its runtime is gone, or it panicked, which is a bug.
+    #[error("the node was aborted")]
     Aborted,
-}
-
-impl fmt::Display for Ended {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Left => f.write_str("the node left the cluster"),
-            Self::ConfigTooOld { own, highest } => write!(
-                f,
-                "the node left: its config_version {own} is older than the cluster's {highest}"
-            ),
-            Self::Killed { by } => {
-                write!(f, "the node left: an operator on node {by} killed it")
-            }
-            Self::Retired => write!(f, "the node left: {}", Stopped::Retired),
-            Self::Store(error) => {
-                write!(
-                    f,
-                    "the node stopped: cannot store the ring's state: {error}"
-                )
-            }
-            Self::Config(error) => write!(f, "the node cannot start: {error}"),
-            Self::Aborted => f.write_str("the node was aborted"),
-        }
-    }
-}
-
-impl std::error::Error for Ended {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Store(error) => Some(error),
-            Self::Config(error) => Some(error),
-            _ => None,
-        }
-    }
 }

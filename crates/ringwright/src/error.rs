@@ -1,24 +1,25 @@
-//! What the errors of replicas and of the cluster have in common.
+//! The parts that [`ClusterError`](crate::ClusterError) and the errors of replicas have in common: why a call was refused, why a replica
+//! has stopped, and whether a failed call had any effect.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::time::Duration;
 
-use ringwright_replica::{Culprit, Obstacle, Status, Stop};
+use ringwright_replica::{CommandExcerpt, Status, Stop, UnavailabilityReason};
 
 /// Whether a call that has failed has changed anything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// It has changed nothing, and never will. It is safe to repeat.
+    /// The call has changed nothing, and never will. It is safe to repeat.
     None,
-    /// It may have taken effect, or may take effect later, but at most once.
+    /// The call may have taken effect, or may take effect later, but at most once.
     Unknown,
-    /// It has taken effect.
+    /// The call has taken effect.
     Applied,
 }
 
-/// Why a call makes no sense. Nothing was changed.
+/// Why a call was refused: its arguments are invalid, or it doesn't fit the node's state. Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refusal {
@@ -35,30 +36,31 @@ pub enum Refusal {
     #[error("an item can't be encoded in 255 bytes")]
     ItemTooLong,
     /// An assignment has the same item twice.
-    #[error("an item is there twice")]
+    #[error("the assignment has the same item twice")]
     DuplicateItem,
-    /// This node doesn't lead.
-    #[error("this node doesn't lead")]
+    /// This node isn't the leader.
+    #[error("this node is not the leader")]
     NotLeader,
-    /// This node is no candidate, or the caller's node no longer leads.
-    #[error("node {0} is no candidate, or this node no longer leads")]
+    /// The node with this id isn't a candidate, or the caller's node is no longer the leader.
+    #[error("node {0} is not a candidate, or this node is no longer the leader")]
     NoCandidate(u32),
     /// The node's data has more than 1024 bytes.
     #[error("a node's data has at most 1024 bytes")]
     DataTooLong,
-    /// A peer's id or address is wrong, as the text says.
+    /// A peer's id or address is invalid. The text says why.
     #[error("{0}")]
     InvalidPeer(String),
-    /// This peer already has the address.
+    /// The peer with this id already has the address.
     #[error("node {0} already has this address")]
     AddressTaken(u32),
-    /// The node runs from a corosync.conf, which doesn't list this node.
+    /// This node runs from a corosync.conf, which doesn't list the node with this id.
     #[error("node {0} isn't in this node's corosync.conf")]
     NotInNodelist(u32),
-    /// Without this node, no majority of the voters would run.
-    #[error("without node {0}, no majority of the voters would run")]
+    /// The node with this id can't be removed, because the remaining running voters wouldn't be a majority.
+    #[error("node {0} can't be removed: without it, no majority of the voters would be running")]
     Needed(u32),
-    /// This node and all on its list have an old list of peers, and would no longer be a majority.
+    /// The node with this id was started with an old list of peers, and the nodes on that list would no longer be a majority of the
+    /// cluster. If they lost their disks, they could found a second cluster.
     #[error(
         "restart node {0} with the present peers in its list first, or with `found_on_request`: with its old list, it could found a second cluster after losing its disk"
     )]
@@ -68,7 +70,7 @@ pub enum Refusal {
         "this node belongs to a cluster already: `found` is only for the very first start, never for each start"
     )]
     AlreadyFounded,
-    /// The node has its voters already.
+    /// [`Node::vote_among`](crate::Node::vote_among) was called after the node had joined its cluster.
     #[error(
         "`vote_among` must come before the node's first call about leaders, shards, replicas or members"
     )]
@@ -76,15 +78,15 @@ pub enum Refusal {
     /// There would be no voter.
     #[error("at least one voter is needed")]
     NoVoter,
-    /// The replica has the cluster's voters.
+    /// The replica's voters can't be changed, because it uses the cluster's voters.
     #[error(
         "this replica has the cluster's voters: change them with `Node::add_peer` and `Node::remove_peer`"
     )]
     FollowsCluster,
-    /// A majority is there, so nothing has to be forced.
-    #[error("nothing has to be forced: a majority of the voters is there")]
+    /// A majority of the voters is present, so nothing has to be forced.
+    #[error("nothing has to be forced: a majority of the voters is present")]
     HasMajority,
-    /// These nodes would be forced to be voters, but don't run the replica on this ring.
+    /// These nodes were named as the new voters, but aren't running the replica on this ring.
     #[error("the new voters must run their replicas on this ring, but these don't: {}", list(.0))]
     Absent(BTreeSet<u32>),
     /// This hang timeout is less than 100 ms.
@@ -105,22 +107,22 @@ pub enum Stopped {
     /// The node has ended; [`Node::ended`](crate::Node::ended) says why.
     #[error("its node has ended")]
     NodeEnded,
-    /// Another disk was started with this node's id, and the voters have retired this one for good.
+    /// Another disk was started with this node's id, and the voters have permanently retired this node's disk.
     #[error(
         "{}. Leave this machine off. If it is to take over again, stop its successor, and start it with an empty directory",
         Stop::Retired
     )]
     Retired,
-    /// The other nodes went on without this disk, after `force`.
+    /// The other nodes were forced to go on without this node's disk.
     #[error(
         "{}. To join them, move its files away, but keep them: they may have commands that the others lack",
         Stop::ShutOut
     )]
     ShutOut,
-    /// This program can't decode a committed command. The replica keeps its log.
+    /// This version of the program can't decode a committed command. The replica keeps its log.
     #[error("{0} was written by another version of this program")]
-    UnknownCommand(Culprit),
-    /// The state can't be loaded or saved, or the runtime that it was on is gone, as the text says. The replica keeps its log.
+    UnknownCommand(CommandExcerpt),
+    /// The state can't be loaded or saved, or the runtime that it ran on is gone. The text says which. The replica keeps its log.
     #[error("{0}")]
     Failed(String),
 }
@@ -134,16 +136,16 @@ impl From<Stop> for Stopped {
     }
 }
 
-/// What held a replica up when a call timed out.
+/// What a replica was waiting for when a call timed out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Waiting {
-    /// The nodes that it waited for, as in [`Status::awaited`].
+    /// The nodes that the replica was waiting for, as in [`Status::awaited`].
     pub nodes: BTreeSet<u32>,
-    /// The nodes among these that are reachable and run the replica. Their disks may be full, slow or new.
+    /// The nodes among `nodes` that are reachable and run the replica. Their disks may be full, slow or new.
     pub reachable: BTreeSet<u32>,
-    /// Why no term could begin.
-    pub obstacle: Option<Obstacle>,
+    /// Why the replicas couldn't begin a new term, if that was the problem.
+    pub unavailability: Option<UnavailabilityReason>,
     /// Why this node can't write the replica's log, if it can't.
     pub disk_error: Option<io::ErrorKind>,
 }
@@ -153,13 +155,13 @@ impl From<Status> for Waiting {
         Self {
             reachable: &(&status.awaited & &status.members) - &status.silent,
             nodes: status.awaited,
-            obstacle: status.obstacle,
+            unavailability: status.unavailability,
             disk_error: None,
         }
     }
 }
 
-/// Writes a clause for each part, after a semicolon.
+/// Writes one clause for each known cause. Each clause begins with a semicolon, so that it can be appended to a message.
 impl fmt::Display for Waiting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let named = |nodes: &BTreeSet<u32>| {
@@ -169,14 +171,14 @@ impl fmt::Display for Waiting {
                 list(nodes)
             )
         };
-        if let Some(obstacle) = self.obstacle {
-            write!(f, "; {obstacle}")?;
+        if let Some(reason) = self.unavailability {
+            write!(f, "; {reason}")?;
         }
         if let Some(error) = self.disk_error {
             write!(f, "; this node can't write its log: {error}")?;
         }
         let absent = &self.nodes - &self.reachable;
-        match (self.reachable.is_empty(), self.obstacle) {
+        match (self.reachable.is_empty(), self.unavailability) {
             (true, _) => {}
             (false, None) => write!(
                 f,
@@ -192,6 +194,7 @@ impl fmt::Display for Waiting {
     }
 }
 
+/// Formats node ids for a message: `1, 2, 3`.
 pub(crate) fn list(nodes: &BTreeSet<u32>) -> String {
     let nodes: Vec<_> = nodes.iter().map(u32::to_string).collect();
     nodes.join(", ")

@@ -1,4 +1,7 @@
-//! The ordered feed of all of a node's events.
+//! Broadcasts a node's events to any number of readers in the program, all in the same order.
+//!
+//! The event loop writes to the [`Feed`], and [`Node::feed`](crate::Node::feed) and [`Node::events`](crate::Node::events) create
+//! [`Reader`]s.
 
 use std::fmt;
 
@@ -24,24 +27,29 @@ pub enum NodeEvent {
     Resource(manager::Event),
 }
 
-/// The loop's end of the feed.
+/// The event loop's end of the feed.
 #[derive(Clone, Debug)]
 pub(crate) struct Feed {
+    /// The channel with all events.
     whole: broadcast::Sender<NodeEvent>,
-    /// The same without process groups, whose messages would make slow readers miss rare events.
+    /// The channel with all events except those of process groups, whose many messages would make a slow reader miss the rare other events.
     events: broadcast::Sender<NodeEvent>,
 }
 
-/// Creates readers. The feed ends with its loop, however many handles there are.
+/// Creates readers. It holds weak senders, so that the feed closes when the event loop ends, however many handles exist.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
+    /// See [`Feed::whole`].
     whole: broadcast::WeakSender<NodeEvent>,
+    /// See [`Feed::events`].
     events: broadcast::WeakSender<NodeEvent>,
 }
 
-/// Reads the feed, or one kind of events in it, from the reader's creation on.
+/// Reads a node's events, or one kind of them, from the moment the reader was created.
 pub struct Reader<T> {
+    /// The subscription to the feed.
     feed: broadcast::Receiver<NodeEvent>,
+    /// Converts an event to this reader's type, or returns `None` to skip it.
     pick: fn(NodeEvent) -> Option<T>,
 }
 
@@ -85,10 +93,12 @@ impl<T> Reader<T> {
 }
 
 impl<T> Reader<T> {
-    /// Waits for an event, and appends it and those available by then to `events`, until that holds `max`. Cancel safe.
+    /// Waits for an event and appends it to `events`, followed by any others that are available, until `events` has `max` entries. Cancel
+    /// safe.
     ///
     /// # Errors
-    /// As [`Reader::recv`]. `events` then holds those before the missed ones.
+    ///
+    /// As [`Reader::recv`]. `events` then holds the events before the gap.
     pub async fn recv_many(&mut self, events: &mut Vec<T>, max: usize) -> Result<(), RecvError> {
         events.push(self.recv().await?);
         while events.len() < max
@@ -137,7 +147,7 @@ impl Source {
         read(&self.whole, Some)
     }
 
-    /// Returns a reader of the events that `pick` selects, which can't be those of process groups.
+    /// Returns a reader of the events that `pick` selects. It never sees the events of process groups.
     pub(crate) fn events<T>(&self, pick: fn(NodeEvent) -> Option<T>) -> Reader<T> {
         read(&self.events, pick)
     }

@@ -1,4 +1,5 @@
-//! The files of a node's state: [private ones](crate::private_files) on a real machine, or those of a simulated disk.
+//! File operations for a node's stored state. Each goes to [private files](crate::private_files) on a real machine, and to the simulated
+//! disk in a simulation, so the code above is the same in both.
 
 use std::fs;
 use std::io;
@@ -12,7 +13,9 @@ use crate::private_files::{self, ignore_missing, with_path};
 /// An open file.
 #[derive(Debug)]
 pub(crate) enum File {
+    /// A file on a real machine.
     Real(fs::File),
+    /// The file at this path on a simulated disk.
     Simulated(Arc<dyn Disk>, PathBuf),
 }
 
@@ -45,7 +48,7 @@ impl File {
         }
     }
 
-    /// Sets [`Facts::modified`].
+    /// Sets the file's modification time.
     pub(crate) fn set_modified(&self, since_1970: std::time::Duration) -> io::Result<()> {
         match self {
             Self::Real(file) => file.set_modified(std::time::UNIX_EPOCH + since_1970),
@@ -53,22 +56,23 @@ impl File {
         }
     }
 
-    pub(crate) fn facts(&self) -> io::Result<Facts> {
+    /// Returns the file's length, identity and modification time.
+    pub(crate) fn metadata(&self) -> io::Result<FileMetadata> {
         let since_1970 = |time: io::Result<std::time::SystemTime>| {
             time.ok()?.duration_since(std::time::UNIX_EPOCH).ok()
         };
         Ok(match self {
             Self::Real(file) => {
                 let found = file.metadata()?;
-                // A new file may get the inode of one that was just removed.
+                // The creation time is mixed in, because a new file may get the inode number of a file that was just removed.
                 let born = since_1970(found.created()).unwrap_or_default();
-                Facts {
+                FileMetadata {
                     len: found.len(),
                     identity: (found.ino() ^ born.as_secs() << 32) ^ u64::from(born.subsec_nanos()),
                     modified: since_1970(found.modified()),
                 }
             }
-            Self::Simulated(disk, path) => Facts {
+            Self::Simulated(disk, path) => FileMetadata {
                 len: disk.len(path).unwrap_or(0),
                 identity: disk.origin() + 1,
                 modified: None,
@@ -77,7 +81,7 @@ impl File {
     }
 
     /// Returns false if the file was deleted, or replaced without being reopened.
-    pub(crate) fn is_there(&self) -> bool {
+    pub(crate) fn still_exists(&self) -> bool {
         match self {
             Self::Real(file) => file.metadata().is_ok_and(|it| it.nlink() > 0),
             Self::Simulated(disk, path) => disk.len(path).is_some(),
@@ -87,15 +91,16 @@ impl File {
 
 /// A file's length, identity and last change, as the file system reports them.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Facts {
+pub(crate) struct FileMetadata {
+    /// The length in bytes.
     pub(crate) len: u64,
-    /// A number that a copy of the file doesn't share.
+    /// A number that identifies this file, and that a copy of the file doesn't share.
     pub(crate) identity: u64,
-    /// When it was last written, since 1970.
+    /// When the file was last written, as the time since 1970.
     pub(crate) modified: Option<std::time::Duration>,
 }
 
-/// Keeps other processes out while it exists.
+/// A file lock, which keeps other processes out until it is dropped.
 pub(crate) type Lock = Arc<dyn Send + Sync>;
 
 /// Locks a file, which is created if necessary; `None` if it is locked already.
@@ -111,7 +116,7 @@ pub(crate) fn lock(path: &Path) -> io::Result<Option<Lock>> {
     }
 }
 
-/// Frees the space of a file, if it exists.
+/// Removes a file, if it exists. On a simulated disk, the file is truncated instead.
 pub(crate) fn remove(path: &Path) -> io::Result<()> {
     match disk() {
         Some(disk) => disk.len(path).map_or(Ok(()), |_| disk.set_len(path, 0)),
@@ -119,7 +124,7 @@ pub(crate) fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Gives a file that is synced its final name in the same directory, durably.
+/// Renames a synced file to its final name in the same directory, and makes the rename durable.
 pub(crate) fn publish(from: &Path, to: &Path) -> io::Result<()> {
     let published = if let Some(disk) = disk() {
         disk.rename(from, to).and_then(|()| disk.sync())
@@ -133,6 +138,7 @@ pub(crate) fn publish(from: &Path, to: &Path) -> io::Result<()> {
     published.map_err(|error| with_path(to, &error))
 }
 
+/// Returns the simulated disk, or `None` on a real machine.
 fn disk() -> Option<Arc<dyn Disk>> {
     host::simulated().map(|host| host.disk())
 }
@@ -153,7 +159,7 @@ pub(crate) fn open(path: &Path) -> io::Result<Option<File>> {
         let file = private_files::open_file(path).map_err(|error| with_path(path, &error))?;
         return Ok(file.map(File::Real));
     };
-    Ok(Some(File::Simulated(disk, path.to_owned())).filter(File::is_there))
+    Ok(Some(File::Simulated(disk, path.to_owned())).filter(File::still_exists))
 }
 
 pub(crate) fn open_or_create(path: &Path) -> io::Result<File> {
@@ -181,7 +187,7 @@ pub(crate) fn replace(directory: &Path, path: &Path, content: &[u8]) -> io::Resu
     Ok(File::Simulated(disk, path.to_owned()))
 }
 
-/// Atomically gives the content of a file, if it exists, a second name in the same directory.
+/// Atomically makes `copy` a second name for the current content of `path`, if `path` exists.
 pub(crate) fn keep_copy(path: &Path, copy: &Path) -> io::Result<()> {
     if let Some(disk) = disk() {
         let keep = |content: Vec<u8>| replace(Path::new(""), copy, &content).map(drop);

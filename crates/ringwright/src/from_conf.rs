@@ -23,7 +23,6 @@
 mod knet;
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
 
@@ -58,73 +57,55 @@ pub struct Settings {
 }
 
 /// Why a valid corosync.conf cannot start a node here.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConfError {
-    /// The links or their key cannot be used; the reason names the key of the file.
+    /// The links or their key cannot be used. The text names the setting in corosync.conf.
+    #[error("{0}")]
     Links(String),
-    /// `knet_transport: sctp` of this link is not supported.
+    /// The link with this number has `knet_transport: sctp`, which is not supported.
+    #[error(
+        "totem.interface.{0}.knet_transport: sctp is not supported, nor by newer versions of corosync: use udp"
+    )]
     Sctp(u8),
     /// This `knet_compression_model` is not supported: messages of other nodes could not be read.
+    #[error(
+        "totem.knet_compression_model: {0} is not supported: use none, zlib, lz4, lz4hc or zstd"
+    )]
     Compression(String),
     /// `crypto_cipher`, `crypto_hash` or `secauth` asks for encryption or authentication, which only knet has.
+    #[error("totem.crypto_cipher, crypto_hash and secauth need `transport: knet`")]
     Crypto,
     /// `provider: corosync_ykd` is not supported.
+    #[error("quorum.provider: corosync_ykd is not supported: use corosync_votequorum")]
     Ykd,
     /// This nodelist entry has a link-local IPv6 address, which is valid on one interface only: not supported.
+    #[error(
+        "nodelist: {0} has a link-local address (fe80::…), which is not supported: use one that is valid on every interface"
+    )]
     LinkLocal(String),
     /// The node is not in the nodelist.
+    #[error("nodelist: node {0} is not listed")]
     NotListed(NodeId),
     /// This nodelist entry has no id, or its `ring0_addr` is a name that was not resolved.
+    #[error("nodelist: {0} has no id, or no address")]
     Unresolved(String),
     /// None of `mcastaddr`, `cluster_name` and `broadcast` gives a destination.
+    #[error("totem.transport: udp needs interface.mcastaddr, interface.broadcast or cluster_name")]
     NoGroup,
     /// The addresses in the nodelist, or the group, mix IPv4 and IPv6.
+    #[error("nodelist: the addresses of all nodes and the multicast group must be of one family")]
     Families,
-    /// `netmtu` leaves no room for data, or makes datagrams too long for UDP.
+    /// This `netmtu` leaves no space for data, or makes datagrams too long for UDP.
+    #[error("totem.netmtu: {0} is not within {min} to {UDP_MAX}, or {NETMTU_KNET} with knet", min = NET_MTU_RANGE.start() + NETMTU_OVERHEAD)]
     NetMtu(u32),
 }
 
-impl fmt::Display for ConfError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Links(why) => f.write_str(why),
-            Self::Sctp(link) => write!(
-                f,
-                "totem.interface.{link}.knet_transport: sctp is not supported, nor by newer versions of corosync: use udp"
-            ),
-            Self::Compression(model) => write!(
-                f,
-                "totem.knet_compression_model: {model} is not supported: use none, zlib, lz4, lz4hc or zstd"
-            ),
-            Self::Crypto => f.write_str(
-                "totem.crypto_cipher, crypto_hash and secauth need `transport: knet`",
-            ),
-            Self::Ykd => f.write_str("quorum.provider: corosync_ykd is not supported: use corosync_votequorum"),
-            Self::LinkLocal(label) => write!(
-                f,
-                "nodelist: {label} has a link-local address (fe80::…), which is not supported: use one that is valid on every interface"
-            ),
-            Self::NotListed(node) => write!(f, "nodelist: node {node} is not listed"),
-            Self::Unresolved(label) => write!(f, "nodelist: {label} has no id, or no address"),
-            Self::NoGroup => f.write_str(
-                "totem.transport: udp needs interface.mcastaddr, interface.broadcast or cluster_name",
-            ),
-            Self::Families => f.write_str(
-                "nodelist: the addresses of all nodes and the multicast group must be of one family",
-            ),
-            Self::NetMtu(mtu) => write!(
-                f,
-                "totem.netmtu: {mtu} is not within {} to {UDP_MAX}, or {NETMTU_KNET} with knet",
-                NET_MTU_RANGE.start() + NETMTU_OVERHEAD,
-            ),
-        }
-    }
-}
-
-impl std::error::Error for ConfError {}
-
 /// Resolves the names in the nodelist with the system's resolver.
+///
+/// # Errors
+///
+/// Fails if a name doesn't resolve to a usable address.
 pub async fn resolve(config: &mut Config) -> Result<(), InvalidConfig> {
     let is_knet = config.totem.transport == Transport::Knet;
     let nodes = config.nodes.iter();
@@ -159,8 +140,7 @@ pub async fn resolve(config: &mut Config) -> Result<(), InvalidConfig> {
     Ok(())
 }
 
-/// Returns everything in a valid configuration that prevents all nodes from starting here, although corosync supports it. Names
-/// in the nodelist need not be resolved.
+/// Returns the settings in a valid configuration that corosync supports and ringwright doesn't. Names in the nodelist need not be resolved.
 #[must_use]
 pub fn unsupported(config: &Config) -> Vec<ConfError> {
     let totem = &config.totem;
@@ -197,7 +177,11 @@ fn compression(config: &Config) -> Result<(), ConfError> {
     }
 }
 
-/// Returns the settings for node `me`. Names in the configuration must have been resolved. With knet, this reads the key.
+/// Returns the settings for node `me`. Names in the configuration must have been [resolved](resolve). With knet, this reads the key file.
+///
+/// # Errors
+///
+/// Fails if the configuration has an [unsupported] setting, doesn't list `me`, or names a key that can't be read.
 pub fn settings(config: &Config, me: NodeId) -> Result<Settings, ConfError> {
     if let Some(error) = unsupported(config).into_iter().next() {
         return Err(error);
@@ -214,7 +198,11 @@ pub fn settings(config: &Config, me: NodeId) -> Result<Settings, ConfError> {
     })
 }
 
-/// Returns the configuration of node `me` without its transport. Names in the configuration must have been resolved.
+/// Returns the configuration of node `me` without its transport. Names in the configuration must have been [resolved](resolve).
+///
+/// # Errors
+///
+/// Fails if the quorum provider is not supported, or if `netmtu` is out of range.
 pub fn node(config: &Config, me: NodeId) -> Result<ringwright_node::Config, ConfError> {
     let quorum = match config.quorum.provider {
         None => None,
@@ -257,12 +245,13 @@ fn net_mtu(config: &Config) -> Result<usize, ConfError> {
     } else {
         (config.totem.netmtu, UDP_MAX - NETMTU_OVERHEAD)
     };
-    let room = usize::try_from(netmtu).unwrap_or(usize::MAX);
-    let room = room.saturating_sub(NETMTU_OVERHEAD);
-    let fits = room <= max && NET_MTU_RANGE.contains(&room);
-    fits.then_some(room).ok_or(ConfError::NetMtu(netmtu))
+    let payload = usize::try_from(netmtu).unwrap_or(usize::MAX);
+    let payload = payload.saturating_sub(NETMTU_OVERHEAD);
+    let fits = payload <= max && NET_MTU_RANGE.contains(&payload);
+    fits.then_some(payload).ok_or(ConfError::NetMtu(netmtu))
 }
 
+/// Returns the transport for `udp` or `udpu`, and the address of node `me`.
 fn udp(config: &Config, me: NodeId) -> Result<(Network, IpAddr), ConfError> {
     let totem = &config.totem;
     let address = |node: &ringwright_config::Node| {

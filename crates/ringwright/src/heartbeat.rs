@@ -1,7 +1,7 @@
-//! Tells the node that its program still runs.
+//! Tells the node that the program which embeds it is still running.
 //!
-//! The node has a thread of its own, so it would renew the leases of a program that hangs. A task on the program's runtime therefore sends
-//! heartbeats. They stop if that runtime is blocked, or if a call into a replica's state doesn't return.
+//! The node has a thread of its own, so it would keep renewing the leases of a program that hangs. A task on the program's runtime
+//! therefore sends it heartbeats. They stop if that runtime is blocked, or if a call into a replica's state doesn't return.
 
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::{CoordinationRequest, Node, Refusal, StateProgress, host};
 /// The default of [`Builder::hang_timeout`](crate::Builder::hang_timeout).
 pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A shorter hang timeout would be less than a busy runtime may take to get round to a task.
+/// The shortest hang timeout. A busy but healthy runtime may take this long to run a task.
 const HANG_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 
-/// A hang timeout that is long enough.
+/// A hang timeout that has been checked against the minimum.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HangTimeout(Duration);
 
@@ -37,19 +37,20 @@ impl Default for HangTimeout {
     }
 }
 
-/// The progress of a replica's state, and the call into that state that was under way at the last heartbeat.
+/// The progress counter of a replica's state, and the number of the call into that state that was running at the last heartbeat.
 type Watched = (Weak<StateProgress>, Option<u64>);
 
+/// The source of a node's heartbeats. Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Heartbeat {
     /// The states of the program's replicas.
     states: Arc<Mutex<Vec<Watched>>>,
-    /// The time after which the program is taken to hang.
+    /// The time without a heartbeat after which the program counts as hanging.
     timeout: watch::Sender<HangTimeout>,
 }
 
 impl Heartbeat {
-    /// Returns the counter in which a replica's state shows its progress.
+    /// Registers a replica's state, and returns the counter in which that state shows its progress.
     pub(crate) fn watch_state(&self) -> Arc<StateProgress> {
         let progress = Arc::default();
         let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
@@ -58,7 +59,7 @@ impl Heartbeat {
         progress
     }
 
-    /// Returns true if a call into a state has lasted since the last time that this was asked.
+    /// Returns true if a call into a replica's state has been running since the previous check.
     fn is_stuck(&self) -> bool {
         let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
         states.iter_mut().fold(false, |is_stuck, (state, last)| {
@@ -85,9 +86,9 @@ impl Heartbeat {
                 if !this.is_stuck() {
                     let _ = node.send(ClusterInput::Alive(hang_timeout).into());
                 }
-                // The task has to end with the node, however long the timeout is.
+                // The period is limited, so that the task ends soon after the node, however long the timeout is.
                 let period = (hang_timeout / HEARTBEATS).min(HANG_TIMEOUT);
-                // A new timeout is passed on at once.
+                // The wait ends early when the timeout changes, so that the node learns the new timeout at once.
                 let _ = timeout(period, changes.changed()).await;
             }
         });

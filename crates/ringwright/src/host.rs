@@ -1,7 +1,7 @@
-//! Lets a simulation stand in for the machine: its network, disk, clock, randomness and processor.
+//! The interface through which a simulation replaces the machine: its network, disk, clock, randomness and processor.
 //!
-//! Everything else in this crate is the same code in production and in a simulation. A simulation gives each machine a runtime of its
-//! own, as turmoil does, and calls [`install`] on it. `ringwright-turmoil` does that; programs rarely need this module.
+//! All other code in this crate is the same in production and in a simulation. A simulation gives each machine a tokio runtime of its own,
+//! as turmoil does, and calls [`install`] on that runtime. `ringwright-turmoil` does this, so programs rarely need this module.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -22,18 +22,23 @@ use tracing::Instrument;
 
 use crate::BoxFuture;
 
-/// Number of bytes that are read of the datagram that a report quotes.
+/// How many bytes are kept of the original datagram that an ICMP error quotes.
 pub const QUOTED_LEN: usize = 16;
 
 /// A simulated machine.
-pub trait Host: Debug + Send + Sync {
-    /// Opens a UDP socket, or with port 0 one for pings. Unless it `may_fragment`, datagrams that exceed the MTU are reported.
+pub trait SimulatedMachine: Debug + Send + Sync {
+    /// Opens a UDP socket, or a socket for pings if the port is 0. Unless `may_fragment` is true, a datagram that exceeds the MTU causes a
+    /// [`Report::TooLong`].
+    ///
+    /// # Errors
+    ///
+    /// Fails like a real `bind`, for example if the port is in use.
     fn bind(&self, address: SocketAddr, may_fragment: bool) -> io::Result<Box<dyn Endpoint>>;
 
     /// Returns the address of a host's name, if it has one now.
     fn resolve(&self, name: &str) -> Option<IpAddr>;
 
-    /// Returns its disk.
+    /// Returns the machine's disk.
     fn disk(&self) -> Arc<dyn Disk>;
 
     /// Returns the next random number.
@@ -42,69 +47,90 @@ pub trait Host: Debug + Send + Sync {
     /// Returns the time of day, which never goes back.
     fn since_1970(&self) -> Duration;
 
-    /// Returns the parts per million that its clock gains on tokio's.
+    /// Returns how much faster than tokio's clock the machine's clock runs, in parts per million.
     fn clock_error(&self) -> i32;
 
     /// Returns `Pending` while the process is paused, and wakes the task when it resumes.
     fn poll_running(&self, cx: &mut Context<'_>) -> Poll<()>;
 
-    /// Learns that a task has panicked, which tokio would only print.
+    /// Called when a task has panicked. tokio would only print the panic, but a simulation has to fail.
     fn on_panic(&self);
 }
 
 /// A simulated socket, which is closed when dropped.
 pub trait Endpoint: Debug + Send + Sync {
-    /// Sends a datagram, or a ping.
+    /// Sends a datagram, or a ping if this is a socket for pings.
     fn send(&self, to: SocketAddr, datagram: &[u8]);
 
     /// Returns the next datagram, or answer to a ping, with its sender.
     fn receive(&self) -> Option<(SocketAddr, Vec<u8>)>;
 
-    /// Returns the next report about a datagram that it sent.
+    /// Returns the next error report about a datagram that this socket has sent.
     fn report(&self) -> Option<Report>;
 
     /// Returns `Pending` until there is a datagram or a report.
     fn poll_ready(&self, cx: &mut Context<'_>) -> Poll<()>;
 }
 
-/// An error report about a datagram.
+/// An error report about a sent datagram, like those in a socket's error queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Report {
-    /// This port is closed. The datagram began with these bytes; zeros stand for those that the report lacks.
+    /// The port at this address is closed. The array has the first bytes of the datagram, padded with zeros if the report quotes fewer.
     Refused(SocketAddr, [u8; QUOTED_LEN]),
-    /// This host did not send it, because it exceeds the MTU in bytes of the interface to this address.
+    /// This host did not send the datagram, because it exceeds the MTU of the interface towards this address. The number is that MTU in
+    /// bytes.
     TooLong(IpAddr, u32),
-    /// Anything else that the network says. Anybody can forge it, and silence tells the same.
+    /// Any other error from the network. It is ignored, because anybody can forge it and a real fault also shows as silence.
     Other,
 }
 
-/// A simulated disk. Calls take effect at once for this process, and take their time in [`Disk::finish`].
+/// A simulated disk. Calls take effect at once for this process. The time that they would take is spent in [`Disk::finish`].
 pub trait Disk: Debug + Send + Sync {
     /// Returns a file's content; `None` if it doesn't exist.
     fn read(&self, path: &Path) -> Option<Vec<u8>>;
 
-    /// Fills the buffer from a file at an offset in bytes.
+    /// Fills the buffer from a file, starting at an offset in bytes.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file is missing or too short.
     fn read_at(&self, path: &Path, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
 
     /// Returns a file's length in bytes; `None` if it doesn't exist.
     fn len(&self, path: &Path) -> Option<u64>;
 
-    /// Returns a number that changes whenever an operator puts copies in the files' place.
+    /// Returns a number that changes whenever an operator replaces the files by copies, as in a restore from a backup.
     fn origin(&self) -> u64;
 
     /// Locks a file until the result is dropped; `None` if it is locked already.
     fn lock(&self, path: &Path) -> Option<Arc<()>>;
 
     /// Writes to a file at an offset in bytes, and creates the file if necessary.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the simulated disk is full.
     fn write(&self, path: &Path, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
     /// Sets a file's length in bytes, and creates the file if necessary.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the simulated disk is full.
     fn set_len(&self, path: &Path, len: u64) -> io::Result<()>;
 
-    /// Renames a file, in place of any other with that name.
+    /// Renames a file, replacing any file that has the new name.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file doesn't exist.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
     /// Begins to make all changes so far durable.
+    ///
+    /// # Errors
+    ///
+    /// Fails while the simulated disk is failing.
     fn sync(&self) -> io::Result<()>;
 
     /// Waits until the syncs so far have ended.
@@ -113,10 +139,10 @@ pub trait Disk: Debug + Send + Sync {
 
 thread_local! {
     /// The simulated machine of each runtime on this thread; empty in production.
-    static HOSTS: RefCell<Vec<(Id, Arc<dyn Host>)>> = const { RefCell::new(Vec::new()) };
+    static HOSTS: RefCell<Vec<(Id, Arc<dyn SimulatedMachine>)>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Keeps a simulated machine in place while it exists; see [`install`].
+/// Keeps a simulated machine installed until this value is dropped; see [`install`].
 #[derive(Debug)]
 #[must_use]
 pub struct Installed(Id);
@@ -125,7 +151,7 @@ pub struct Installed(Id);
 ///
 /// # Panics
 /// Panics outside a tokio runtime.
-pub fn install(host: Arc<dyn Host>) -> Installed {
+pub fn install(host: Arc<dyn SimulatedMachine>) -> Installed {
     let runtime = Handle::current().id();
     HOSTS.with_borrow_mut(|hosts| hosts.push((runtime, host)));
     Installed(runtime)
@@ -137,8 +163,8 @@ impl Drop for Installed {
     }
 }
 
-/// Returns the simulated machine of the current runtime; `None` on a real one.
-pub(crate) fn simulated() -> Option<Arc<dyn Host>> {
+/// Returns the simulated machine of the current runtime, or `None` on a real machine.
+pub(crate) fn simulated() -> Option<Arc<dyn SimulatedMachine>> {
     HOSTS.with_borrow(|hosts| {
         let runtime = hosts.first().and_then(|_| Handle::try_current().ok())?.id();
         let found = hosts.iter().find(|(id, _)| *id == runtime);
@@ -146,22 +172,23 @@ pub(crate) fn simulated() -> Option<Arc<dyn Host>> {
     })
 }
 
-/// Returns a number that differs between calls, processes and machines. It is no secret.
+/// Returns a number that differs between calls, processes and machines. It isn't suitable as a secret.
 pub(crate) fn unique() -> u64 {
     simulated().map_or_else(|| RandomState::new().hash_one(0), |host| host.random())
 }
 
+/// Returns the time of day, as the time since 1970.
 pub(crate) fn since_1970() -> Duration {
     let real = || SystemTime::now().duration_since(UNIX_EPOCH);
     simulated().map_or_else(|| real().unwrap_or_default(), |host| host.since_1970())
 }
 
-/// Runs a task as part of this process: a simulated machine may pause it, and learns of its panic.
+/// Runs a future as part of this process: a simulated machine may pause it, and is told if it panics.
 pub async fn in_process<T>(task: impl Future<Output = T>) -> T {
-    /// Only unwinding drops this while the thread panics.
-    struct Witness(Option<Arc<dyn Host>>);
+    /// Reports a panic to the simulated machine when unwinding drops it.
+    struct PanicReporter(Option<Arc<dyn SimulatedMachine>>);
 
-    impl Drop for Witness {
+    impl Drop for PanicReporter {
         fn drop(&mut self) {
             if let Some(host) = self.0.as_ref().filter(|_| std::thread::panicking()) {
                 host.on_panic();
@@ -169,7 +196,7 @@ pub async fn in_process<T>(task: impl Future<Output = T>) -> T {
         }
     }
 
-    let (witness, mut task) = (Witness(simulated()), pin!(task));
+    let (witness, mut task) = (PanicReporter(simulated()), pin!(task));
     poll_fn(|cx| {
         if let Some(host) = &witness.0 {
             ready!(host.poll_running(cx));
@@ -199,7 +226,7 @@ pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) 
     tokio::spawn(in_process(task).in_current_span())
 }
 
-/// Runs calls that wait for the disk, without blocking the runtime's other tasks.
+/// Runs blocking file operations without blocking the runtime's other tasks.
 pub(crate) async fn on_disk<T: Send + 'static>(
     calls: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {

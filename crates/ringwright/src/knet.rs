@@ -1,4 +1,7 @@
-//! Transport `knet`: encrypted links between the nodes, of which one is enough.
+//! The transport `knet`: up to eight redundant, encrypted links to each other node, of which one working link is enough.
+//!
+//! The protocol itself is in the sans-IO crate `ringwright-knet`. This module gives it UDP sockets, and implements [`Transport`] for the
+//! event loop.
 
 mod addresses;
 mod log;
@@ -27,57 +30,65 @@ use crate::{Alarm, Transport};
 /// The node starts as soon as one of its addresses is on this machine, and is cut off when none is left.
 #[derive(Clone, Debug)]
 pub struct Knet {
+    /// The addresses, timers and credentials in force.
     links: Links,
     /// True while the cluster changes to the credentials of a new configuration.
     is_rekeying: bool,
     /// True once sockets have been bound.
     was_bound: bool,
-    /// The number of the last message on sockets that are closed. New ones go on from it, or peers would see a new process.
-    number: Arc<AtomicU32>,
+    /// The sequence number of the last message on sockets that were closed. New sockets continue from it, because peers would otherwise
+    /// take them for a restarted process.
+    last_sequence: Arc<AtomicU32>,
+    /// Tracks which of this node's addresses exist on the machine.
     addresses: Addresses,
-    /// Changed links, shared with the node's clone of this transport.
+    /// A new configuration that [`Transport::reconfigure`] is about to apply. It is shared with the event loop's clone of this transport.
     pending: Arc<Mutex<Option<Links>>>,
-    /// Gets the calls of other nodes.
-    callers: Option<mpsc::Sender<Call>>,
+    /// Receives reports of packets from nodes that have no working link.
+    callers: Option<mpsc::Sender<Contact>>,
 }
 
-/// A packet that no link has taken.
+/// An authentic packet that arrived outside any working link.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Call {
+pub(crate) enum Contact {
     /// A node is looking for this node, and no link to it works.
     Ping {
-        /// The caller's id.
+        /// The sender's id.
         node: u32,
-        /// The address that it has called from.
+        /// The address that the ping came from.
         from: SocketAddr,
-        /// True if it belongs to a cluster.
+        /// True if the sender already belongs to a cluster.
         has_cluster: bool,
     },
     /// A node of the cluster says that this node's disk is retired.
     Retired,
 }
 
-/// The links according to a corosync.conf.
+/// The configuration of all links.
 #[derive(Clone, Debug)]
 struct Links {
     /// The peers' addresses, and the timers.
     config: knet::Config,
     /// This node's address and port on each link.
     own: BTreeMap<u8, SocketAddr>,
+    /// The cipher, hash and key; `None` for clear text.
     credentials: Option<Credentials>,
-    /// Credentials that are accepted too, and used for sending once a peer does.
+    /// New credentials that are accepted too. They are used for sending once a peer uses them.
     next: Option<Credentials>,
 }
 
 impl Knet {
-    /// Creates a transport from the peers' addresses, this node's address and port on each link, and the credentials, or `None` for clear
-    /// text. Fails if the configuration is invalid.
+    /// Creates a transport from the peers' addresses, this node's address and port on each link, and the credentials, which are `None` for
+    /// clear text.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the configuration of the links is invalid.
     pub fn new(
         config: knet::Config,
         own: BTreeMap<u8, SocketAddr>,
         credentials: Option<Credentials>,
     ) -> Result<Self, Rejected> {
-        // The protocol checks the configuration.
+        // A protocol instance is created only to check the configuration.
         knet::Knet::new(Instant::ZERO, config.clone(), Slots::new(None, &[0; 32]))?;
         Ok(Self {
             links: Links {
@@ -89,18 +100,20 @@ impl Knet {
             callers: None,
             is_rekeying: false,
             was_bound: false,
-            number: Arc::default(),
+            last_sequence: Arc::default(),
             addresses: Addresses::default(),
             pending: Arc::default(),
         })
     }
 
+    /// Sets the credentials that the cluster is about to change to.
     pub(crate) fn with_next_key(mut self, next: Option<Credentials>) -> Self {
         self.links.next = next;
         self
     }
 
-    pub(crate) fn with_callers(mut self, callers: mpsc::Sender<Call>) -> Self {
+    /// Sets the channel that receives reports of packets from nodes that have no working link.
+    pub(crate) fn with_callers(mut self, callers: mpsc::Sender<Contact>) -> Self {
         self.callers = Some(callers);
         self
     }
@@ -114,12 +127,12 @@ impl Knet {
     /// Monitors this node's addresses, on tokio's current runtime: `watch` reports for an address whether it is on this machine.
     /// Returns a channel for [`Driver::start`](crate::Driver::start) that reports whether any of them is. Without this call, binding
     /// is retried every second.
-    pub fn follow(
+    pub fn monitor_addresses(
         &mut self,
         watch: impl Fn(IpAddr) -> watch::Receiver<bool> + Send + Sync + 'static,
     ) -> watch::Receiver<bool> {
         self.addresses = Addresses::new(watch);
-        self.addresses.follow(&self.links.own);
+        self.addresses.monitor(&self.links.own);
         self.addresses.any()
     }
 
@@ -174,7 +187,7 @@ impl Transport for Knet {
             None => Rekey::Finish,
         });
         self.links = links;
-        self.addresses.follow(&self.links.own);
+        self.addresses.monitor(&self.links.own);
         if let Some(socket) = socket {
             socket.reconfigure(self);
             if let Some(step) =
@@ -213,14 +226,17 @@ impl Transport for Knet {
     }
 }
 
-/// A [`Knet`] whose first socket is open already, so that a port in use is an error of the start. Peers may still lack an address.
+/// A [`Knet`] transport whose first socket is already open, so that a port in use is reported as an error of
+/// [`Builder::start`](crate::Builder::start). Unlike `Knet`, it accepts peers that have no address yet.
 #[derive(Debug)]
-pub(crate) struct Bound {
+pub(crate) struct BoundKnet {
+    /// The transport, which binds all later sockets.
     knet: Knet,
+    /// The first socket, until the event loop takes it.
     first: Option<KnetSocket>,
 }
 
-impl Bound {
+impl BoundKnet {
     pub(crate) fn new(mut knet: Knet) -> io::Result<Self> {
         let first = Some(KnetSocket::bind(&knet)?);
         knet.was_bound = true;
@@ -228,7 +244,7 @@ impl Bound {
     }
 }
 
-impl Transport for Bound {
+impl Transport for BoundKnet {
     type Socket = KnetSocket;
 
     async fn bind(&mut self) -> io::Result<KnetSocket> {

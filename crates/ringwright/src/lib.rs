@@ -11,10 +11,10 @@
 //!     .peers([(1, "app-0.app:7400"), (2, "app-1.app:7400"), (3, "app-2.app:7400")])
 //!     .key(secret).store(directory).start().await?;
 //! let locks = node.replica("locks", Locks::default()).await?;   // the same on every node
-//! let term = node.lead("indexer").await?.won().await?;          // term.token() only ever rises
-//! locks.apply_as(&term, command).await?;                        // refused once deposed
-//! let mut mine = node.assign("shards", 0..48).await?;           // each shard has one owner at most, and a token
-//! node.add_peer(4, "app-3.app:7400").await?;                    // agreed and stored: quorum, leaders and replicas
+//! let guard = node.lead("indexer").await?.won().await?;         // returns once this node leads
+//! locks.apply_as(&guard, command).await?;                       // refused if it no longer leads
+//! let mut mine = node.assign("shards", 0..48).await?;           // each shard has at most one owner
+//! node.add_peer(4, "app-3.app:7400").await?;                    // the cluster grows while it runs
 //! # Ok(())
 //! # }
 //! ```
@@ -22,8 +22,8 @@
 //! | for | see |
 //! |---|---|
 //! | names, ports, keys | [`Builder`], [`Node::change_key`] |
-//! | who is there | [`Node::watch_members`] |
-//! | one leader | [`Node::lead`], [`Node::leader`], [`Term`] |
+//! | which nodes are present | [`Node::watch_members`] |
+//! | one leader | [`Node::lead`], [`Node::leader`], [`LeaseGuard`] |
 //! | work that is spread over the nodes | [`Node::assign`] |
 //! | state that loses no acknowledged command | [`Node::replica`] |
 //! | founding, growing, shrinking, replacing | [`Node::found`], [`Node::add_peer`], [`Node::remove_peer`], [`Node::force_peers`] |
@@ -109,7 +109,9 @@ pub use address::Address;
 pub use alarm::Alarm;
 pub use builder::{BuildError, Builder};
 use cluster::Handle as ClusterHandle;
-pub use cluster::{Assigning, Assignment, ClusterError, Leader, Leadership, Members, Owner, Term};
+pub use cluster::{
+    Assigning, Assignment, ClusterError, Leader, Leadership, LeaseGuard, Members, Owner,
+};
 use coordination::Request as CoordinationRequest;
 pub use driver::{Driver, StartError};
 pub use ended::Ended;
@@ -137,11 +139,11 @@ pub use statistics::{KnetStatistics, Statistics, Times};
 pub use store::{FileStore, MemoryStore, Store};
 pub use udp::{MulticastGroup, SendThread, Udp, UdpSocket};
 
-/// A future behind a pointer.
+/// A boxed future.
 ///
-/// rustc compiles the body of an `async fn` in every crate that awaits it, even if the function isn't generic. So the functions behind
-/// the public API that do much work return this type instead. They are then compiled once, here, and not again after each edit to the
-/// program that calls them.
+/// rustc compiles the body of an `async fn` in every crate that awaits it, even if the function isn't generic. So the large functions
+/// behind the public API return this type instead. They are then compiled once, in this crate, and not again after each edit to the program
+/// that calls them.
 type BoxFuture<'a, T> = std::pin::Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The examples of the README are tests.

@@ -1,4 +1,7 @@
-//! Logs cluster events.
+//! Writes a node's events to the `tracing` log.
+//!
+//! This module chooses the level of each event, and limits how often similar events are logged, so that a flapping peer can't flood the
+//! log.
 
 #[cfg(feature = "resources")]
 mod resources;
@@ -13,17 +16,20 @@ use tracing::{Level, debug, error, info, warn};
 
 use crate::repeats::{Repeats, Summary};
 
-/// Number of lines of a kind that are logged before further ones are only summarized: `REPEATABLE` for events that a peer or a
-/// resource can cause any number of times, `CHANGE` for events that follow a change in the cluster.
-const REPEATABLE: u32 = 1;
-const CHANGE: u32 = 20;
+/// How many lines of one kind are logged before further lines are only summarised, for events that a peer or a resource can cause any
+/// number of times.
+const REPEATABLE_LINES: u32 = 1;
+/// The same limit for events that follow a change in the cluster.
+const CHANGE_LINES: u32 = 20;
 
-/// The level of an event, and a limit for similar ones.
+/// How an event is logged: its level, and the limit for similar events.
 struct Style {
+    /// The log level.
     level: Level,
-    /// Name of its kind: similar events are summarized together. Empty if each is logged.
+    /// The name of the event's kind. Events of the same kind are summarised together. It is empty if every event is logged.
     kind: String,
-    free: u32,
+    /// How many events of this kind are logged in full before the rest are summarised.
+    full_lines: u32,
 }
 
 impl Style {
@@ -31,7 +37,7 @@ impl Style {
         Self {
             level,
             kind: kind.to_string(),
-            free,
+            full_lines: free,
         }
     }
 
@@ -55,7 +61,11 @@ impl Log {
     }
 
     fn write(&mut self, style: Style, text: String) {
-        let Style { level, kind, free } = style;
+        let Style {
+            level,
+            kind,
+            full_lines: free,
+        } = style;
         if free == u32::MAX {
             return write(level, &text);
         }
@@ -103,25 +113,29 @@ fn write(level: Level, text: &str) {
     }
 }
 
-/// Returns `None` for events that are only useful for debugging.
+/// Returns how to log an event, or `None` if it is only useful for debugging.
 fn style(event: &Event) -> Option<Style> {
     Some(match event {
         Event::Ring(event) => return ring_style(event),
         Event::Transitional(Configuration { left, .. }) if left.is_empty() => return None,
-        Event::Transitional(_) => Style::new(Level::WARN, "left", CHANGE),
-        Event::Regular(_) => Style::new(Level::INFO, "ring", CHANGE),
-        Event::Synchronised(_) => Style::new(Level::INFO, "synchronised", CHANGE),
-        Event::Quorum { quorate: true, .. } => Style::new(Level::INFO, "quorum", CHANGE),
-        Event::Quorum { .. } => Style::new(Level::WARN, "quorum", CHANGE),
-        Event::QuorumNotice(notice) => Style::new(Level::WARN, format!("{notice:?}"), CHANGE / 4),
+        Event::Transitional(_) => Style::new(Level::WARN, "left", CHANGE_LINES),
+        Event::Regular(_) => Style::new(Level::INFO, "ring", CHANGE_LINES),
+        Event::Synchronised(_) => Style::new(Level::INFO, "synchronised", CHANGE_LINES),
+        Event::Quorum { quorate: true, .. } => Style::new(Level::INFO, "quorum", CHANGE_LINES),
+        Event::Quorum { .. } => Style::new(Level::WARN, "quorum", CHANGE_LINES),
+        Event::QuorumNotice(notice) => {
+            Style::new(Level::WARN, format!("{notice:?}"), CHANGE_LINES / 4)
+        }
         Event::ConfigTooOld { .. } | Event::Killed { .. } => Style::always(Level::ERROR),
-        Event::Reload { .. } => Style::new(Level::INFO, "reload", CHANGE),
+        Event::Reload { .. } => Style::new(Level::INFO, "reload", CHANGE_LINES),
         Event::Part { part, .. } if part.kind == PartialKind::First => {
-            Style::new(Level::WARN, "long message", REPEATABLE)
+            Style::new(Level::WARN, "long message", REPEATABLE_LINES)
         }
-        Event::Undeliverable { from, .. } => {
-            Style::new(Level::WARN, format!("undeliverable {from}"), REPEATABLE)
-        }
+        Event::Undeliverable { from, .. } => Style::new(
+            Level::WARN,
+            format!("undeliverable {from}"),
+            REPEATABLE_LINES,
+        ),
         _ => return None,
     })
 }
@@ -129,17 +143,17 @@ fn style(event: &Event) -> Option<Style> {
 fn ring_style(event: &ring::Event) -> Option<Style> {
     use ring::Event as E;
     Some(match event {
-        // Each reason is its own kind, so that one does not hide another.
-        E::Gather(_) => Style::new(Level::INFO, event, CHANGE),
-        E::TokenLate(_) => Style::new(Level::WARN, "token late", REPEATABLE),
-        E::Implausible(_) => Style::new(Level::WARN, event, REPEATABLE),
-        E::FailedToReceive => Style::new(Level::ERROR, "failed to receive", CHANGE / 4),
-        E::Left(node) => Style::new(Level::INFO, format!("goodbye {node}"), CHANGE / 4),
-        E::Apart(node) => Style::new(Level::WARN, format!("apart {node}"), CHANGE),
-        E::Stalled(node, _) => Style::new(Level::WARN, format!("stalled {node}"), CHANGE),
-        E::Paused => Style::new(Level::WARN, "paused", CHANGE / 4),
-        E::Mode(ring::Mode::FastDespite(..), _) => Style::new(Level::WARN, "mode", CHANGE),
-        E::Mode(..) => Style::new(Level::INFO, "mode", CHANGE),
+        // Each reason counts as a kind of its own, so that a frequent reason doesn't hide a rare one.
+        E::Gather(_) => Style::new(Level::INFO, event, CHANGE_LINES),
+        E::TokenLate(_) => Style::new(Level::WARN, "token late", REPEATABLE_LINES),
+        E::Implausible(_) => Style::new(Level::WARN, event, REPEATABLE_LINES),
+        E::FailedToReceive => Style::new(Level::ERROR, "failed to receive", CHANGE_LINES / 4),
+        E::Left(node) => Style::new(Level::INFO, format!("goodbye {node}"), CHANGE_LINES / 4),
+        E::CannotJoin(node) => Style::new(Level::WARN, format!("apart {node}"), CHANGE_LINES),
+        E::Stalled(node, _) => Style::new(Level::WARN, format!("stalled {node}"), CHANGE_LINES),
+        E::Paused => Style::new(Level::WARN, "paused", CHANGE_LINES / 4),
+        E::Mode(ring::Mode::FastDespite(..), _) => Style::new(Level::WARN, "mode", CHANGE_LINES),
+        E::Mode(..) => Style::new(Level::INFO, "mode", CHANGE_LINES),
         E::Renumbered(_) => Style::always(Level::WARN),
         _ => return None,
     })

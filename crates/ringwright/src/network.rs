@@ -1,4 +1,5 @@
-//! The transport of a corosync.conf.
+//! [`Network`], which is whichever transport a corosync.conf chooses. It forwards each call to [`Udp`] or [`Knet`], so that the daemon
+//! needs only one type of event loop.
 
 use std::io;
 use std::net::IpAddr;
@@ -23,7 +24,7 @@ pub enum Network {
 impl Network {
     /// Monitors this node's addresses, on tokio's current runtime: `watch` reports for an address whether it is on this machine.
     /// Returns a channel for [`Driver::start`](crate::Driver::start) that reports whether any of them is.
-    pub fn follow(
+    pub fn monitor_addresses(
         &mut self,
         watch: impl Fn(IpAddr) -> watch::Receiver<bool> + Send + Sync + 'static,
     ) -> watch::Receiver<bool> {
@@ -33,14 +34,15 @@ impl Network {
                 // Binding reports the missing address.
                 None => watch::channel(true).1,
             },
-            Self::Knet(knet) => knet.follow(watch),
+            Self::Knet(knet) => knet.monitor_addresses(watch),
         }
     }
 
-    /// Passes the transport of a changed corosync.conf to the node that has a clone of this one; the next
-    /// [`Node::reconfigure`](crate::Node::reconfigure) applies it. Returns the transport that replaces this one if that succeeds.
+    /// Hands the transport of a changed corosync.conf to the running node, which has a clone of `self`. The next
+    /// [`Node::reconfigure`](crate::Node::reconfigure) applies it. Returns the value that the caller should keep instead of `self` if that
+    /// call succeeds.
     ///
-    /// `udpu` and `udp` are configured by the node's configuration alone.
+    /// `udpu` and `udp` need no such step, because the node's configuration has all their settings.
     #[must_use]
     pub fn update(&self, changed: Self) -> Self {
         match (self, changed) {

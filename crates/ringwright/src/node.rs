@@ -1,4 +1,7 @@
-//! A handle to a running node.
+//! [`Node`], the handle through which a program talks to a running node.
+//!
+//! Each method sends a request to the node's event loop and waits for the answer. The methods for leaders, shards and peers are in the
+//! module `cluster`, and those for replicas in `replica`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,10 +37,10 @@ pub enum Refused {
     /// The process group's name is longer than 127 bytes.
     #[error("the group's name is longer than 127 bytes")]
     GroupName,
-    /// The new configuration lists this node without an address; nothing changed.
+    /// The new configuration lists the node with this id without an address; nothing changed.
     #[error("the configuration has no address for node {0}")]
     NoAddress(NodeId),
-    /// The node is from a [`Builder`], so its cluster agrees on its configuration: see [`Node::add_peer`].
+    /// This node was started by a [`Builder`], so the cluster agrees on its configuration. Use [`Node::add_peer`] instead.
     #[error("the cluster agrees on this node's configuration: use `add_peer` and `remove_peer`")]
     Built,
     /// A change of the resource configuration failed.
@@ -49,38 +52,53 @@ pub enum Refused {
     Ended(Ended),
 }
 
-/// A handle to a running node. Clones refer to the same node. It leaves cleanly when the last one is dropped, and so are all its sessions,
-/// replicas, leaderships, assignments and terms.
+/// A handle to a running node. Clones refer to the same node. The node leaves the cluster cleanly once all its handles have been dropped,
+/// including its sessions, replicas, leaderships, assignments and lease guards.
 ///
-/// Each async method is cancel safe: dropping its future never leaves the node in a state that no completed call could have left it in.
-/// A method that only asks something leaves nothing behind. The other methods say what they leave.
+/// Each async method is cancel safe: dropping its future never leaves the node in a state that a completed call couldn't have produced. A
+/// method that only reads has no effect at all. The other methods document what a dropped future leaves behind.
+///
+/// [`Node::builder`] has an example.
 #[derive(Clone, Debug)]
 pub struct Node {
+    /// This node's id.
     pub(crate) me: NodeId,
+    /// The node's clock.
     pub(crate) clock: Clock,
+    /// The channels to the event loop.
     pub(crate) outbox: Outbox,
+    /// Creates readers of the node's events.
     pub(crate) feed: Source,
+    /// The handle for leaders, shards and peers. A node from a corosync.conf creates it at the first such call.
     pub(crate) cluster: Arc<OnceCell<crate::ClusterHandle>>,
     /// Takes the requests about replicas, leaders and shards.
     pub(crate) coordination: mpsc::UnboundedSender<crate::CoordinationRequest>,
     /// Tells the node that the program still runs.
     pub(crate) heartbeat: crate::heartbeat::Heartbeat,
+    /// The `tracing` span in which the node logs.
     pub(crate) span: tracing::Span,
+    /// The directory for stored state, which is also the default directory for replicas.
     pub(crate) directory: Option<Arc<std::path::Path>>,
+    /// Becomes `Some` when the node has ended.
     pub(crate) ended: watch::Receiver<Option<Ended>>,
 }
 
 impl Node {
-    /// Configures a node of a program's own cluster. The id is 1 to 65535.
+    /// Returns a builder for the node with id `me` (1 to 65535) of a program's own cluster.
     ///
-    /// ```no_run
-    /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-    /// let peers = [(1, "10.0.0.1:7400"), (2, "10.0.0.2:7400"), (3, "10.0.0.3:7400")];
-    /// let key = ringwright::key_file("/etc/app/key")?;
-    /// let node = ringwright::Node::builder(1).peers(peers).key(key).store("/var/lib/app").start().await?;
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// // A cluster of one node. For more nodes, list them all, and start each with its own id.
+    /// let peers = [(1, "127.77.0.1:7400")];
+    /// let node = ringwright::Node::builder(1).peers(peers).key(b"use 32 random bytes instead").start().await?;
+    ///
     /// let mut chat = node.join("chat").await?;
     /// chat.send("hello").await?;
-    /// println!("{:?}", chat.recv().await?);
+    /// let joined = chat.recv().await?; // The first event is the membership that includes this process.
+    /// let message = chat.recv().await?;
+    /// assert!(matches!(message, ringwright::group::Event::Message { payload, .. } if payload == "hello"));
+    /// node.leave().await;
     /// # Ok(())
     /// # }
     /// ```
@@ -88,9 +106,9 @@ impl Node {
         Builder::new(me)
     }
 
-    /// Returns the contents of the datagrams with the members' addresses. Up to `room` of them may wait.
-    pub(crate) async fn listen(&self, room: usize) -> mpsc::Receiver<Bytes> {
-        let (listener, datagrams) = mpsc::channel(room);
+    /// Returns a channel with the address lists that other nodes' peer directories send. Up to `capacity` of them are queued.
+    pub(crate) async fn listen(&self, capacity: usize) -> mpsc::Receiver<Bytes> {
+        let (listener, datagrams) = mpsc::channel(capacity);
         // If the loop is gone, the channel is closed.
         let _ = self.outbox.control.send(Control::Listen(listener)).await;
         datagrams
@@ -115,15 +133,16 @@ impl Node {
             .await
     }
 
-    /// Sends datagrams past the ring. They may be lost.
+    /// Sends datagrams directly to other nodes, bypassing the ring. They may be lost.
     pub(crate) fn send_direct(&self, datagrams: Vec<(NodeId, Bytes)>) {
         if !datagrams.is_empty() {
             let _ = self.outbox.control.try_send(Control::Direct(datagrams));
         }
     }
 
-    /// Returns a handle for the directory's task, which mustn't keep the program's handle to the cluster alive.
-    pub(crate) fn apart(&self) -> Self {
+    /// Returns a handle for the peer directory's task. It lacks the handle to the cluster, because that task must not keep the cluster
+    /// alive.
+    pub(crate) fn without_cluster(&self) -> Self {
         Self {
             cluster: Arc::default(),
             ..self.clone()
@@ -136,7 +155,7 @@ impl Node {
         self.me
     }
 
-    /// Returns the current node time.
+    /// Returns the current time on the node's clock, which is the clock of all instants in its events.
     #[must_use]
     pub fn now(&self) -> Instant {
         self.clock.now()
@@ -217,9 +236,10 @@ impl Node {
         self.feed.events(pick)
     }
 
-    /// Runs a closure on the node, between two inputs, and returns its result.
+    /// Runs a closure on the sans-IO node, between two of its inputs, and returns the closure's result.
     ///
     /// # Errors
+    ///
     /// [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node has ended.
     pub async fn query<T: Send + 'static>(
         &self,
@@ -278,16 +298,18 @@ impl Node {
         self.call(Input::Reload).await
     }
 
-    /// Declares whether programs follow the membership through this node that fence a lost node or give it up for good, as Pacemaker
-    /// does. Meanwhile all members wait as long as corosync before they exclude a silent one. The members learn of this before any
-    /// message that is sent here afterwards.
+    /// Pass `true` while a local client, such as Pacemaker, dlm or sbd, fences the nodes that leave the membership. The whole ring then
+    /// uses corosync's timeouts (`token` + `consensus`) instead of fast failure detection, so that a short pause gets no node fenced.
+    /// Default: `false`.
     ///
-    /// If the future is dropped, the call takes effect completely or not at all.
+    /// The other members learn of the change before any message that this node sends afterwards. If the future is dropped, the call takes
+    /// effect completely or not at all.
     ///
     /// # Errors
+    ///
     /// [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node has ended.
-    pub async fn set_followed(&self, is_followed: bool) -> Result<(), Refused> {
-        self.call(Input::Followed(is_followed)).await
+    pub async fn set_conservative_timeouts(&self, is_needed: bool) -> Result<(), Refused> {
+        self.call(Input::ConservativeTimeouts(is_needed)).await
     }
 
     /// Makes a member of the ring exit at once, as `corosync-cfgtool -k` does. The reason goes to its log.
@@ -300,13 +322,15 @@ impl Node {
         self.call(Input::Kill { node, reason }).await
     }
 
-    /// Applies a new configuration to the running node: nodes, timers, the version and votes. The socket stays open. Settings
-    /// that are fixed at startup must not change, or the call is refused and nothing changes; see [`Input::Reconfigure`].
+    /// Applies a new configuration to the running node: nodes, timers, the version and votes. The socket stays open. Settings that are
+    /// fixed at startup must not change; see [`Input::Reconfigure`].
     ///
     /// If the future is dropped, the call takes effect completely or not at all.
     ///
     /// # Errors
-    /// Also if a new node has no address, or this one is from a [`Builder`].
+    ///
+    /// [`Refused::Rejected`] if a fixed setting differs, [`Refused::NoAddress`] if a new node has no address, and [`Refused::Built`] if
+    /// this node was started by a [`Builder`]. Nothing changes then.
     pub async fn reconfigure(&self, config: Config) -> Result<(), Refused> {
         if self.is_built() {
             return Err(Refused::Built);
@@ -314,12 +338,14 @@ impl Node {
         self.set_config(config).await
     }
 
+    /// Applies a new configuration, even to a node that was started by a [`Builder`].
     pub(crate) async fn set_config(&self, config: Config) -> Result<(), Refused> {
         let (reply, answer) = oneshot::channel();
         let control = Control::Reconfigure(Box::new(config), reply);
         self.request(control, answer).await?
     }
 
+    /// Feeds an input to the node, and returns whether the node accepted it.
     async fn call(&self, call: Input) -> Result<(), Refused> {
         let (reply, answer) = oneshot::channel();
         match self.request(Control::Call(call, reply), answer).await? {
@@ -337,10 +363,11 @@ impl Node {
         self.request(Control::Counters(reply), answer).await
     }
 
-    /// Returns the state of every link to every other node, ascending; none without knet, or while none of the node's addresses is on
-    /// this machine.
+    /// Returns the state of every link to every other node, ordered by node and link. The list is empty without knet, and while none of the
+    /// node's addresses is on this machine.
     ///
     /// # Errors
+    ///
     /// [`Refused::Ended`] if the node has ended.
     pub async fn links(&self) -> Result<Vec<LinkStatus>, Refused> {
         let knet = self.statistics().await?.knet;
@@ -373,10 +400,13 @@ impl Node {
         .await
     }
 
-    /// Leaves the cluster cleanly and waits for the end: pending messages are sent first, and the other nodes form their next
-    /// ring at once. This node's terms end at once, so stop their work first; other nodes take over without waiting for a lease.
+    /// Leaves the cluster cleanly, and waits until the node has ended. Pending messages are sent first, and the other nodes form their next
+    /// ring at once.
     ///
-    /// If the future is dropped, the node either leaves completely, or stays as it was.
+    /// This node's leaderships and shards end at once, and other nodes take over without waiting for a lease. So stop the work that depends
+    /// on them first.
+    ///
+    /// If the future is dropped, the node either leaves completely or stays as it was.
     pub async fn leave(&self) -> Ended {
         // If the loop is gone, the node has already ended.
         let _ = self.outbox.control.send(Control::Leave).await;
@@ -392,6 +422,7 @@ impl Node {
         }
     }
 
+    /// Sends a control request to the event loop, and waits for the answer.
     pub(crate) async fn request<T>(
         &self,
         control: Control,

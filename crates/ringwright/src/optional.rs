@@ -32,7 +32,7 @@ pub(crate) trait ResourceRunner: Send {
     fn handle_output(&mut self, clock: Clock, log: &mut Log, feed: &Feed, output: manager::Output);
 }
 
-/// Records all that happens to a node. The feature `journal` implements it.
+/// Records every input of a node, so that its run can be replayed. The feature `journal` implements it.
 pub(crate) trait Recorder: Send {
     /// Records the node's start.
     fn start(&mut self, now: Instant, config: &Config, stable: Stable, seed: u64);
@@ -50,7 +50,7 @@ pub(crate) trait Recorder: Send {
     fn output(&mut self, output: &Output);
 
     /// Called when all outputs of the node have been handled.
-    fn settle(&mut self, node: Option<&Node>, counters: Counters);
+    fn end_turn(&mut self, node: Option<&Node>, counters: Counters);
 
     /// Returns true if the recording has ended because of an error.
     fn is_dead(&self) -> bool;

@@ -1,20 +1,26 @@
-//! Files that only this process's user and root can have created, whoever else can write to the directory.
+//! Creates and opens files safely in a directory that other users may be able to write to.
+//!
+//! The functions here refuse files and directories that belong to anyone but root or this process's user, and don't follow symbolic links.
+//! The node's stores and the daemon use them for all state.
 
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
-/// Mode of files: a configuration contains the passwords of fence devices.
+/// The mode of files. Only the owner may read them, because a configuration contains the passwords of fence devices.
 const FILE_MODE: u32 = 0o600;
+/// The mode of new directories.
 const DIRECTORY_MODE: u32 = 0o750;
+/// The sticky bit of a directory's mode.
 const STICKY: u32 = 0o1000;
 
-/// Creates a directory with mode 0750 if it does not exist, and refuses one in which another user could replace files.
+/// Creates a directory with mode 0750 if it does not exist, and refuses a directory in which another user could replace files.
 ///
 /// # Errors
-/// Fails if the directory cannot be created, belongs to a user other than root and this process's, or is writable by others. Sticky
-/// directorys such as `/tmp` are accepted.
+///
+/// Fails if the directory cannot be created, belongs to a user other than root and this process's user, or is writable by others. Sticky
+/// directories such as `/tmp` are accepted.
 pub fn open_directory(directory: &Path) -> io::Result<()> {
     let open = || {
         let mut builder = DirBuilder::new();
@@ -22,10 +28,10 @@ pub fn open_directory(directory: &Path) -> io::Result<()> {
             .recursive(true)
             .mode(DIRECTORY_MODE)
             .create(directory)?;
-        // A user who can replace the link can replace the directory.
+        // The path may be a symbolic link. Its owner is checked too, because that user could point it elsewhere.
         for found in [fs::symlink_metadata(directory)?, fs::metadata(directory)?] {
             if !is_trusted(&found) {
-                return Err(foreign(&found));
+                return Err(wrong_owner(&found));
             }
         }
         if is_open_to_others(&fs::metadata(directory)?) {
@@ -41,7 +47,7 @@ pub fn open_directory(directory: &Path) -> io::Result<()> {
 /// Returns the effective user and group of this process.
 #[cfg(target_os = "linux")]
 #[expect(clippy::unnecessary_wraps, reason = "other systems return `None`")]
-fn process() -> Option<(u32, u32)> {
+fn effective_ids() -> Option<(u32, u32)> {
     use nix::unistd::{getegid, geteuid};
     Some((geteuid().as_raw(), getegid().as_raw()))
 }
@@ -53,19 +59,21 @@ fn process() -> Option<(u32, u32)> {
 
 /// Returns true if the owner is root or this process's user.
 fn is_trusted(found: &Metadata) -> bool {
-    found.uid() == 0 || process().is_none_or(|(user, _)| user == found.uid())
+    found.uid() == 0 || effective_ids().is_none_or(|(user, _)| user == found.uid())
 }
 
+/// Returns true if other users could replace the files in this directory.
 fn is_open_to_others(directory: &Metadata) -> bool {
     let mode = directory.mode();
     let own_group =
-        directory.gid() == 0 || process().is_none_or(|(_, group)| group == directory.gid());
+        directory.gid() == 0 || effective_ids().is_none_or(|(_, group)| group == directory.gid());
     let open = mode & 0o002 != 0 || mode & 0o020 != 0 && !own_group;
     // In a sticky directory such as /tmp, users cannot replace each other's files.
     open && mode & STICKY == 0
 }
 
-fn foreign(found: &Metadata) -> io::Error {
+/// Returns the error for a file that belongs to another user.
+fn wrong_owner(found: &Metadata) -> io::Error {
     let why = format!(
         "it belongs to user {}, not to this process's user",
         found.uid()
@@ -99,7 +107,7 @@ pub(crate) fn open_file(path: &Path) -> io::Result<Option<File>> {
         return Err(io::Error::other("not a regular file"));
     }
     if !is_trusted(&named) {
-        return Err(foreign(&named));
+        return Err(wrong_owner(&named));
     }
     let mut options = OpenOptions::new();
     let options = options.read(true);
@@ -108,6 +116,7 @@ pub(crate) fn open_file(path: &Path) -> io::Result<Option<File>> {
         Err(_) => options.open(path)?,
     };
     let opened = file.metadata()?;
+    // Someone may have replaced the file by a link between the check above and the opening.
     if (opened.dev(), opened.ino()) != (named.dev(), named.ino()) {
         return Err(io::Error::other(
             "the file was replaced while it was being opened",
@@ -161,6 +170,7 @@ pub(crate) fn replace(directory: &Path, path: &Path, content: &[u8]) -> io::Resu
     })
 }
 
+/// Treats "not found" as success.
 pub(crate) fn ignore_missing(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -168,6 +178,7 @@ pub(crate) fn ignore_missing(result: io::Result<()>) -> io::Result<()> {
     }
 }
 
+/// Returns the same error with the path in front of its message.
 pub(crate) fn with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

@@ -1,4 +1,5 @@
-//! Summarizes repeated log lines.
+//! Rate limiting for log lines. After the first few lines of one kind, further lines are counted and later reported in one summary. The
+//! module `log` uses it.
 
 use std::time::Duration;
 
@@ -11,8 +12,11 @@ const INTERVALS: (Duration, Duration) = (Duration::from_secs(10), Duration::from
 /// The logged and suppressed lines of one kind.
 #[derive(Debug)]
 struct Kind<L> {
+    /// When the current interval began.
     since: Instant,
+    /// The length of the current interval, after which a summary is due.
     interval: Duration,
+    /// How many lines of this kind were logged in full.
     written: u32,
     /// Number of suppressed lines, and the last of them.
     suppressed: Option<(u64, L)>,
@@ -31,21 +35,30 @@ impl<L> Default for Repeats<L> {
 /// Summary of suppressed lines.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Summary<L> {
+    /// How many lines were suppressed.
     pub(crate) count: u64,
+    /// The time in which they occurred.
     pub(crate) time: Duration,
+    /// The last suppressed line.
     pub(crate) last: L,
 }
 
 impl<L> Repeats<L> {
-    /// Returns the line if it should be logged, that is, if it is among the first `free` of its kind.
-    pub(crate) fn take(&mut self, now: Instant, kind: String, free: u32, line: L) -> Option<L> {
+    /// Returns the line if it is among the first `full_lines` of its kind, and should be logged. Otherwise counts it and returns `None`.
+    pub(crate) fn take(
+        &mut self,
+        now: Instant,
+        kind: String,
+        full_lines: u32,
+        line: L,
+    ) -> Option<L> {
         let kind = self.0.entry(kind).or_insert(Kind {
             since: now,
             interval: INTERVALS.0,
             written: 0,
             suppressed: None,
         });
-        if kind.written < free {
+        if kind.written < full_lines {
             kind.written += 1;
             return Some(line);
         }
@@ -73,7 +86,7 @@ impl<L> Repeats<L> {
         summaries
     }
 
-    /// Returns the remaining summaries at the end.
+    /// Returns the summaries of all suppressed lines, whether or not they are due. Call this when the node ends.
     pub(crate) fn rest(&mut self, now: Instant) -> Vec<Summary<L>> {
         let kinds = std::mem::take(&mut self.0).into_iter();
         let rest = kinds.filter_map(|(_, kind)| {

@@ -1,4 +1,4 @@
-//! Requests from handles to the loop.
+//! The requests that the program's handles send to the event loop, and the bounded channels that carry them.
 
 use std::sync::Arc;
 
@@ -16,8 +16,9 @@ use crate::{Counters, Refused, Statistics};
 /// by then, so a short queue would waste visits on few small messages.
 pub(crate) const REQUESTS_MAX: usize = 512;
 
-/// Payloads above this length also need one of [`LONG_MAX`] permits, so that the queue holds 48 MiB at most.
-pub(crate) const LONG: usize = 32 << 10;
+/// A payload above this length in bytes also needs one of [`LONG_MAX`] permits, so that the queue never holds more than 48 MiB.
+pub(crate) const LONG_PAYLOAD: usize = 32 << 10;
+/// How many long payloads may be queued at once.
 const LONG_MAX: usize = 32;
 
 /// Maximum number of control requests queued for the loop.
@@ -33,7 +34,8 @@ pub(crate) type Until = Box<dyn FnMut(&Node) -> bool + Send>;
 #[cfg(feature = "resources")]
 pub(crate) type ChangeReply = oneshot::Sender<Option<Result<CibVersion, ChangeError>>>;
 
-/// Control requests, answered at once; changes are answered once stored everywhere.
+/// A control request to the event loop. Most are answered at once; a change of the resource configuration is answered once all members have
+/// stored it.
 pub(crate) enum Control {
     /// Runs a closure on the node; `None` before it has started.
     Query(Query),
@@ -50,30 +52,35 @@ pub(crate) enum Control {
     Counters(oneshot::Sender<Counters>),
     /// Returns what the loop and the socket have measured.
     Statistics(oneshot::Sender<Statistics>),
-    /// Sends datagrams with the members' addresses, past the ring. They may be lost.
+    /// Sends a peer directory's address lists directly to other nodes, bypassing the ring. They may be lost.
     Direct(Vec<(NodeId, Bytes)>),
-    /// Passes the contents of the datagrams with addresses that arrive to this listener.
+    /// Registers the channel that receives the address lists from other nodes.
     Listen(mpsc::Sender<Bytes>),
     /// Leaves the cluster cleanly.
     Leave,
 }
 
-/// Requests from sessions, handled in order; they wait while the node has no room.
+/// A request from a group session. These requests are handled in order, and wait while the node's send queue is full.
 #[derive(Debug)]
 pub(crate) enum SessionRequest {
     /// Joins a group; answered when the node has accepted it.
     Join {
+        /// The process and the group that it joins.
         member: Member,
+        /// The queue through which the session will receive its events.
         mailbox: Mailbox,
+        /// Receives the node's answer.
         reply: oneshot::Sender<Result<(), Rejected>>,
     },
-    /// Leaves the group.
+    /// Leaves the group. With `died`, the other members are told that the process died instead of leaving.
     Leave { member: Member, died: bool },
     /// Sends to the group.
     Multicast {
+        /// The sending process and its group.
         member: Member,
+        /// The message.
         payload: Payload,
-        /// Makes room for another long payload when dropped.
+        /// For a long payload, the permit that is released when this request has been handled.
         permit: Option<OwnedSemaphorePermit>,
     },
 }
@@ -81,7 +88,9 @@ pub(crate) enum SessionRequest {
 /// A message of a session, or a part of one.
 #[derive(Clone, Debug)]
 pub(crate) enum Payload {
+    /// A complete message.
     Whole(Bytes),
+    /// One part of a message that the program sends in parts.
     Part(Part),
 }
 
@@ -96,21 +105,28 @@ impl Payload {
 
 /// The loop's ends of the channels.
 pub(crate) struct Inbox {
+    /// Control requests.
     pub(crate) control: mpsc::Receiver<Control>,
+    /// Requests from group sessions.
     pub(crate) requests: mpsc::Receiver<SessionRequest>,
-    /// Sessions dropped by their owners; at most as many as there are sessions.
+    /// Sessions that the program has dropped. The channel is unbounded, but never holds more entries than there are sessions.
     pub(crate) dropped: mpsc::UnboundedReceiver<Dropped>,
 }
 
 /// The handles' ends of the channels.
 #[derive(Clone, Debug)]
 pub(crate) struct Outbox {
+    /// Control requests.
     pub(crate) control: mpsc::Sender<Control>,
+    /// Requests from group sessions.
     pub(crate) requests: mpsc::Sender<SessionRequest>,
+    /// The permits for long payloads.
     pub(crate) long: Arc<Semaphore>,
+    /// Sessions that the program has dropped.
     pub(crate) dropped: mpsc::UnboundedSender<Dropped>,
 }
 
+/// Creates the channels between the handles and the event loop.
 pub(crate) fn channels() -> (Outbox, Inbox) {
     let (control, control_of_loop) = mpsc::channel(CONTROLS_MAX);
     let (requests, requests_of_loop) = mpsc::channel(REQUESTS_MAX);

@@ -1,4 +1,5 @@
-//! A cluster's secret, and a file that keeps it.
+//! The secret that a [`Builder`](crate::Builder) is given: how the links' key is derived from it, and [`key_file`], which keeps it in a
+//! file.
 
 use std::fmt;
 use std::fs::{self, File};
@@ -13,11 +14,12 @@ use crate::error::Refusal;
 use crate::host;
 use crate::private_files::with_path;
 
-/// The shortest secret, and the length of a new one, in bytes.
+/// The shortest accepted secret, in bytes.
 const LEN_MIN: usize = 16;
+/// The length of a newly generated secret, in bytes.
 const LEN_NEW: usize = 32;
 
-/// It is wiped when dropped, and never printed.
+/// A cluster's secret. It is erased from memory when dropped, and never printed.
 #[derive(Clone)]
 pub(crate) struct Secret(Zeroizing<Vec<u8>>);
 
@@ -32,7 +34,7 @@ impl Secret {
         Self(Zeroizing::new(bytes.to_vec()))
     }
 
-    /// Returns the credentials of the cluster with this name.
+    /// Derives the links' credentials from the secret and the cluster's name.
     pub(crate) fn credentials(&self, name: &str) -> Result<Credentials, Refusal> {
         if self.0.len() < LEN_MIN {
             return Err(Refusal::KeyTooShort(self.0.len()));
@@ -45,7 +47,7 @@ impl Secret {
     }
 }
 
-/// Returns credentials that hide nothing, and only tell the clusters with other names apart.
+/// Returns the credentials for a cluster without a secret. They protect nothing, and only keep clusters with different names apart.
 pub(crate) fn public_credentials(name: &str) -> Credentials {
     Credentials {
         suite: Suite::new(Cipher::None, Hash::Sha256).expect("a hash needs no cipher"),
@@ -53,11 +55,14 @@ pub(crate) fn public_credentials(name: &str) -> Credentials {
     }
 }
 
-/// Returns the content of a file, for [`Builder::key`](crate::Builder::key). If there is none, it is created with 32 random bytes, which
-/// only this user can read. Copy it to the other machines before their first start.
+/// Returns the secret in a file, for [`Builder::key`](crate::Builder::key).
+///
+/// If the file doesn't exist, it is created with 32 random bytes, readable only by this user. Copy it to the other machines before their
+/// first start.
 ///
 /// # Errors
-/// If the file can't be read or created.
+///
+/// Fails if the file can't be read or created.
 pub fn key_file(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     let path = path.as_ref();
     let read = match fs::read(path) {
@@ -69,7 +74,8 @@ pub fn key_file(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     read.map_err(|error| with_path(path, &error))
 }
 
-/// Several processes may do this at once: all get the first one's secret, and none sees a part of it.
+/// Creates a file with a random secret. Several processes may do this at once: all of them get the secret of the first process, and none
+/// sees a partly written file.
 fn create(path: &Path) -> io::Result<()> {
     let mut secret = Zeroizing::new([0; LEN_NEW]);
     File::open("/dev/urandom")?.read_exact(&mut *secret)?;
@@ -80,6 +86,7 @@ fn create(path: &Path) -> io::Result<()> {
         .mode(0o600)
         .open(&draft)?;
     let written = file.write_all(&*secret).and_then(|()| file.sync_all());
+    // Unlike a rename, a hard link fails if another process has created the file meanwhile.
     let linked = written.and_then(|()| fs::hard_link(&draft, path));
     fs::remove_file(&draft)?;
     linked.or_else(|error| {

@@ -1,4 +1,7 @@
-//! A local process in a process group.
+//! The program's handle for a process group (corosync's CPG): [`GroupSession`] receives the group's messages and membership changes, and
+//! [`GroupSender`] sends.
+//!
+//! The event loop's side of each session is in the module `sessions`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,7 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::task::coop::consume_budget;
 
 use crate::Node;
-use crate::request::{LONG, Payload, SessionRequest};
+use crate::request::{LONG_PAYLOAD, Payload, SessionRequest};
 use crate::sessions::{Delivery, Dropped, Member, SessionEnded, Shared};
 
 /// Why a message was not sent.
@@ -31,8 +34,11 @@ pub enum SendError {
 /// The sending half of a session; clones send to the same group as the same process.
 #[derive(Clone, Debug)]
 pub struct GroupSender {
+    /// The node, which keeps running while this handle exists.
     node: Node,
+    /// The process and its group.
     member: Member,
+    /// The state shared with the event loop, which says whether the session has ended.
     shared: Arc<Shared>,
 }
 
@@ -45,8 +51,12 @@ impl GroupSender {
     /// Once [`GroupSession::recv`] returns the message, every member that stays in a ring with this node delivers it at the same position
     /// in the order. That isn't a guarantee for all nodes: if the network is partitioned at that moment, only one side may ever receive
     /// it. Before relying on it, wait for the next membership or for answers from a quorum.
+    ///
+    /// # Errors
+    ///
+    /// [`SendError::TooLong`] if the message is longer than [`PAYLOAD_MAX`]; [`SendError::Ended`] if the session has ended.
     pub async fn send(&self, payload: impl Into<Bytes>) -> Result<(), SendError> {
-        // Lets other tasks run now and then, as waiting for the channel would.
+        // Yield to other tasks now and then, because the fast path below never waits.
         consume_budget().await;
         match self.try_send(Payload::Whole(payload.into()))? {
             None => Ok(()),
@@ -55,8 +65,12 @@ impl GroupSender {
         }
     }
 
-    /// Sends a part of a message; sessions get those of up to 16 MiB. The other parts must follow without other messages of this process
-    /// in between.
+    /// Sends one part of a long message. Sessions receive reassembled messages of up to 16 MiB. The remaining parts must follow without
+    /// another message of this process in between.
+    ///
+    /// # Errors
+    ///
+    /// As [`GroupSender::send`].
     pub async fn send_part(&self, part: Part) -> Result<(), SendError> {
         consume_budget().await;
         match self.try_send(Payload::Part(part))? {
@@ -65,7 +79,7 @@ impl GroupSender {
         }
     }
 
-    /// Returns the payload if it has to wait.
+    /// Queues the payload if that is possible without waiting. Otherwise returns the payload.
     #[inline]
     fn try_send(&self, payload: Payload) -> Result<Option<Payload>, SendError> {
         if payload.len() > PAYLOAD_MAX {
@@ -74,17 +88,17 @@ impl GroupSender {
         if let Some(ended) = self.shared.ended.get() {
             return Err(SendError::Ended(ended.clone()));
         }
-        if payload.len() <= LONG
-            && let Ok(room) = self.node.outbox.requests.try_reserve()
+        if payload.len() <= LONG_PAYLOAD
+            && let Ok(slot) = self.node.outbox.requests.try_reserve()
         {
-            room.send(self.multicast(payload, None));
+            slot.send(self.multicast(payload, None));
             return Ok(None);
         }
         Ok(Some(payload))
     }
 
     async fn wait_and_send(&self, payload: Payload) -> Result<(), SendError> {
-        let permit = if payload.len() > LONG {
+        let permit = if payload.len() > LONG_PAYLOAD {
             let long = Arc::clone(&self.node.outbox.long);
             // The semaphore is never closed.
             long.acquire_owned().await.ok()
@@ -112,15 +126,18 @@ impl GroupSender {
     }
 }
 
-/// A local process in a group: sends messages to it, and receives its events in the same order as every other member.
+/// A local process in a group. It sends messages to the group, and receives the group's events in the same order as every other member.
 ///
-/// Dropping it leaves the group. The node keeps running as long as there is a session.
+/// Dropping it leaves the group. The node keeps running as long as there is a session. [`Node::builder`] has an example.
 #[derive(Debug)]
 pub struct GroupSession {
+    /// The sending half.
     sender: GroupSender,
+    /// The batches of events from the event loop.
     deliveries: mpsc::UnboundedReceiver<Delivery>,
-    /// The rest of the last delivery.
+    /// The events of the last batch that haven't been returned yet.
     events: VecDeque<Event>,
+    /// This process's id in the group.
     process: Process,
 }
 
@@ -164,11 +181,19 @@ impl GroupSession {
     }
 
     /// Sends a message to the group: see [`GroupSender::send`].
+    ///
+    /// # Errors
+    ///
+    /// As [`GroupSender::send`].
     pub async fn send(&self, payload: impl Into<Bytes>) -> Result<(), SendError> {
         self.sender.send(payload).await
     }
 
     /// Receives the next event. The first is the membership that includes this process. Cancel safe.
+    ///
+    /// # Errors
+    ///
+    /// Fails once the session has ended and all its events have been received. The error says why it ended.
     pub async fn recv(&mut self) -> Result<Event, SessionEnded> {
         loop {
             if let Some(event) = self.events.pop_front() {
@@ -196,6 +221,10 @@ impl GroupSession {
     }
 
     /// Leaves the group. Events continue until [`SessionEnded::Left`]; the last one is the membership without this process.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the node has ended.
     pub async fn leave(&self) -> Result<(), SessionEnded> {
         let member = self.sender.member.clone();
         let request = SessionRequest::Leave {

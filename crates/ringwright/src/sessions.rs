@@ -1,4 +1,7 @@
-//! Delivers group events to local sessions.
+//! The event loop's side of group sessions: delivers each group event to the local sessions in that group.
+//!
+//! Each session has a bounded queue. A session that doesn't read its events is removed from its group, so that it can't stall the ring or
+//! exhaust the memory.
 
 use std::iter::repeat_n;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -39,20 +42,25 @@ pub enum SessionEnded {
 /// A local process in a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Member {
+    /// The group's name.
     pub(crate) group: GroupName,
+    /// The process id within this node.
     pub(crate) pid: u32,
 }
 
-/// A session dropped by its owner. `shared` distinguishes it from a later session of the same process.
+/// The notice that the program has dropped a session.
 #[derive(Debug)]
 pub(crate) struct Dropped {
+    /// The session's process and group.
     pub(crate) member: Member,
+    /// The session's shared state. Its address distinguishes the session from a later session of the same process.
     pub(crate) shared: Arc<Shared>,
 }
 
-/// Events that a session receives at once.
+/// A batch of events for a session.
 #[derive(Debug, Default)]
 pub(crate) struct Delivery {
+    /// The events, in the order of delivery.
     pub(crate) events: Vec<Event>,
     /// Payload bytes of all events.
     pub(crate) bytes: usize,
@@ -61,15 +69,18 @@ pub(crate) struct Delivery {
 /// The loop's end of a session's queue.
 #[derive(Clone, Debug)]
 pub(crate) struct Mailbox {
+    /// The channel to the session.
     deliveries: mpsc::UnboundedSender<Delivery>,
+    /// The state shared with the session.
     shared: Arc<Shared>,
 }
 
 /// State shared by both ends of a queue.
 #[derive(Debug, Default)]
 pub(crate) struct Shared {
-    /// Events and payload bytes in the queue.
+    /// The number of events in the queue.
     pub(crate) events: AtomicUsize,
+    /// The number of payload bytes in the queue.
     pub(crate) bytes: AtomicUsize,
     /// Why no more events will come.
     pub(crate) ended: OnceLock<SessionEnded>,
@@ -79,7 +90,7 @@ pub(crate) struct Shared {
 
 /// Creates a bounded queue to a session.
 pub(crate) fn mailbox() -> (Mailbox, mpsc::UnboundedReceiver<Delivery>, Arc<Shared>) {
-    // `Session::push` limits what it holds.
+    // The channel itself is unbounded, because `Session::has_capacity` limits what is put into it.
     let (deliveries, receiver) = mpsc::unbounded_channel();
     let shared = Arc::<Shared>::default();
     let mailbox = Mailbox {
@@ -107,9 +118,12 @@ impl Mailbox {
     }
 }
 
+/// The event loop's state for one session.
 #[derive(Debug)]
 struct Session {
+    /// The session's process id.
     pid: u32,
+    /// The queue to the session.
     mailbox: Mailbox,
     /// True once the session's own join was delivered: it receives events from then on.
     joined: bool,
@@ -118,13 +132,14 @@ struct Session {
 }
 
 impl Session {
-    /// Returns true if the session has joined. One that was dropped by its owner has already sent a notification.
+    /// Returns true if the session has joined and still reads its events. A session that the program has dropped is removed when its
+    /// `Dropped` notice arrives.
     fn is_listening(&self) -> bool {
         self.joined && !self.mailbox.is_closed()
     }
 
-    /// Returns false if the session is too slow to take the event.
-    fn has_room(&self, event: &Event) -> bool {
+    /// Returns true if the session's queue can take the event without exceeding its limits.
+    fn has_capacity(&self, event: &Event) -> bool {
         let Shared { events, bytes, .. } = &*self.mailbox.shared;
         events.load(Ordering::Relaxed) + self.next.events.len() < SESSION_EVENTS_MAX
             && bytes.load(Ordering::Relaxed) + self.next.bytes + payload_len(event)
@@ -147,13 +162,13 @@ impl Session {
         let Shared { events, bytes, .. } = &*self.mailbox.shared;
         events.fetch_add(next.events.len(), Ordering::Relaxed);
         bytes.fetch_add(next.bytes, Ordering::Relaxed);
-        // A session dropped by its owner has already sent a notification.
+        // Sending fails if the program has dropped the session, whose `Dropped` notice is then on its way.
         let _ = self.mailbox.deliveries.send(next);
     }
 }
 
-/// Returns whether this process joins, and whether it leaves.
-fn event_names(event: &Event, own: Process) -> (bool, bool) {
+/// Returns whether the event reports that the process `own` has joined, and whether it reports that this process has left.
+fn joins_and_leaves(event: &Event, own: Process) -> (bool, bool) {
     match event {
         Event::Message { .. } => (false, false),
         Event::Membership { joined, left, .. } => {
@@ -167,7 +182,9 @@ fn event_names(event: &Event, own: Process) -> (bool, bool) {
 /// The local sessions.
 #[derive(Debug)]
 pub(crate) struct Sessions {
+    /// This node's id.
     me: NodeId,
+    /// The sessions in each group.
     by_group: VecMap<GroupName, Vec<Session>>,
     /// True if a session has unsent events.
     unflushed: bool,
@@ -207,14 +224,14 @@ impl Sessions {
         Some(session)
     }
 
-    /// Adds an event to the next delivery of the sessions in its group; removes and returns those that are too slow.
+    /// Adds an event to the next batch of each session in its group. Removes and returns the sessions whose queue is full.
     pub(crate) fn deliver(&mut self, event: Event) -> Vec<Member> {
         let (Event::Message { group, .. } | Event::Membership { group, .. }) = &event;
-        // The usual case needs no copies.
+        // In the usual case, a message for a single session, the event needn't be copied.
         if matches!(event, Event::Message { .. })
             && let Some([session]) = self.by_group.get_mut(group).map(Vec::as_mut_slice)
             && session.is_listening()
-            && session.has_room(&event)
+            && session.has_capacity(&event)
         {
             session.push(event);
             self.unflushed = true;
@@ -230,7 +247,7 @@ impl Sessions {
         let events = repeat_n(event, sessions.len());
         for (session, event) in sessions.iter_mut().zip(events) {
             let (node, pid) = (self.me, session.pid);
-            let (joins, leaves) = event_names(&event, Process { node, pid });
+            let (joins, leaves) = joins_and_leaves(&event, Process { node, pid });
             session.joined |= joins;
             if !session.is_listening() {
                 continue;
@@ -240,7 +257,7 @@ impl Sessions {
                 group: group.clone(),
                 pid,
             };
-            if !session.has_room(&event) {
+            if !session.has_capacity(&event) {
                 unread.push(member());
                 continue;
             }
@@ -279,7 +296,7 @@ impl Sessions {
         }
     }
 
-    /// Removes a session dropped by its owner; returns true if it was there.
+    /// Removes a session that the program has dropped. Returns true if the session still existed.
     pub(crate) fn remove(&mut self, dropped: &Dropped) -> bool {
         let is_same = |session: &Session| Arc::ptr_eq(&session.mailbox.shared, &dropped.shared);
         self.take(&dropped.member, is_same).is_some()

@@ -1,4 +1,6 @@
-//! Interface to the network: how the loop sends and receives datagrams.
+//! The traits through which the event loop sends and receives datagrams: a [`Transport`] creates [`Socket`]s.
+//!
+//! [`Udp`](crate::Udp) and [`Knet`](crate::Knet) implement them. Implement them yourself to run a node over another network.
 
 use std::collections::VecDeque;
 use std::io;
@@ -24,10 +26,13 @@ pub trait Transport: Send + 'static {
 
     /// Opens the socket on this node's address.
     ///
-    /// On an error the loop retries, soon and then every second.
+    /// # Errors
+    ///
+    /// After an error, the loop tries again: soon at first, and then every second.
     fn bind(&mut self) -> impl Future<Output = io::Result<Self::Socket>> + Send;
 
-    /// Returns a node of this configuration for which it would have no address; the configuration is then refused. Default: none.
+    /// Returns a node of this configuration for which the transport has no address. The configuration is then refused. By default, this
+    /// returns `None`.
     fn lacks_address(&self, _config: &Config) -> Option<NodeId> {
         None
     }
@@ -37,14 +42,16 @@ pub trait Transport: Send + 'static {
     /// datagrams.
     fn reconfigure(&mut self, config: &Config, socket: Option<&mut Self::Socket>);
 
-    /// Takes a step to a new key, if the configuration has one: 0 after a [`reconfigure`](Self::reconfigure), then each returned step once
-    /// it was announced to all members. Returns the next step. Only knet has a key; by default, this does nothing.
+    /// Takes one step of the change to a new key, if the configuration has a new key, and returns the number of the next step.
+    ///
+    /// The loop calls this with step 0 after each [`reconfigure`](Self::reconfigure), and with each returned step once that step has been
+    /// announced to all members. Only knet has a key, so by default this does nothing.
     fn rekey(&mut self, _step: u32, _socket: Option<&mut Self::Socket>) -> Option<u32> {
         None
     }
 
-    /// Returns true if the node must run on the runtime that starts it, and not on a thread of its own. That is for a test's transport,
-    /// which lives in that runtime or follows its paused clock. Whatever blocks the runtime then stalls the ring. Default: false.
+    /// Returns true if the node must run on the runtime that starts it, and not on a thread of its own. This is meant for a test's
+    /// transport that lives in that runtime or follows its paused clock. Whatever blocks the runtime then stalls the ring. Default: false.
     fn needs_callers_runtime(&self) -> bool {
         false
     }

@@ -1,4 +1,5 @@
-//! Measurements of the loop and its sockets, in addition to the node's own counters.
+//! What the event loop and its sockets measure, in addition to the counters of the sans-IO node. The daemon reads it with
+//! [`Node::statistics`](crate::Node::statistics), and shows it as corosync's statistics and as metrics.
 
 use std::time::Duration;
 
@@ -12,13 +13,13 @@ pub struct Statistics {
     pub since_token: Option<Duration>,
     /// Number of consecutive batches of datagrams that couldn't all be sent.
     pub failed_sends: u32,
-    /// `None` without knet, or while none of the node's addresses is on this machine.
+    /// The state and the counters of the knet links. It is `None` without knet, and while none of the node's addresses is on this machine.
     pub knet: Option<KnetStatistics>,
 }
 
 /// Measurements of the transport `knet`, since its sockets were bound.
 ///
-/// The times are samples. Each covers all work on a packet, of which the named part is the largest.
+/// The times are taken from a sample of the packets. Each time covers all work on a packet, most of which is the named operation.
 #[derive(Clone, Debug, Default)]
 pub struct KnetStatistics {
     /// The state of every link to every other node, ascending.
@@ -36,11 +37,13 @@ pub struct KnetStatistics {
 /// A summary of measured times.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Times {
-    /// The shortest; `None` without samples.
+    /// The shortest time; `None` without samples.
     pub min: Option<Duration>,
-    /// The longest.
+    /// The longest time.
     pub max: Duration,
+    /// The sum of all samples.
     sum: Duration,
+    /// The number of samples.
     samples: u32,
 }
 
@@ -61,13 +64,13 @@ impl Times {
 }
 
 impl KnetStatistics {
-    /// Notes the time of an input, by the work that the protocol's counters show for it.
+    /// Records how long knet took for one input. The change of its counters shows which operation the time belongs to.
     pub(crate) fn add(&mut self, time: Duration, before: &Stats, after: &Stats) {
         let encrypted = u32::try_from(after.encrypted - before.encrypted).unwrap_or(u32::MAX);
         if after.compressed > before.compressed {
             self.decompression.add(time);
         } else if after.decrypted > before.decrypted {
-            // A ping also causes the encryption of its pong.
+            // A ping is left out, because its time includes the encryption of the pong.
             if encrypted == 0 {
                 self.decryption.add(time);
             }

@@ -1,7 +1,10 @@
-//! State that survives a restart.
+//! The [`Store`] trait, through which a node keeps the little state that must survive a restart: its ring sequence number, its expected
+//! votes, and the resource configuration.
+//!
+//! [`FileStore`] uses corosync's own files, and [`MemoryStore`] is for tests and for nodes without a disk.
 
 #[cfg(feature = "resources")]
-mod base;
+mod config;
 mod file;
 mod memory;
 mod number;
@@ -25,7 +28,11 @@ pub(crate) const STORE_PAUSES: (Duration, Duration) =
 
 /// Keeps a node's [`Stable`] state.
 pub trait Store: Send + 'static {
-    /// Returns the last saved state; the default on the first start.
+    /// Returns the last saved state, or the default on the first start.
+    ///
+    /// # Errors
+    ///
+    /// An error means that the state exists but can't be read. The node then doesn't start.
     fn load(&mut self) -> io::Result<Stable>;
 
     /// Makes `stable` durable: after a crash at any point, [`Store::load`] returns either it or the previous state.
@@ -39,28 +46,32 @@ pub trait Store: Send + 'static {
         None
     }
 
-    /// Returns the last saved resource configuration; `None` on the first start, or if no saved one is readable.
+    /// Returns the last saved resource configuration; `None` on the first start, or if no saved configuration is readable.
+    ///
+    /// # Errors
+    ///
+    /// After an error, the node doesn't start.
     #[cfg(feature = "resources")]
-    fn load_base(&mut self) -> io::Result<Option<StoredCib>> {
+    fn load_config(&mut self) -> io::Result<Option<StoredCib>> {
         Ok(None)
     }
 
-    /// Makes the resource configuration durable: after a crash at any point, [`Store::load_base`] returns either it or the
-    /// previous one.
+    /// Makes the resource configuration durable: after a crash at any point, [`Store::load_config`] returns either this configuration or
+    /// the previous one.
     ///
-    /// The node keeps running meanwhile. Configurations are saved one at a time, and saving is retried after an error. A change
-    /// is only acknowledged once it is saved.
+    /// The node keeps running meanwhile. Configurations are saved one at a time, and saving is retried after an error. A change is only
+    /// acknowledged once it is saved.
     #[cfg(feature = "resources")]
-    fn save_base(
+    fn save_config(
         &mut self,
-        base: StoredCib,
+        config: StoredCib,
     ) -> impl Future<Output = io::Result<()>> + Send + 'static {
-        let _ = base;
+        let _ = config;
         std::future::ready(Ok(()))
     }
 }
 
-/// A node's store, shared by the two savers that run beside the event loop.
+/// A node's store, shared by the futures that save the ring's state and the resource configuration while the event loop runs.
 pub(crate) type SharedStore = Mutex<Box<dyn DynStore>>;
 
 /// The part of [`Store`] that a running node needs, as a trait object.
@@ -68,9 +79,9 @@ pub(crate) trait DynStore: Send {
     /// See [`Store::save`].
     fn save_stable(&mut self, stable: Stable) -> BoxFuture<'_, io::Result<()>>;
 
-    /// See [`Store::save_base`].
+    /// See [`Store::save_config`].
     #[cfg(feature = "resources")]
-    fn save_cib(&mut self, base: StoredCib) -> BoxFuture<'static, io::Result<()>>;
+    fn save_cib(&mut self, config: StoredCib) -> BoxFuture<'static, io::Result<()>>;
 }
 
 impl<S: Store> DynStore for S {
@@ -79,7 +90,7 @@ impl<S: Store> DynStore for S {
     }
 
     #[cfg(feature = "resources")]
-    fn save_cib(&mut self, base: StoredCib) -> BoxFuture<'static, io::Result<()>> {
-        Box::pin(self.save_base(base))
+    fn save_cib(&mut self, config: StoredCib) -> BoxFuture<'static, io::Result<()>> {
+        Box::pin(self.save_config(config))
     }
 }

@@ -1,13 +1,15 @@
-//! Implements corosync's UDP transports `udpu` and `udp`.
+//! corosync's unencrypted transports: `udpu`, which sends a copy of each datagram to every node, and `udp`, which uses multicast.
+//!
+//! [`Udp`] implements [`Transport`] for both. The submodules hold the socket code, some of which the transport `knet` uses too.
 
 pub(crate) mod coalesce;
 pub(crate) mod echo;
-mod knock;
 mod multicast;
 pub(crate) mod port;
 mod receiver;
 pub(crate) mod refusals;
 mod send_thread;
+mod tcp_probe;
 mod unicast;
 
 use std::io;
@@ -22,7 +24,7 @@ use unicast::Unicast;
 
 use crate::{Alarm, Batch, Counters, Socket, Transport, host};
 
-/// The nodes of a cluster, connected by UDP.
+/// The transport `udpu` or `udp`: the addresses of all nodes, and the port.
 #[derive(Clone, Debug)]
 pub struct Udp {
     /// This node; must be one of `nodes`.
@@ -48,7 +50,7 @@ pub struct MulticastGroup {
 }
 
 impl Udp {
-    /// Transport `udpu` on corosync's port, with `block_unlisted` enabled.
+    /// Creates the transport `udpu` on corosync's default port, with `block_unlisted` enabled.
     #[must_use]
     pub fn unicast(me: NodeId, nodes: Vec<(NodeId, IpAddr)>) -> Self {
         Self {
@@ -72,7 +74,7 @@ impl Udp {
 }
 
 impl Udp {
-    /// Returns the address in an entry, or else the one that the node has so far.
+    /// Returns a node's address from its entry in a new configuration, or its current address if the entry has none.
     fn address_of(&self, node: &ringwright_node::NodeEntry) -> Option<IpAddr> {
         let known = || {
             self.nodes
@@ -123,14 +125,20 @@ impl Transport for Udp {
 /// The socket of a [`Udp`] transport.
 #[derive(Debug)]
 pub struct UdpSocket {
+    /// The sockets that carry the ring's datagrams.
     kind: Kind,
+    /// Pings other hosts.
     echo: Echo,
+    /// The current addresses of all nodes.
     udp: Udp,
 }
 
+/// The sockets of one of the two transports.
 #[derive(Debug)]
 enum Kind {
+    /// The transport `udpu`.
     Unicast(Box<Unicast>),
+    /// The transport `udp`.
     Multicast(Box<Multicast>),
 }
 

@@ -50,7 +50,7 @@ fn start(test: u8, me: u8) -> (Node, Present) {
         .iter()
         .map(|(ip, sender)| (*ip, sender.subscribe()))
         .collect();
-    let address = knet.follow(move |ip| watched[&ip].clone());
+    let address = knet.monitor_addresses(move |ip| watched[&ip].clone());
     let config = Config::new(me.into(), 1..=3)
         .with_timing(timing)
         .with_net_mtu(65446);

@@ -13,7 +13,7 @@ use crate::common::loopback;
 /// Maximum duration of the test.
 const TIME_LIMIT: Duration = Duration::from_mins(1);
 
-struct Cluster {
+struct LeaderProcesses {
     peers: String,
     directory: tempfile::TempDir,
     running: [Option<(Child, Option<ChildStdin>)>; 3],
@@ -21,7 +21,7 @@ struct Cluster {
     lines: mpsc::UnboundedReceiver<(usize, String)>,
 }
 
-impl Cluster {
+impl LeaderProcesses {
     fn start(&mut self, index: usize) {
         // Cargo has built the examples before it runs this test.
         let this = std::env::current_exe().unwrap();
@@ -64,7 +64,7 @@ impl Cluster {
 async fn another_node_takes_over_the_leadership() {
     let addresses = [1, 2, 3].map(|node| format!("{}:740{node}", loopback(1280)));
     let (sender, lines) = mpsc::unbounded_channel();
-    let mut cluster = Cluster {
+    let mut cluster = LeaderProcesses {
         peers: addresses.join(","),
         directory: tempfile::tempdir().unwrap(),
         running: [None, None, None],
@@ -74,7 +74,7 @@ async fn another_node_takes_over_the_leadership() {
     let test = async {
         (0..3).for_each(|index| cluster.start(index));
         let first = cluster.leader().await;
-        // It leaves cleanly and hands over first, so the next leader's line may come before its last one.
+        // The leader hands over before it exits, so the next leader's line may come before the old leader's last line.
         cluster.running[first].as_mut().unwrap().1.take();
         let mut lines = [
             cluster.next().await,

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use crate::common::{
-    Cluster, Deafened, Disk, Flaky, TIME_LIMIT, group, in_ring_of, members, messages,
+    Disk, Flaky, LoopbackCluster, ReceiveBlocker, TIME_LIMIT, group, in_ring_of, members, messages,
 };
 use bytes::Bytes;
 use ringwright::{
@@ -64,7 +64,7 @@ async fn see_the_same(nodes: &[Node; 3]) {
 #[tokio::test]
 async fn three_nodes_deliver_the_same_order() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(1);
+        let cluster = LoopbackCluster::of_test(1);
         see_the_same(&[1, 2, 3].map(|me| cluster.start(me))).await;
     })
     .await;
@@ -73,7 +73,7 @@ async fn three_nodes_deliver_the_same_order() {
 #[tokio::test]
 async fn three_nodes_deliver_the_same_order_by_multicast() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(12);
+        let cluster = LoopbackCluster::of_test(12);
         let start = |me| {
             let (store, address) = (MemoryStore::default(), watch::channel(true).1);
             Driver::start(cluster.config(me), 7, cluster.multicast(me), store, address).unwrap()
@@ -86,7 +86,7 @@ async fn three_nodes_deliver_the_same_order_by_multicast() {
 #[tokio::test]
 async fn a_node_can_leave_and_rejoin() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(2);
+        let cluster = LoopbackCluster::of_test(2);
         let store = MemoryStore::default();
         let (one, two) = (cluster.start(1), cluster.start(2));
         let three = cluster.start_with(3, store.clone(), watch::channel(true).1);
@@ -111,7 +111,7 @@ async fn a_node_can_leave_and_rejoin() {
 #[tokio::test]
 async fn a_dropped_node_sends_its_messages_before_leaving() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(3);
+        let cluster = LoopbackCluster::of_test(3);
         let [one, two, three] = [1, 2, 3].map(|me| cluster.start(me));
         three.until(in_ring_of(&[1, 2, 3])).await.unwrap();
         let mut reader = one.join(group()).await.unwrap();
@@ -131,7 +131,7 @@ async fn a_dropped_node_sends_its_messages_before_leaving() {
 #[tokio::test]
 async fn a_node_starts_when_its_address_appears() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(4);
+        let cluster = LoopbackCluster::of_test(4);
         let (address, there) = watch::channel(false);
         let three = cluster.start_with(3, MemoryStore::default(), there);
         let (one, _two) = (cluster.start(1), cluster.start(2));
@@ -149,7 +149,7 @@ async fn a_node_starts_when_its_address_appears() {
 #[tokio::test]
 async fn messages_survive_the_loss_of_the_address() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(5);
+        let cluster = LoopbackCluster::of_test(5);
         let (address, there) = watch::channel(true);
         let (one, two) = (cluster.start(1), cluster.start(2));
         let three = cluster.start_with(3, MemoryStore::default(), there);
@@ -185,7 +185,7 @@ async fn messages_survive_the_loss_of_the_address() {
 #[tokio::test]
 async fn a_failed_socket_loses_no_message() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(13);
+        let cluster = LoopbackCluster::of_test(13);
         let fail = Arc::<Notify>::default();
         let flaky = Flaky {
             udp: cluster.udp(3),
@@ -217,7 +217,7 @@ async fn a_failed_socket_loses_no_message() {
 #[tokio::test]
 async fn a_session_that_does_not_read_is_removed() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(6);
+        let cluster = LoopbackCluster::of_test(6);
         let node = cluster.start(1);
         let mut reader = node.join(group()).await.unwrap();
         let mut sleeper = node.join(group()).await.unwrap();
@@ -255,28 +255,28 @@ const ACCEPTED: usize = 3 + 32;
 #[tokio::test]
 async fn senders_wait_while_the_queue_is_full() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(17);
+        let cluster = LoopbackCluster::of_test(17);
         // The token's loss is not detected during the test.
         let keys = TimingKeys {
             token: Some(120_000),
             ..TimingKeys::default()
         };
-        let (deafen, deaf) = watch::channel(false);
-        let start = |me, deaf| {
+        let (block_receiving, is_blocked) = watch::channel(false);
+        let start = |me, is_blocked| {
             let timing = Timing::resolve(&keys, 3).unwrap();
             let config = cluster.config(me).with_timing(timing);
-            let transport = Deafened {
+            let transport = ReceiveBlocker {
                 udp: cluster.udp(me),
-                deaf,
+                is_blocked,
             };
             let (store, address) = (MemoryStore::default(), watch::channel(true).1);
             Driver::start(config, 7, transport, store, address).unwrap()
         };
-        let (node, _two) = (start(1, deaf), start(2, watch::channel(false).1));
+        let (node, _two) = (start(1, is_blocked), start(2, watch::channel(false).1));
         node.until(in_ring_of(&[1, 2])).await.unwrap();
         let mut session = node.join(group()).await.unwrap();
         members(&mut session, 1).await;
-        deafen.send_replace(true);
+        block_receiving.send_replace(true);
         let sender = session.sender().clone();
         let (accepted, mut seen) = watch::channel(0);
         let sending = tokio::spawn(async move {
@@ -302,7 +302,7 @@ async fn senders_wait_while_the_queue_is_full() {
 #[tokio::test]
 async fn sessions_leave_when_asked_and_when_dropped() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(7);
+        let cluster = LoopbackCluster::of_test(7);
         let node = cluster.start(1);
         let mut reader = node.join_as(1, group()).await.unwrap();
         let mut leaver = node.join_as(2, group()).await.unwrap();
@@ -325,7 +325,7 @@ async fn sessions_leave_when_asked_and_when_dropped() {
 }
 
 /// A configuration with nodes 1 to `nodes` and their addresses.
-fn listed(cluster: &Cluster, me: u8, nodes: u8) -> Config {
+fn listed(cluster: &LoopbackCluster, me: u8, nodes: u8) -> Config {
     let entry = |id: u8| NodeEntry {
         links: vec![cluster.address(id)],
         ..u32::from(id).into()
@@ -336,7 +336,7 @@ fn listed(cluster: &Cluster, me: u8, nodes: u8) -> Config {
 #[tokio::test]
 async fn a_node_can_be_added_to_the_nodelist() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(14);
+        let cluster = LoopbackCluster::of_test(14);
         let start = |me, nodes| {
             let mut udp = cluster.udp(me);
             let config = listed(&cluster, me, nodes);
@@ -362,9 +362,9 @@ async fn a_node_can_be_added_to_the_nodelist() {
             node.reconfigure(listed(&cluster, me, 2)).await.unwrap();
         }
         one.until(in_ring_of(&[1, 2])).await.unwrap();
-        let stranger = two.reconfigure(listed(&cluster, 1, 2)).await;
+        let other_id = two.reconfigure(listed(&cluster, 1, 2)).await;
         assert!(matches!(
-            stranger,
+            other_id,
             Err(Refused::Rejected(Rejected::Config(_)))
         ));
     })
@@ -374,7 +374,7 @@ async fn a_node_can_be_added_to_the_nodelist() {
 #[tokio::test]
 async fn an_operators_call_is_answered() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(8);
+        let cluster = LoopbackCluster::of_test(8);
         let node = cluster.start(1);
         node.until(in_ring_of(&[1])).await.unwrap();
         let refused = node.quorum_call(QuorumCall::SetExpected(0)).await;
@@ -391,13 +391,13 @@ async fn an_operators_call_is_answered() {
 #[tokio::test]
 async fn datagrams_from_unlisted_addresses_are_dropped() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(9);
+        let cluster = LoopbackCluster::of_test(9);
         let node = cluster.start(1);
         node.until(in_ring_of(&[1])).await.unwrap();
-        let stranger = UdpSocket::bind(SocketAddr::new(cluster.address(9), 0))
+        let unlisted = UdpSocket::bind(SocketAddr::new(cluster.address(9), 0))
             .await
             .unwrap();
-        stranger
+        unlisted
             .send_to(b"hello", (cluster.address(1), 5405))
             .await
             .unwrap();
@@ -417,7 +417,7 @@ async fn datagrams_from_unlisted_addresses_are_dropped() {
 #[tokio::test]
 async fn a_node_with_a_full_disk_waits() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(10);
+        let cluster = LoopbackCluster::of_test(10);
         let disk = Disk::full();
         let node = cluster.start_with(1, disk.clone(), watch::channel(true).1);
         let other = cluster.start(2);
@@ -425,7 +425,7 @@ async fn a_node_with_a_full_disk_waits() {
         // It still answers, and the others continue without it.
         node.query(|_| ()).await.unwrap();
         other.until(in_ring_of(&[2])).await.unwrap();
-        disk.make_room();
+        disk.free_disk_space();
         for node in [&node, &other] {
             node.until(in_ring_of(&[1, 2])).await.unwrap();
         }
@@ -436,7 +436,7 @@ async fn a_node_with_a_full_disk_waits() {
 #[tokio::test]
 async fn a_node_with_a_full_disk_can_leave() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(25);
+        let cluster = LoopbackCluster::of_test(25);
         let disk = Disk::full();
         let node = cluster.start_with(1, disk.clone(), watch::channel(true).1);
         disk.refused.notified().await;
@@ -452,7 +452,7 @@ async fn a_node_with_a_full_disk_can_leave() {
 #[tokio::test]
 async fn binding_is_retried() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(11);
+        let cluster = LoopbackCluster::of_test(11);
         let taken = UdpSocket::bind(SocketAddr::new(cluster.address(1), 5405))
             .await
             .unwrap();
@@ -467,7 +467,7 @@ async fn binding_is_retried() {
 /// With transports `udpu` and `udp`, the host reports a closed port, and the socket keeps working.
 #[tokio::test]
 async fn a_closed_port_is_reported() {
-    let cluster = Cluster::of_test(24);
+    let cluster = LoopbackCluster::of_test(24);
     for mut transport in [cluster.udp(1), cluster.multicast(1)] {
         let mut socket = transport.bind().await.unwrap();
         let mut other = cluster.udp(3).bind().await.unwrap();
@@ -533,7 +533,7 @@ impl Socket for Flooded {
 
 #[tokio::test]
 async fn a_flooded_node_can_leave() {
-    let config = Cluster::of_test(15).config(1);
+    let config = LoopbackCluster::of_test(15).config(1);
     let (store, address) = (MemoryStore::default(), watch::channel(true).1);
     let node = Driver::start(config, 7, Flooded, store, address).unwrap();
     node.until(|node| node.ring_id().seq > 0).await.unwrap();
@@ -544,7 +544,7 @@ async fn a_flooded_node_can_leave() {
 #[tokio::test]
 async fn the_feed_has_one_order() {
     with_time_limit(async {
-        let cluster = Cluster::of_test(16);
+        let cluster = LoopbackCluster::of_test(16);
         let node = cluster.start(1);
         let mut readers = [node.feed(), node.feed()];
         node.until(in_ring_of(&[1])).await.unwrap();

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::common::{Cluster, loopback};
+use crate::common::{LoopbackCluster, loopback};
 
 /// Numbers in the order in which they were committed.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -168,7 +168,8 @@ async fn a_directory_serves_one_process_at_a_time() {
     assert!(matches!(second, Err(OpenError::Locked(_))));
     drop(first);
 
-    // The last writes of a replica outlast it, here for as long as two others take to be refused.
+    // A dropped replica may still be finishing its writes. Holding the lock file simulates that until two attempts to open the replica were
+    // refused.
     let writes = std::fs::File::open(directory.path().join("1/replica-alone.busy")).unwrap();
     let writes = tokio::task::spawn_blocking(|| writes.lock().map(|()| writes));
     let writes = writes.await.unwrap().unwrap();
@@ -206,7 +207,7 @@ async fn alone<S: State>(node: &Node, state: S, directory: &Path) -> Result<Repl
     replica.timeout(Duration::from_secs(30)).await
 }
 
-/// Can't be decoded while it has no note.
+/// A value that can be encoded but not decoded while `note` is `None`.
 #[derive(Debug, Serialize, Deserialize)]
 struct Fragile {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -286,7 +287,7 @@ async fn start_voter(me: u8, is_built: bool) -> Node {
         let builder = builder.token_timeout(Duration::from_secs(1));
         return builder.hang_timeout(hang_timeout).start().await.unwrap();
     }
-    let node = Cluster::of_test(48).start(me);
+    let node = LoopbackCluster::of_test(48).start(me);
     node.vote_among([1, 2]).await.unwrap();
     node.set_hang_timeout(hang_timeout).unwrap();
     node
@@ -315,10 +316,10 @@ async fn hang(is_built: bool) {
     *GATE.lock().unwrap() = Some(gate);
     let program = async move {
         let (_replica, node) = start(1).await;
-        let term = node.lead("indexer").await.unwrap().won().await.unwrap();
-        leads.send(term.token()).unwrap();
+        let guard = node.lead("indexer").await.unwrap().won().await.unwrap();
+        leads.send(guard.token()).unwrap();
         is_done.await.unwrap();
-        term.is_valid()
+        guard.is_valid()
     };
     let thread = std::thread::Builder::new().name("blocked".into());
     let first = thread.spawn(move || {
@@ -342,7 +343,7 @@ async fn hang(is_built: bool) {
 
 #[tokio::test]
 async fn a_majority_of_nodes_from_a_nodelist_creates_a_replica() {
-    let cluster = Cluster::of_test(49);
+    let cluster = LoopbackCluster::of_test(49);
     let nodes = [1, 2, 3].map(|me| cluster.start(me));
     let open = async |at: usize, name| {
         let replica = nodes[at].replica(name, List::default()).in_memory();

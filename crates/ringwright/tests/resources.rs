@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use crate::common::{Cluster, Disk, OnCallersRuntime, TIME_LIMIT};
+use crate::common::{Disk, LoopbackCluster, OnCallersRuntime, TIME_LIMIT};
 use ringwright::{Driver, Executor, MemoryStore, Node, Refused, Store};
 use ringwright_node::manager::{Change, ChangeError, Event, Settings};
 use ringwright_node::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
@@ -89,15 +89,15 @@ fn configuration(timeout: &str) -> Change {
     );
     Change::Replace {
         text: text.into(),
-        base: None,
+        based_on: None,
     }
 }
 
-fn start(cluster: &Cluster, agent: Agent) -> Node {
+fn start(cluster: &LoopbackCluster, agent: Agent) -> Node {
     start_on(cluster, agent, MemoryStore::default())
 }
 
-fn start_on(cluster: &Cluster, agent: Agent, store: impl Store) -> Node {
+fn start_on(cluster: &LoopbackCluster, agent: Agent, store: impl Store) -> Node {
     let me = agent.node;
     let config = cluster.config(me).with_resources(Some(Settings::default()));
     let address = watch::channel(true).1;
@@ -117,7 +117,7 @@ async fn started(node: &Node, at: u32) {
     let runs = move |node: &ringwright_node::Node| {
         let nodes = &node.manager().unwrap().shared().nodes;
         let status = nodes.iter().find(|(id, _)| id.0 == at);
-        status.is_some_and(|(_, status)| status.holdings().any(|held| held == "ip"))
+        status.is_some_and(|(_, status)| status.possibly_held().any(|held| held == "ip"))
     };
     node.until(runs).await.unwrap();
 }
@@ -125,7 +125,7 @@ async fn started(node: &Node, at: u32) {
 #[test]
 fn an_address_moves_from_a_dead_node() {
     // Each node has its own runtime, so that it can die like a process.
-    let (cluster, kernels) = (Cluster::of_test(41), Kernels::default());
+    let (cluster, kernels) = (LoopbackCluster::of_test(41), Kernels::default());
     let runtimes = [1, 2, 3].map(|_| Runtime::new().unwrap());
     let mut nodes = Vec::new();
     for (me, runtime) in (1..).zip(&runtimes) {
@@ -169,7 +169,7 @@ fn an_address_moves_from_a_dead_node() {
 
 #[tokio::test]
 async fn a_hanging_start_fails_over() {
-    let (cluster, kernels) = (Cluster::of_test(42), Kernels::default());
+    let (cluster, kernels) = (LoopbackCluster::of_test(42), Kernels::default());
     let nodes = [1, 2, 3].map(|me| {
         let agent = Agent {
             node: me,
@@ -211,7 +211,7 @@ async fn a_hanging_start_fails_over() {
 
 #[tokio::test]
 async fn a_change_needs_a_quorum() {
-    let (cluster, kernels) = (Cluster::of_test(43), Kernels::default());
+    let (cluster, kernels) = (LoopbackCluster::of_test(43), Kernels::default());
     let agent = |me| Agent {
         node: me,
         kernels: kernels.clone(),
@@ -230,7 +230,8 @@ async fn a_change_needs_a_quorum() {
         let two = start(&cluster, agent(2));
         agree(&two, 2).await;
         let version = two.change(configuration("20s")).await.unwrap();
-        let stored = |node: &ringwright_node::Node| node.manager().unwrap().shared().base.version();
+        let stored =
+            |node: &ringwright_node::Node| node.manager().unwrap().shared().config.version();
         assert!(one.query(stored).await.unwrap() >= version);
     };
     timeout(TIME_LIMIT, test)
@@ -240,7 +241,7 @@ async fn a_change_needs_a_quorum() {
 
 #[tokio::test]
 async fn a_full_disk_only_delays_the_acknowledgement() {
-    let (cluster, kernels) = (Cluster::of_test(44), Kernels::default());
+    let (cluster, kernels) = (LoopbackCluster::of_test(44), Kernels::default());
     let agent = |me| Agent {
         node: me,
         kernels: kernels.clone(),
@@ -259,7 +260,7 @@ async fn a_full_disk_only_delays_the_acknowledgement() {
                 answer = &mut change => Some(answer),
                 () = started(&one, 1) => None,
             };
-            disk.make_room();
+            disk.free_disk_space();
             let answer = match early {
                 Some(Ok(version)) => panic!("{version:?} acknowledged before all have stored it"),
                 Some(refused) => refused,

@@ -3,7 +3,7 @@
 use std::future::ready;
 use std::net::SocketAddr;
 
-use crate::common::{Cluster, TIME_LIMIT};
+use crate::common::{LoopbackCluster, TIME_LIMIT};
 use bytes::Bytes;
 use ringwright::{Batch, Socket, Transport, UdpSocket};
 use ringwright_node::{NodeId, Target};
@@ -31,7 +31,7 @@ fn messages(lens: &[usize]) -> Vec<(Target, Bytes)> {
 
 #[tokio::test]
 async fn each_node_receives_datagrams_in_order() {
-    let cluster = Cluster::of_test(31);
+    let cluster = LoopbackCluster::of_test(31);
     let mut sockets = Vec::new();
     for me in 1..=3 {
         sockets.push(cluster.udp(me).bind().await.unwrap());
@@ -55,7 +55,7 @@ async fn each_node_receives_datagrams_in_order() {
 
 #[tokio::test]
 async fn a_token_arrives_after_earlier_multicast_messages() {
-    let cluster = Cluster::of_test(32);
+    let cluster = LoopbackCluster::of_test(32);
     let mut sender = cluster.multicast(1).bind().await.unwrap();
     let mut receiver = cluster.multicast(2).bind().await.unwrap();
     let mut datagrams = messages(&[1400; 40]);
@@ -67,13 +67,13 @@ async fn a_token_arrives_after_earlier_multicast_messages() {
 
 #[tokio::test]
 async fn datagrams_from_unlisted_addresses_are_counted() {
-    let cluster = Cluster::of_test(33);
+    let cluster = LoopbackCluster::of_test(33);
     let mut listed = cluster.udp(1);
     listed.nodes.retain(|(id, _)| *id != NodeId(3));
     let mut one = listed.bind().await.unwrap();
     let mut two = cluster.udp(2).bind().await.unwrap();
-    let mut stranger = cluster.udp(3).bind().await.unwrap();
-    stranger.send(&messages(&[1400; 30])).await.unwrap();
+    let mut unlisted = cluster.udp(3).bind().await.unwrap();
+    unlisted.send(&messages(&[1400; 30])).await.unwrap();
     two.send(&messages(&[9])).await.unwrap();
     assert_eq!(received(&mut one, 1).await, [Bytes::from_static(&[0; 9])]);
     assert_eq!(one.counters().rejected, 30);
@@ -81,7 +81,7 @@ async fn datagrams_from_unlisted_addresses_are_counted() {
 
 #[tokio::test]
 async fn an_old_error_report_does_not_keep_a_socket_busy() {
-    let cluster = Cluster::of_test(34);
+    let cluster = LoopbackCluster::of_test(34);
     let udp = cluster.multicast(1);
     let at = |node| SocketAddr::new(cluster.address(node), udp.port).into();
     // The kernel hands reports about its datagrams to the newest socket with its address.

@@ -1,4 +1,5 @@
-//! The corosync.conf files named on a command line.
+//! Reads the corosync.conf files that are named on a command line, for commands such as `ringwright check` and `explain`. An argument may
+//! be a file, a directory with the files of several nodes, or `-` for standard input.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,12 +7,13 @@ use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use ringwright_config::lint::{Cluster, KeyFile, key_hash};
+use ringwright_config::lint::{ClusterConfigs, KeyFile, key_hash};
 use ringwright_config::{Key, parse};
 
 use crate::Failure;
 
-/// Maximum file size. The largest possible cluster, 384 nodes, needs a tenth of it; a device or log passed by mistake is larger.
+/// Maximum size of a file, in bytes. The largest possible cluster, with 384 nodes, needs a tenth of it. The limit catches a device or a log
+/// that was passed by mistake.
 const BYTES_MAX: u64 = 1 << 20;
 
 /// Exit status if something can't be read, written or confirmed.
@@ -20,16 +22,16 @@ pub const UNUSABLE: u8 = 2;
 /// The name of standard input.
 pub const STDIN: &str = "<stdin>";
 
-/// A file that has been read.
+/// A corosync.conf that has been read into memory.
 #[derive(Debug)]
 pub struct File {
-    /// Name as specified, for messages.
+    /// The file's name as the user gave it, for messages.
     pub name: String,
     /// The content.
     pub bytes: Vec<u8>,
-    /// The `authkey` in the same directory.
+    /// The size, mode and hash of the `authkey` in the same directory, if there is one.
     key: Option<KeyFile>,
-    /// Device and inode, if it has any.
+    /// The device and inode numbers, to detect a file that is named twice. `None` if it isn't a regular file.
     identity: Option<(u64, u64)>,
 }
 
@@ -46,13 +48,14 @@ impl File {
     }
 }
 
-/// Returns the files as the configuration of one cluster, with the keys next to them.
-pub fn cluster(files: &[File]) -> Cluster {
+/// Parses the files as the configurations of one cluster's nodes, each with the key file next to it.
+pub fn cluster(files: &[File]) -> ClusterConfigs {
     let parsed = files
         .iter()
         .map(|file| parse(&file.name, file.bytes.clone()));
-    let cluster = Cluster::new(parsed);
+    let cluster = ClusterConfigs::new(parsed);
     let keys = cluster.files().iter().zip(files).map(|(parsed, file)| {
+        // If the file names its own `keyfile`, the `authkey` next to it isn't the key in use.
         let elsewhere = parsed.config.cmap.get("totem.keyfile").is_some();
         file.key.filter(|_| !elsewhere)
     });

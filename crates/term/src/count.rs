@@ -1,4 +1,4 @@
-//! Formats counts.
+//! Formats a number together with its noun, in the singular or the plural, for messages.
 
 use std::fmt::Display;
 

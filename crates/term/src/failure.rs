@@ -1,17 +1,20 @@
-//! The error type of commands.
+//! [`Failure`], the error with which a command ends. Any error converts to it with `?`, and [`run`](crate::run) prints it and exits with
+//! its status.
 
 use std::error::Error;
 use std::fmt::{self, Display};
 use std::io;
 use std::process::ExitCode;
 
-/// Exit status for a configuration that no node would start with; corosync's own.
+/// The exit status for a configuration with which no node would start. corosync uses the same.
 pub const CONFIG_REFUSED: u8 = 8;
 
 /// An error message and an exit status.
 #[derive(Debug)]
 pub struct Failure {
+    /// The exit status of the process.
     status: u8,
+    /// The message for standard error; empty to exit silently.
     message: String,
 }
 
@@ -43,7 +46,7 @@ impl Failure {
         }
     }
 
-    /// Prints the message, unless the output was closed.
+    /// Prints the message on standard error, unless it is empty, and returns the exit status.
     pub fn report(self) -> ExitCode {
         if !self.message.is_empty() {
             anstream::eprintln!("ringwright: {}", self.message);

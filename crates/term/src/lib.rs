@@ -1,7 +1,7 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! Shared parts of ringwright's programs: errors with an exit status, text fitted to the terminal, and the
-//! corosync.conf files named on a command line, with diagnostics drawn in them.
+//! Helpers that ringwright's command-line programs share: an error type with an exit status, text wrapping for the terminal, reading the
+//! corosync.conf files named on a command line, and rendering diagnostics with their source lines.
 
 mod conf;
 mod count;
@@ -38,7 +38,7 @@ pub fn run_words<C: Parser>(
         Err(usage) => {
             // The output may be closed.
             let _ = usage.print();
-            // Not clap's 2: that means "no quorum" for `quorum`.
+            // clap would exit with 2, but `ringwright quorum` uses that status for "no quorum".
             return ExitCode::from(u8::from(usage.use_stderr()));
         }
     };

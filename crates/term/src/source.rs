@@ -1,4 +1,4 @@
-//! Draws diagnostics below the source lines of a file, like a compiler.
+//! Renders a diagnostic together with the lines of corosync.conf that it refers to, as a compiler does.
 
 use annotate_snippets::{Annotation, AnnotationKind, Group, Level, Renderer, Snippet};
 use ringwright_config::{Diagnostic, Span};

@@ -1,4 +1,4 @@
-//! Fits text to the terminal.
+//! Determines the width of the terminal, and wraps text to it. Colour codes don't count towards the length of a line.
 
 use std::io;
 

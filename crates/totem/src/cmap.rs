@@ -1,4 +1,7 @@
-//! Values of corosync's configuration map.
+//! The typed values of corosync's configuration map (cmap), the key-value store that `corosync-cmapctl` shows.
+//!
+//! The map itself is in the crate `ringwright-node`. The value type is here because the parser of corosync.conf and the client protocol
+//! need it too.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -9,27 +12,27 @@ use core::fmt;
 pub enum Value {
     /// Text; the default for keys of corosync.conf without a specific type.
     Str(String),
-    /// 0..=255
+    /// An unsigned integer of 8 bits.
     U8(u8),
-    /// 0..=65535
+    /// An unsigned integer of 16 bits.
     U16(u16),
-    /// 0..=2³²−1
+    /// An unsigned integer of 32 bits.
     U32(u32),
-    /// −2³¹..2³¹
+    /// A signed integer of 32 bits.
     I32(i32),
-    /// 0..2⁶⁴; a negative number in corosync.conf wraps around, as in corosync.
+    /// An unsigned integer of 64 bits. A negative number in corosync.conf wraps around, as in corosync.
     U64(u64),
-    /// −128..=127; only programs set this and the following types.
+    /// A signed integer of 8 bits. Only clients set values of this type and the following types; corosync.conf has none.
     I8(i8),
-    /// −32768..=32767
+    /// A signed integer of 16 bits.
     I16(i16),
-    /// −2⁶³..2⁶³
+    /// A signed integer of 64 bits.
     I64(i64),
     /// The bits of a floating-point number, 32 bits long.
     F32(u32),
     /// The bits of a floating-point number, 64 bits long.
     F64(u64),
-    /// Anything.
+    /// Arbitrary bytes.
     Binary(Vec<u8>),
 }
 
@@ -68,7 +71,7 @@ impl fmt::Display for Value {
             Self::I64(n) => n.fmt(f),
             Self::F32(bits) => write!(f, "{:.6}", f32::from_bits(*bits)),
             Self::F64(bits) => write!(f, "{:.6}", f64::from_bits(*bits)),
-            // corosync-cmapctl shows none of it, either.
+            // corosync-cmapctl doesn't print binary values either.
             Self::Binary(_) => Ok(()),
         }
     }

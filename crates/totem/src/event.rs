@@ -1,4 +1,6 @@
-//! Events reported by the ring protocol.
+//! The events that the ring protocol reports: changes of phase and membership, and frames that it has dropped.
+//!
+//! The engine passes these events on to its caller, which logs them. Their `Display` text is what an operator reads in the daemon's log.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -8,10 +10,13 @@ use crate::timing::mode::Mode;
 use crate::wire::Malformed;
 use crate::{NodeId, RingId};
 
-/// A set of members that deliver together.
+/// A configuration in the sense of extended virtual synchrony: a set of members that all deliver the same messages.
+///
+/// Each change of the ring reports two configurations. The transitional configuration has the members that come from the old ring together.
+/// The regular configuration then has all members of the new ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Configuration {
-    /// The ring; for a transitional configuration, the one about to be installed.
+    /// The ring. For a transitional configuration, this is the ring that is about to be installed.
     pub ring_id: RingId,
     /// The members, ascending.
     pub members: Vec<NodeId>,
@@ -21,16 +26,16 @@ pub struct Configuration {
     pub left: Vec<NodeId>,
 }
 
-/// A phase of the protocol.
+/// A phase of Totem's membership protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PhaseName {
-    /// Finding members.
+    /// The nodes exchange JOIN messages until they agree on the members of the next ring.
     Gather,
-    /// Circulating the commit token.
+    /// The commit token circulates, and collects what each member has received on its old ring.
     Commit,
-    /// Exchanging old messages.
+    /// The members resend the old ring's messages that some of them lack.
     Recovery,
-    /// Ordering messages.
+    /// The ring is installed, and orders new messages.
     Operational,
 }
 
@@ -60,7 +65,7 @@ pub enum GatherReason {
     TokenLostInRecovery,
     /// 6: this node cannot receive.
     FailedToReceive,
-    /// 7: a message from another ring.
+    /// 7: a message arrived from another ring.
     Foreign,
     /// 8: a message from a node that is not yet a candidate.
     ForeignDuringGather,
@@ -78,12 +83,12 @@ pub enum GatherReason {
     JoinInRecovery,
     /// 15: startup.
     InterfaceUp,
-    /// 16: a member's host refuses datagrams.
+    /// 16: a member's host refuses datagrams (ICMP port unreachable), so the member's process has probably ended.
     Refused(NodeId),
     /// 17: the local address or carrier is gone.
     Unplugged,
-    /// 18: nodes that were declared failed are heard again.
-    Reinstate,
+    /// 18: nodes that were declared failed are heard again, which refutes the suspicion.
+    SuspicionRefuted,
     /// 19: a member's host doesn't answer pings, but another one does.
     Unreachable(NodeId),
     /// 20: a new process of a member has answered.
@@ -114,7 +119,7 @@ impl GatherReason {
             Self::InterfaceUp => 15,
             Self::Refused(_) => 16,
             Self::Unplugged => 17,
-            Self::Reinstate => 18,
+            Self::SuspicionRefuted => 18,
             Self::Unreachable(_) => 19,
             Self::Restarted(_) => 20,
             Self::Unanswered(_) => 21,
@@ -149,7 +154,7 @@ impl fmt::Display for GatherReason {
                 return write!(f, "the host of node {node} doesn't answer pings");
             }
             Self::Unplugged => "this node's address or carrier is gone",
-            Self::Reinstate => "nodes declared failed are heard again",
+            Self::SuspicionRefuted => "nodes declared failed are heard again",
         };
         f.write_str(text)
     }
@@ -167,13 +172,13 @@ pub enum Event {
     Recovery(RingId),
     /// The ring is installed.
     Operational(RingId),
-    /// A token arrived late, but before the timeout.
+    /// A token arrived this long after the previous token: later than `token_warning` allows, but before the timeout.
     TokenLate(Duration),
     /// A datagram that is not a frame was dropped.
     Malformed(Malformed),
-    /// A frame from a node outside the nodelist was dropped, or another node proposed one for the ring.
+    /// A frame from this node was dropped because the node isn't in the nodelist, or a peer has proposed such a node for the ring.
     Unlisted(NodeId),
-    /// A frame with values that no honest peer can send was dropped.
+    /// A frame was dropped because it had a value that no correct peer can send. The text names the value.
     Implausible(&'static str),
     /// A retransmission of messages was requested.
     RetransmitRequested {
@@ -186,16 +191,17 @@ pub enum Event {
     FailedToReceive,
     /// A member left gracefully.
     Left(NodeId),
-    /// The ring was formed without this node although it tries to join: it and some member do not hear each other. The next
-    /// attempt is accepted after a pause, at most a token and a consensus timeout.
-    Apart(NodeId),
+    /// This node is alive and tries to join, but the ring was formed without it, because the node and some member don't hear each other.
+    /// Its next attempt is accepted after a quarantine of at most `token` + `consensus`.
+    CannotJoin(NodeId),
     /// This process was paused for more than half of the time after which a token is declared lost.
     Paused,
-    /// A node that was excluded has only stood still for this long. For some minutes, a similar stall changes no ring.
+    /// A node that was excluded has returned, and had only been stalled for this long. For some minutes, the failure detector waits long
+    /// enough that a similar stall doesn't change the ring.
     Stalled(NodeId, Duration),
     /// The ring sequence was above [`RING_SEQ_MAX`](crate::ring::RING_SEQ_MAX): ring numbering restarts from this value.
     Renumbered(u64),
-    /// Silence is judged in this mode from now on, in which a host may stand still for this long.
+    /// The failure detector uses this mode from now on. The duration is the longest pause of a host that doesn't get its node excluded.
     Mode(Mode, Duration),
 }
 
@@ -226,7 +232,7 @@ impl fmt::Display for Event {
                 "this node has missed messages for too long: it leaves the ring and tries to rejoin",
             ),
             Self::Left(node) => write!(f, "node {node} left"),
-            Self::Apart(node) => write!(
+            Self::CannotJoin(node) => write!(
                 f,
                 "node {node} is alive but not in the ring: it and another member do not hear each other"
             ),

@@ -1,4 +1,4 @@
-//! Node and ring identifiers.
+//! The identifiers of nodes and rings, in corosync's format. Every layer of the stack and the wire format use them.
 
 use core::fmt;
 

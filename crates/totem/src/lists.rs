@@ -1,19 +1,24 @@
-//! Candidates for the next ring.
+//! Totem's two membership lists, which a node sends in each JOIN message.
+//!
+//! The join list has every node that this node knows of, and the failed list has the nodes that it wants to leave out. Their difference is
+//! the set of candidates for the next ring. The gather phase ends when all candidates have sent equal lists.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
 use crate::NodeId;
 
-/// The join list and the failed list, both ascending. Sorted lists from other nodes are compared directly, others are sorted
-/// first.
+/// The join list and the failed list, both sorted in ascending order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Lists {
+    /// The join list (corosync's `proc_list`): all nodes that are considered for the next ring, including the failed nodes.
     proc: Vec<NodeId>,
+    /// The failed list: the nodes that the next ring is to be formed without.
     failed: Vec<NodeId>,
 }
 
+/// Inserts a node into a sorted list. Returns true if the node is new.
 fn add(list: &mut Vec<NodeId>, node: NodeId) -> bool {
     let place = list.binary_search(&node);
     if let Err(place) = place {
@@ -22,7 +27,7 @@ fn add(list: &mut Vec<NodeId>, node: NodeId) -> bool {
     place.is_err()
 }
 
-fn holds(list: &[NodeId], node: NodeId) -> bool {
+fn contains(list: &[NodeId], node: NodeId) -> bool {
     list.binary_search(&node).is_ok()
 }
 
@@ -45,13 +50,14 @@ impl Lists {
         }
     }
 
+    /// Starts again with `members` as the join list, and with an empty failed list.
     pub(crate) fn reset(&mut self, members: &[NodeId]) {
         self.proc = ascending(members).into_owned();
         self.failed.clear();
     }
 
     /// Keeps only these nodes in the failed list.
-    pub(crate) fn forgive(&mut self, still_failed: &[NodeId]) {
+    pub(crate) fn retain_failed(&mut self, still_failed: &[NodeId]) {
         self.failed.retain(|node| still_failed.contains(node));
     }
 
@@ -59,7 +65,7 @@ impl Lists {
         self.failed.retain(|failed| *failed != node);
     }
 
-    pub(crate) fn proc(&self) -> &[NodeId] {
+    pub(crate) fn join_list(&self) -> &[NodeId] {
         &self.proc
     }
 
@@ -67,20 +73,22 @@ impl Lists {
         &self.failed
     }
 
-    pub(crate) fn is_proc(&self, node: NodeId) -> bool {
-        holds(&self.proc, node)
+    /// Returns true if the node is in the join list.
+    pub(crate) fn is_in_join_list(&self, node: NodeId) -> bool {
+        contains(&self.proc, node)
     }
 
     pub(crate) fn is_failed(&self, node: NodeId) -> bool {
-        holds(&self.failed, node)
+        contains(&self.failed, node)
     }
 
+    /// Returns true if the node is in the join list and not in the failed list.
     pub(crate) fn is_candidate(&self, node: NodeId) -> bool {
-        self.is_proc(node) && !self.is_failed(node)
+        self.is_in_join_list(node) && !self.is_failed(node)
     }
 
     /// Adds a node to the join list. Returns true if it is new.
-    pub(crate) fn add_proc(&mut self, node: NodeId) -> bool {
+    pub(crate) fn add_to_join_list(&mut self, node: NodeId) -> bool {
         add(&mut self.proc, node)
     }
 
@@ -128,7 +136,7 @@ mod tests {
             };
             let mut lists = Lists::default();
             (0..length).for_each(|id| {
-                lists.add_proc(NodeId(u32::try_from(id).expect("small")));
+                lists.add_to_join_list(NodeId(u32::try_from(id).expect("small")));
             });
             assert!(lists.equal(&ids(0, length), &[]), "{length}");
             assert!(!lists.equal(&ids(1, length), &[]), "{length}");

@@ -1,4 +1,5 @@
-//! Time, passed in by the caller.
+//! The protocol's notion of time. The protocol reads no clock: its caller passes an [`Instant`] with each input, so a simulation can run in
+//! virtual time.
 
 use core::fmt;
 use core::ops::{Add, Sub};

@@ -15,7 +15,7 @@ use ringwright_totem::{
 const DELAY: Duration = Duration::from_micros(200);
 
 /// Nodes 1 to n with a datagram latency of [`DELAY`]. Process 1 of each node is in the same group.
-struct Cluster {
+struct RingNodes {
     now: Instant,
     nodes: Vec<Option<Engine>>,
     stored: Vec<u64>,
@@ -32,7 +32,7 @@ fn index(node: NodeId) -> usize {
     node.0 as usize - 1
 }
 
-impl Cluster {
+impl RingNodes {
     /// Starts nodes with these stored ring sequences.
     fn with_stored(stored: &[u64]) -> Self {
         let mut cluster = Self {
@@ -186,7 +186,7 @@ fn join(from: usize, ring_seq: u64) -> Frame {
 
 #[test]
 fn forged_ring_sequences_are_ignored() {
-    let mut c = Cluster::with_stored(&[0; 3]);
+    let mut c = RingNodes::with_stored(&[0; 3]);
     c.until_one();
     for ring_seq in [1 << 40, 1 << 62, RING_SEQ_MAX] {
         // Repeatedly in the name of a member.
@@ -209,11 +209,11 @@ fn forged_ring_sequences_are_ignored() {
 
 #[test]
 fn commit_token_with_forged_sequence_is_dropped() {
-    let mut c = Cluster::with_stored(&[0; 3]);
+    let mut c = RingNodes::with_stored(&[0; 3]);
     c.until_one();
     c.kill(0);
     // Node 2 is gathering, and is the second member of the ring that node 1 seems to propose.
-    let gathers = |c: &Cluster| c.nodes[1].as_ref().unwrap().ring().phase() == PhaseName::Gather;
+    let gathers = |c: &RingNodes| c.nodes[1].as_ref().unwrap().ring().phase() == PhaseName::Gather;
     assert!(c.within(Duration::from_secs(10), gathers));
     c.inject(
         1,
@@ -243,7 +243,7 @@ fn nodes_with_distant_sequences_merge() {
         [0, 1 << 40, 1 << 50],
         [0, RING_SEQ_MAX - 100, 400],
     ] {
-        let mut c = Cluster::with_stored(&stored);
+        let mut c = RingNodes::with_stored(&stored);
         c.until_one();
         assert!(c.ring_id(0).seq > stored.into_iter().max().unwrap());
         assert!(c.delivers_within(Duration::from_secs(1)), "{stored:x?}");
@@ -252,7 +252,7 @@ fn nodes_with_distant_sequences_merge() {
 
 #[test]
 fn exhausted_ring_sequences_restart() {
-    let mut c = Cluster::with_stored(&[RING_SEQ_MAX - 1, RING_SEQ_MAX - 1, RING_SEQ_MAX + 1]);
+    let mut c = RingNodes::with_stored(&[RING_SEQ_MAX - 1, RING_SEQ_MAX - 1, RING_SEQ_MAX + 1]);
     c.until_one();
     for node in [1, 0, 2] {
         c.kill(node);

@@ -9,8 +9,9 @@ use proptest::prelude::*;
 use ringwright_totem::wire::packet::{PACKET_HEADER_LEN, PIECE_OVERHEAD, Packet};
 use ringwright_totem::wire::service::Message;
 use ringwright_totem::wire::{
-    Commit, CommitEntry, ENCAPSULATED, Extension, Floor, Frame, Header, HoldCancel, Join, Kind,
-    MCAST_HEADER_LEN, Malformed, Mcast, MergeDetect, NORMAL, RTR_MAX, RetransmitRequest, Token,
+    Commit, CommitEntry, ENCAPSULATED, Extension, Frame, Header, HoldCancel, Join, Kind,
+    MCAST_HEADER_LEN, Malformed, Mcast, MergeDetect, NORMAL, RTR_MAX, RetransmitRequest,
+    SenderLease, Token,
 };
 use ringwright_totem::{NodeId, RingId};
 
@@ -63,7 +64,7 @@ fn recorded_packets_round_trip() {
     assert_eq!((encapsulated, cut, several), (2, 10, 3));
 }
 
-/// The target is whatever was on the sender's stack.
+/// corosync doesn't initialise the token header's target field, so the field holds whatever was on the sender's stack.
 #[test]
 fn recorded_token_matches_corosyncs_log() {
     let all = recorded();
@@ -89,7 +90,7 @@ fn recorded_token_matches_corosyncs_log() {
             fcc: 0,
             retrans_flg: 0,
             rtr: vec![RetransmitRequest { ring_id, seq: 0x61 }],
-            floor: None,
+            sender_lease: None,
         })
     );
 }
@@ -233,17 +234,18 @@ fn bytes(max: usize) -> impl Strategy<Value = Bytes> {
     vec(any::<u8>(), 0..=max).prop_map(Bytes::from)
 }
 
-fn floor() -> impl Strategy<Value = Floor> {
-    (any::<u32>(), node()).prop_map(|(serial, holder)| Floor { serial, holder })
+fn sender_lease() -> impl Strategy<Value = SenderLease> {
+    (any::<u32>(), node()).prop_map(|(serial, holder)| SenderLease { serial, holder })
 }
 
 fn hold_cancel() -> impl Strategy<Value = Frame> {
-    let extension = (floor(), any::<u32>()).prop_map(|(floor, seq)| match floor.holder.0 % 2 {
-        0 => Extension::FloorRequest,
-        _ if seq % 4 == 0 => Extension::TokenOverdue,
-        _ if seq % 4 == 1 => Extension::Isolated,
-        _ => Extension::FloorGrant(floor, seq),
-    });
+    let extension =
+        (sender_lease(), any::<u32>()).prop_map(|(lease, seq)| match lease.holder.0 % 2 {
+            0 => Extension::LeaseRequest,
+            _ if seq % 4 == 0 => Extension::TokenOverdue,
+            _ if seq % 4 == 1 => Extension::Isolated,
+            _ => Extension::LeaseGrant(lease, seq),
+        });
     (
         header(),
         ring(),
@@ -268,7 +270,10 @@ fn token() -> impl Strategy<Value = Frame> {
         node(),
         ring(),
         any::<i32>(),
-        (vec(request, 0..=RTR_MAX), proptest::option::of(floor())),
+        (
+            vec(request, 0..=RTR_MAX),
+            proptest::option::of(sender_lease()),
+        ),
     )
         .prop_map(
             |(
@@ -277,7 +282,7 @@ fn token() -> impl Strategy<Value = Frame> {
                 aru_addr,
                 ring_id,
                 retrans_flg,
-                (rtr, floor),
+                (rtr, lease),
             )| {
                 Frame::Token(Token {
                     header,
@@ -290,7 +295,7 @@ fn token() -> impl Strategy<Value = Frame> {
                     fcc,
                     retrans_flg,
                     rtr,
-                    floor,
+                    sender_lease: lease,
                 })
             },
         )

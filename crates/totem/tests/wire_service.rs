@@ -31,7 +31,7 @@ fn undefined(message: &Message) -> Vec<Range<usize>> {
         Message::Cfg(message) => undefined_in_cfg(message),
         Message::Cpg(message) => undefined_in_cpg(message),
         Message::Votequorum(message) => undefined_in_votequorum(message),
-        Message::Stance(_) | Message::Unknown { .. } | Message::OtherGroups { .. } => {
+        Message::AdvertisedMode(_) | Message::Unknown { .. } | Message::OtherGroups { .. } => {
             return Vec::new();
         }
     };
@@ -136,7 +136,7 @@ fn kind(message: &Message) -> &'static str {
         Message::Votequorum(votequorum::Message::QdeviceReg { .. }) => "device",
         Message::Votequorum(votequorum::Message::QdeviceReconfigure { .. }) => "device name",
         Message::Unknown { .. } => "unknown",
-        Message::Stance(_) => "stance",
+        Message::AdvertisedMode(_) => "advertised mode",
         Message::OtherGroups { .. } => "other groups",
     }
 }

@@ -1,9 +1,11 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! This crate shows what a cluster did, for people to read.
+//! This crate presents what a cluster did in a form that people can read. The commands `ringwright decode`, `replay`, `sim`, `explain` and
+//! `bench` use it.
 //!
-//! `decode` reads captures, and `journal` a node's journal. `story` puts a timeline into words, `figure` draws it, and `html` makes a page
-//! of both. `bench` has what the benchmarks share: statistics, tables and charts.
+//! The module `decode` reads packet captures, and `journal` replays a node's journal. Simulations and journals both yield a timeline:
+//! `story` describes it in words, `figure` draws it, and `html` puts both on a page. The module `bench` has the statistics, tables and
+//! charts that the benchmarks share.
 #![expect(
     missing_docs,
     clippy::missing_panics_doc,

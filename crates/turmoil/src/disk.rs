@@ -1,4 +1,7 @@
-//! A disk that takes its time, fills up, and loses what wasn't synced when the power fails.
+//! The disk of a simulated machine. Its syncs take time, it can fill up or fail, and it loses what wasn't synced when the power fails.
+//!
+//! A node's files go to this disk through `ringwright::host::Disk`. A test gets it from [`SimHosts::disk`](crate::SimHosts::disk) to cause
+//! disk faults.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -14,10 +17,14 @@ use ringwright_faults::Rng;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Files(BTreeMap<PathBuf, Vec<u8>>);
 
+/// A change of the files that may not be durable yet.
 #[derive(Clone, Debug)]
 enum Change {
+    /// Writes these bytes to a file at this offset.
     Write(PathBuf, usize, Vec<u8>),
+    /// Sets the length of a file.
     SetLen(PathBuf, usize),
+    /// Renames a file from the first path to the second.
     Rename(PathBuf, PathBuf),
 }
 
@@ -45,26 +52,35 @@ impl Files {
 #[derive(Debug, Default)]
 pub struct Disk(Mutex<State>);
 
+/// The state of a [`Disk`].
 #[derive(Debug, Default)]
 struct State {
-    /// The files as the process sees them, and as they would certainly survive.
+    /// The files as the process sees them.
     cached: Files,
+    /// The files as they would certainly survive a power failure.
     durable: Files,
-    /// The changes between the two, oldest first, and the number of those before them.
+    /// The changes that are in `cached` but not in `durable`, oldest first.
     changes: VecDeque<Change>,
+    /// How many changes have become durable so far.
     completed: usize,
-    /// The number of changes that syncs have covered, and the syncs that nobody waits for yet.
+    /// How many changes have been covered by a sync so far, whether or not that sync has finished.
     synced: usize,
+    /// The number of syncs that were begun, but whose time hasn't been waited for yet.
     syncs: u32,
+    /// How long each sync takes.
     sync_time: Duration,
+    /// True while files can't grow.
     is_full: bool,
+    /// True while syncs fail.
     is_failing: bool,
-    /// The number of times that its files were replaced by copies.
+    /// How often the files were replaced by copies.
     origin: u64,
+    /// The file locks. A lock is free when its reference is dead.
     locks: BTreeMap<PathBuf, Weak<()>>,
 }
 
 impl State {
+    /// Makes changes durable until `count` have become durable in total.
     fn complete(&mut self, count: usize) {
         while self.completed < count
             && let Some(change) = self.changes.pop_front()
@@ -98,7 +114,7 @@ impl Disk {
         self.state().is_full = is_full;
     }
 
-    /// Sets whether syncs fail. What they should have covered stays in the cache.
+    /// Sets whether syncs fail. The changes that a failed sync should have covered stay in the cache, and are lost in a crash.
     pub fn set_failing(&self, is_failing: bool) {
         self.state().is_failing = is_failing;
     }
@@ -117,8 +133,8 @@ impl Disk {
         state.restart();
     }
 
-    /// Puts an empty disk in this one's place. Returns a function that puts this one back, which is then no copy. Call both while the machine
-    /// is off.
+    /// Replaces this disk by an empty disk. Returns a function that puts the original disk back, which then doesn't count as a copy. Call
+    /// both while the machine is off.
     pub(crate) fn take_out(self: Arc<Self>) -> impl FnOnce() {
         let (files, origin) = (self.backup(), self.state().origin);
         self.restore(Files::default());
@@ -129,14 +145,16 @@ impl Disk {
         }
     }
 
-    /// Flips one bit in one of the largest files, before the zeros at its end. `seed` chooses the bit. Do this while the machine is off.
+    /// Flips one bit in one of the largest files, before the zeros at that file's end. `seed` chooses the bit. Do this while the machine is
+    /// off.
     pub fn flip_bit(&self, seed: u64) {
         let rng = &mut Rng::new(seed);
         let bit = 1 << rng.below(8);
         self.damage(rng, |file, at| file[at] ^= bit);
     }
 
-    /// Cuts one of the largest files short, before the zeros at its end. `seed` chooses the place. Do this while the machine is off.
+    /// Truncates one of the largest files, before the zeros at that file's end. `seed` chooses the position. Do this while the machine is
+    /// off.
     pub fn lose_end(&self, seed: u64) {
         self.damage(&mut Rng::new(seed), Vec::truncate);
     }
@@ -157,6 +175,7 @@ impl Disk {
         state.restart();
     }
 
+    /// Calls `damage` with one of the largest files and a random position in it.
     fn damage(&self, rng: &mut Rng, damage: impl FnOnce(&mut Vec<u8>, usize)) {
         let mut files = self.backup();
         let largest = files.0.values().map(Vec::len).max().unwrap_or(0);
@@ -169,7 +188,7 @@ impl Disk {
         if let Some(file) = large.get_mut(chosen)
             && let Some(last) = file.iter().rposition(|byte| *byte != 0)
         {
-            // What was written last matters most, so distances from the end are spread over all their magnitudes.
+            // The most recent writes matter most, so the distance from the end is drawn on a logarithmic scale.
             let reach = (2 << rng.below(u64::from((last + 1).ilog2()) + 1)).min(last as u64 + 1);
             damage(file, last - index(rng.below(reach)));
         }
@@ -191,7 +210,7 @@ impl Disk {
         self.state().complete(usize::MAX);
     }
 
-    /// The power fails: the oldest of the changes that aren't durable survive, and the next write is torn.
+    /// Simulates a power failure: a random number of the oldest changes that aren't durable survive, and the next write is torn.
     pub(crate) fn lose_power(&self, rng: &mut Rng) {
         let mut state = self.state();
         let kept = state.completed + index(rng.range(0, state.changes.len() as u64));

@@ -1,4 +1,7 @@
-//! Runs programs that embed a node in a simulation of their own.
+//! [`SimHosts`], which adds hosts to a turmoil simulation on which a program can start ringwright nodes unchanged.
+//!
+//! Each host gets a simulated operating system (the module `system`). This module plays its kernel's network stack: it tunnels the nodes'
+//! datagrams, pings and ICMP errors through one turmoil UDP socket.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -19,22 +22,26 @@ use turmoil::net::UdpSocket;
 use crate::disk::Disk;
 use crate::system::{Conditions, Delivery, Outgoing, System};
 
-/// The port on each of turmoil's hosts that carries its nodes' datagrams, pings and refusals.
+/// The turmoil UDP port through which each host tunnels its nodes' datagrams, pings and ICMP errors.
 const PORT: u16 = 5404;
 
-/// The first byte of a frame. Two ports and the length follow, and then the bytes. A packet to port 0 is a ping.
+/// The first byte of a frame that carries a datagram, or a ping if the destination port is 0. In every frame, the two ports and the length
+/// follow, and then the bytes.
 const PACKET: u8 = 0;
+/// The first byte of a frame that says that a port is closed.
 const REFUSAL: u8 = 1;
+/// The first byte of a frame that answers a ping.
 const PONG: u8 = 2;
+/// The length of a frame's header, in bytes.
 const HEADER_LEN: usize = 9;
 
 /// The machines of a [`turmoil::Sim`](Sim) on which `Node::builder` works as in production.
 ///
 /// ```
-/// use ringwright_turmoil::Hosts;
+/// use ringwright_turmoil::SimHosts;
 ///
 /// let mut sim = turmoil::Builder::new().rng_seed(7).build();
-/// let hosts = Hosts::new(7);
+/// let hosts = SimHosts::new(7);
 /// for me in 1..=3 {
 ///     hosts.add(&mut sim, &format!("n{me}"), move || async move {
 ///         let peers = (1..=3).map(|id| (id, format!("n{id}:7400")));
@@ -47,17 +54,21 @@ const HEADER_LEN: usize = 9;
 /// sim.crash("n3");
 /// ```
 ///
-/// The nodes' packets pass through turmoil's network on UDP port 5404, so its partitions, holds, latencies and losses apply. Their
-/// files are on a [`Disk`] of each host. A crash is a power failure: writes that aren't synced may be lost or torn.
+/// The nodes' packets pass through turmoil's network on UDP port 5404, so turmoil's partitions, holds, latencies and losses apply to them.
+/// Their files are on each host's [`Disk`]. A crash is a power failure: writes that aren't synced may be lost or torn.
 #[derive(Clone, Debug)]
-pub struct Hosts(Rc<RefCell<Machines>>);
+pub struct SimHosts(Rc<RefCell<Machines>>);
 
+/// The state that clones of [`SimHosts`] share.
 #[derive(Debug)]
 struct Machines {
+    /// The operating system of each host, by the host's name.
     systems: BTreeMap<String, System>,
+    /// The largest clock error of hosts that are added from now on, in parts per million.
     clock_error: u32,
-    /// Each boot prepares a second process of its program.
+    /// True if each boot prepares a second process of the program, for [`FaultKind::SecondProcess`](crate::FaultKind::SecondProcess).
     has_second_processes: bool,
+    /// The source of each host's seed.
     rng: Rng,
 }
 
@@ -70,8 +81,8 @@ impl Drop for Power {
     }
 }
 
-impl Hosts {
-    /// Creates no machines yet. All their randomness comes from `seed`; turmoil's builder needs a seed too.
+impl SimHosts {
+    /// Creates an empty set of machines. All their randomness comes from `seed`; turmoil's builder needs a seed too.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self(Rc::new(RefCell::new(Machines {
@@ -82,13 +93,13 @@ impl Hosts {
         })))
     }
 
-    /// Lets the nodes of machines that are added from now on have clocks that are wrong by up to this many parts per million.
-    /// Default: 0. Leases allow for 10,000.
+    /// Gives the machines that are added from now on clocks that are wrong by up to `most` parts per million. Default: 0. Leases tolerate
+    /// up to 10,000.
     pub fn set_clock_error(&self, most: u32) {
         self.0.borrow_mut().clock_error = most;
     }
 
-    /// Adds a host in place of [`Sim::host`]. If a task of its node panics, [`Sim::step`] returns an error.
+    /// Adds a host; use this instead of [`Sim::host`]. If a task of its node panics, [`Sim::step`] returns an error.
     pub fn add<'a, F: Future<Output = turmoil::Result> + 'static>(
         &self,
         sim: &mut Sim<'a>,
@@ -123,10 +134,11 @@ impl Hosts {
         system.unwrap_or_else(|| panic!("no host {name} was added"))
     }
 
-    /// Stops a host's process, as SIGSTOP does: its nodes and replicas, and the future of its software. Its kernel still answers
-    /// pings. Tasks that the software has spawned only stop if they come from [`ringwright::spawn`].
+    /// Stops a host's process, as SIGSTOP does. This stops its nodes and replicas, and the future of its software, while its kernel still
+    /// answers pings. Tasks that the software has spawned only stop if they come from [`ringwright::spawn`].
     ///
     /// # Panics
+    ///
     /// Panics if there is no such host.
     pub fn pause(&self, name: &str) {
         self.system(name).set_paused(true);
@@ -150,7 +162,7 @@ impl Hosts {
     }
 }
 
-/// Runs a program. If the operator starts it a second time, both processes run until the first is ended.
+/// Runs a host's program. If a fault starts the program a second time, both processes run until the fault ends the first process.
 async fn run_processes<F: Future<Output = turmoil::Result>>(
     system: &System,
     first: F,
@@ -177,7 +189,7 @@ async fn run_processes<F: Future<Output = turmoil::Result>>(
     second.await
 }
 
-/// Frames for other hosts. Those of one moment share a datagram, as turmoil's sockets hold few.
+/// The frames that wait to be sent, as one datagram for each host. Frames are combined because turmoil's sockets only hold a few datagrams.
 #[derive(Default)]
 struct Frames(Vec<(IpAddr, Vec<u8>)>);
 
@@ -198,7 +210,7 @@ impl Frames {
     }
 }
 
-/// Does the kernel's part of the network. Only returns with an error.
+/// Plays the kernel's network stack for one host. It only returns with an error, such as the panic of a task.
 async fn serve_network(system: &System, name: &str, own: IpAddr) -> turmoil::Result {
     let any = match own {
         IpAddr::V4(_) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
@@ -231,7 +243,7 @@ async fn serve_network(system: &System, name: &str, own: IpAddr) -> turmoil::Res
     Err(format!("a task has panicked on {name}; the test's output has its message").into())
 }
 
-/// Takes the time that a datagram of this length needs on a narrow link.
+/// Waits for the time that a datagram of this length needs on a narrow link.
 async fn cross_link(system: &System, len: usize) {
     let rate = system.conditions.borrow().rate;
     if let Some(rate) = rate {

@@ -5,11 +5,13 @@
 //! | to | use |
 //! |---|---|
 //! | look for faults that make your program fail | [`Search`] |
-//! | cause faults by hand | [`Hosts`], and each host's [`Disk`] |
+//! | cause faults by hand | [`SimHosts`], and each host's [`Disk`] |
 //! | run any test with many seeds, and replay the seed that fails | [`seeds()`] |
 //!
 //! Start your program's tasks with [`ringwright::spawn`]. The guide `docs/simulating/your-program.md` has a complete example, and the rules
 //! that keep a run deterministic.
+
+#![warn(clippy::missing_errors_doc)]
 
 mod disk;
 mod hosts;
@@ -18,7 +20,7 @@ mod seeds;
 mod system;
 
 pub use disk::{Disk, Files};
-pub use hosts::Hosts;
+pub use hosts::SimHosts;
 pub use ringwright_faults::FaultKind;
 pub use search::{Failure, Fault, Roster, Search, Trial};
 pub use seeds::seeds;

@@ -1,4 +1,4 @@
-//! Runs a test with many seeds, and prints how to replay the one that fails.
+//! [`seeds`], which runs any test with many seeds, and prints the command that replays a failing seed.
 
 use std::{env, thread};
 

@@ -1,5 +1,7 @@
-//! The operating system of a simulated machine, below the production code: sockets, processor, clock and disk. Whoever owns the network
-//! takes what it sends, and hands it what arrives.
+//! The operating system of a simulated machine: its sockets, processor, clock and disk.
+//!
+//! [`System`] implements the interface that the production code calls instead of the real kernel. It has no network of its own: the
+//! simulator takes the packets that it sends, and hands it the packets that arrive.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -16,12 +18,12 @@ use crate::disk::Disk;
 
 /// The longest IP packet that an interface sends.
 const MTU: u32 = 1500;
-/// Bytes that wait in a socket before more are dropped.
+/// How many bytes may wait in a socket before further datagrams are dropped.
 const BUFFER: usize = 4 << 20;
 /// The time of day at which simulations begin.
 const EPOCH: Duration = Duration::from_secs(1_700_000_000);
 
-/// Something that the network has to know.
+/// An event that the machine passes to the simulator's network.
 #[derive(Debug)]
 pub enum Outgoing {
     /// A socket was bound to this address, or closed.
@@ -31,7 +33,7 @@ pub enum Outgoing {
         /// True if it was bound, false if it was closed.
         is_open: bool,
     },
-    /// A datagram; from port 0, a ping.
+    /// A datagram, or a ping if it comes from port 0.
     Packet {
         /// The sender's socket.
         from: SocketAddr,
@@ -53,11 +55,16 @@ pub enum Delivery {
     Closed,
 }
 
+/// The receive queue of one socket.
 #[derive(Debug, Default)]
 struct Queue {
+    /// The waiting datagrams, each with its sender.
     datagrams: VecDeque<(SocketAddr, Vec<u8>)>,
+    /// The total length of the waiting datagrams, in bytes.
     bytes: usize,
+    /// The waiting error reports.
     reports: VecDeque<Report>,
+    /// The task that waits for a datagram or a report.
     reader: Option<Waker>,
 }
 
@@ -69,17 +76,22 @@ impl Queue {
     }
 }
 
+/// The mutable state of a [`System`].
 #[derive(Debug)]
 struct State {
+    /// The bound sockets.
     sockets: BTreeMap<SocketAddr, Queue>,
+    /// The events that the network hasn't taken yet.
     outgoing: Vec<Outgoing>,
     /// The task that waits for `outgoing`.
     network: Option<Waker>,
     /// The tasks that wait while the process is paused; `None` while it runs.
     paused: Option<Vec<Waker>>,
+    /// True if a task of the process has panicked.
     has_panicked: bool,
-    /// The names that lead to other addresses than those of turmoil's hosts.
+    /// Host names that resolve to another address than the turmoil host of that name.
     aliases: BTreeMap<String, IpAddr>,
+    /// The machine's source of randomness.
     rng: Rng,
 }
 
@@ -92,25 +104,29 @@ impl State {
     }
 }
 
-/// What a search changes on a machine while it runs.
+/// The conditions that a search changes on a machine while it runs.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Conditions {
-    /// The bytes per second that its link carries, if it is narrow.
+    /// How many bytes per second the machine's link carries, if it is narrow.
     pub(crate) rate: Option<u32>,
+    /// True while the machine answers no pings.
     pub(crate) filters_pings: bool,
-    /// Its program's next process has started, and the last one hasn't ended yet.
+    /// True while a second process of the program runs beside the first.
     pub(crate) is_started_twice: bool,
 }
 
-/// A handle to a machine's system, which outlives its processes.
+/// A handle to a machine's operating system, which outlives the machine's processes.
 #[derive(Clone, Debug)]
 pub struct System {
+    /// The sockets and the process's state.
     state: Arc<Mutex<State>>,
     /// The machine's disk.
     pub disk: Arc<Disk>,
+    /// The current conditions, which tasks can watch.
     pub(crate) conditions: watch::Sender<Conditions>,
     /// The only address that sockets may have; `None` for any.
     address: Option<IpAddr>,
+    /// How much faster than the simulation's clock this machine's clock runs, in parts per million.
     clock_error: i32,
 }
 
@@ -145,7 +161,7 @@ impl System {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs the nodes of the current runtime on this machine, while the result exists.
+    /// Makes the nodes on the current tokio runtime run on this machine, until the result is dropped.
     pub fn install(&self) -> host::Installed {
         host::install(Arc::new(self.clone()))
     }
@@ -220,7 +236,7 @@ impl System {
         self.state().has_panicked
     }
 
-    /// The process has ended, and the machine has lost its power.
+    /// Simulates a power failure, after the process has ended.
     pub fn switch_off(&self) {
         let mut state = self.state();
         state.paused = None;
@@ -229,7 +245,7 @@ impl System {
     }
 }
 
-impl host::Host for System {
+impl host::SimulatedMachine for System {
     fn bind(&self, mut address: SocketAddr, may_fragment: bool) -> io::Result<Box<dyn Endpoint>> {
         if let Some(own) = self.address.filter(|_| address.ip().is_unspecified()) {
             address.set_ip(own);
@@ -290,10 +306,14 @@ impl host::Host for System {
     }
 }
 
+/// A bound socket of a simulated machine.
 #[derive(Debug)]
 struct Socket {
+    /// The machine.
     system: System,
+    /// The address that the socket is bound to.
     address: SocketAddr,
+    /// False if datagrams that exceed the MTU are reported instead of sent.
     may_fragment: bool,
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ringwright::Node;
 use ringwright_board::{Board, run};
-use ringwright_turmoil::{Hosts, seeds};
+use ringwright_turmoil::{SimHosts, seeds};
 use tokio::sync::watch;
 
 const NODES: u32 = 3;
@@ -47,7 +47,7 @@ impl Boards {
             notices: BTreeMap::new(),
             shown: BTreeMap::new(),
         };
-        let hosts = Hosts::new(seed);
+        let hosts = SimHosts::new(seed);
         for me in 1..=NODES {
             let (write, notice) = watch::channel(format!("hello from {me}"));
             let (show, board) = watch::channel(Board::new());

@@ -1,4 +1,7 @@
-//! The demo's nodes and their display.
+//! Starts and kills the demo's nodes, and shows what they report.
+//!
+//! The nodes run on their own threads (see `node`), and send their reports here through a channel. At the end, this module checks that all
+//! nodes delivered the messages in the same order.
 
 use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -23,24 +26,32 @@ const STYLES: [Style; 3] = [
 ];
 
 /// The nodes, in nodelist order.
-pub(crate) struct Cluster<'a> {
+pub(crate) struct DemoCluster<'a> {
+    /// The nodes' configuration.
     setup: Setup,
+    /// The output.
     screen: Screen<'a>,
+    /// When the demo began.
     start: Instant,
     /// Start of the current stage.
     stage: Instant,
+    /// Each node, or `None` while it isn't running.
     running: Vec<Option<Node>>,
+    /// What each node had stored when it was last killed.
     disks: Vec<Disk>,
+    /// The latest view of each node.
     views: Vec<View>,
-    /// Nodes that have reported in this stage that they are looking for members.
+    /// For each node, whether it has reported in this stage that it is looking for members.
     gathers: Vec<bool>,
-    /// Messages delivered by each process, in order: one list for each start of a node.
+    /// One entry for each start of a node: its index, and the messages that it delivered, in order.
     deliveries: Vec<(usize, Vec<Message>)>,
+    /// The end of the channel that each new node gets.
     report_sender: Sender<(usize, Report)>,
+    /// The nodes' reports, each with its node's index.
     reports: Receiver<(usize, Report)>,
 }
 
-impl<'a> Cluster<'a> {
+impl<'a> DemoCluster<'a> {
     pub(crate) fn new(setup: Setup, screen: Screen<'a>) -> Self {
         let nodes = setup.nodes.len();
         let (report_sender, reports) = channel();
@@ -86,7 +97,7 @@ impl<'a> Cluster<'a> {
         if let Some(node) = self.running[index].take() {
             self.disks[index] = node.kill();
         }
-        // Handle news that the node sent before it ended.
+        // Handle the reports that the node sent before it ended.
         while let Ok((from, report)) = self.reports.try_recv() {
             self.take(from, report)?;
         }
@@ -166,7 +177,7 @@ impl<'a> Cluster<'a> {
         ))
     }
 
-    /// Handles news from the nodes for a limited time, and redraws the table.
+    /// Handles reports from the nodes for a limited time, and redraws the table.
     fn follow(&mut self, time: Duration) -> io::Result<()> {
         let start = now();
         while let Some(left) = time.checked_sub(start.elapsed()) {
@@ -188,8 +199,8 @@ impl<'a> Cluster<'a> {
         match report {
             Report::View(view) => self.views[index] = view,
             Report::Delivered(message) => {
-                let life = self.deliveries.iter_mut().rfind(|(node, _)| *node == index);
-                if let Some((_, messages)) = life {
+                let incarnation = self.deliveries.iter_mut().rfind(|(node, _)| *node == index);
+                if let Some((_, messages)) = incarnation {
                     messages.push(message);
                 }
             }
@@ -217,12 +228,12 @@ impl<'a> Cluster<'a> {
             let view = &self.views[index];
             let members: Vec<_> = view.members.iter().map(ToString::to_string).collect();
             let quorum = if view.quorate { "quorate" } else { "no quorum" };
-            let life = self.deliveries.iter().rfind(|(node, _)| *node == index);
+            let incarnation = self.deliveries.iter().rfind(|(node, _)| *node == index);
             format!(
                 "          {style}{name:<10} ●{style:#} ring {:<6} members {:<6} {quorum:<10} {:>4} messages",
                 view.ring.to_string(),
                 members.join(" "),
-                life.map_or(0, |(_, messages)| messages.len()),
+                incarnation.map_or(0, |(_, messages)| messages.len()),
             )
         };
         (0..self.running.len()).map(row).collect()

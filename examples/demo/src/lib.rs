@@ -10,7 +10,7 @@ mod setup;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use cluster::Cluster;
+use cluster::DemoCluster;
 use screen::Screen;
 use setup::Setup;
 
@@ -44,7 +44,7 @@ impl Show {
 pub fn run(out: &mut dyn Write, show: Show) -> io::Result<()> {
     let setup = Setup::new()?;
     setup.introduce(out)?;
-    let mut cluster = Cluster::new(setup, Screen::new(out, show.live));
+    let mut cluster = DemoCluster::new(setup, Screen::new(out, show.live));
 
     cluster.begin_stage("all three start")?;
     cluster.start(&[0, 1, 2])?;

@@ -1,4 +1,7 @@
-//! A node in its own thread: the protocol, a UDP socket and a clock.
+//! Runs one node on its own thread, with a UDP socket and the system clock.
+//!
+//! This is the complete event loop around the sans-IO `Engine` of `ringwright-totem`: it feeds in datagrams and timeouts, and carries out
+//! the outputs. It reports to the module `cluster` through a channel.
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, UdpSocket};
@@ -15,15 +18,17 @@ use ringwright_totem::{
 
 /// The group in which the nodes exchange messages, with one process each.
 const GROUP: &[u8] = b"demo";
+/// The id of each node's process in that group.
 const PID: u32 = 1;
 /// Interval between a node's messages.
-const TALK_PERIOD: Duration = Duration::from_millis(40);
-/// Maximum interval between a node's checks for orders.
-const ORDERS_PERIOD: Duration = Duration::from_millis(10);
+const MESSAGE_PERIOD: Duration = Duration::from_millis(40);
+/// The maximum interval between a node's checks of whether it has been killed.
+const KILL_CHECK_PERIOD: Duration = Duration::from_millis(10);
 
 /// Settings for starting a node.
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
+    /// The protocol's configuration.
     pub(crate) config: Config,
     /// The addresses of all nodes, including this one.
     pub(crate) addresses: Vec<(NodeId, SocketAddr)>,
@@ -32,6 +37,7 @@ pub(crate) struct Settings {
 /// State that survives a node's process, as if on disk.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Disk {
+    /// The state that the protocol asks to have stored.
     stable: Stable,
     /// Number of messages sent, which makes each one unique.
     sent: u32,
@@ -43,12 +49,17 @@ pub(crate) type Message = (NodeId, u32);
 /// A node's view of its ring.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct View {
+    /// The ring's id.
     pub(crate) ring: RingId,
+    /// The ring's members.
     pub(crate) members: Vec<NodeId>,
     /// The ring is installed and its services are synchronised.
     pub(crate) ready: bool,
+    /// True if the node has quorum.
     pub(crate) quorate: bool,
+    /// The votes of all members.
     pub(crate) votes: u32,
+    /// The votes that the whole cluster has.
     pub(crate) expected: u32,
 }
 
@@ -57,8 +68,11 @@ pub(crate) struct View {
 pub(crate) enum Report {
     /// The node is looking for members, for this reason.
     Gathers(String),
+    /// The node's view has changed.
     View(View),
+    /// The node has delivered a message.
     Delivered(Message),
+    /// The node has ended because of an error.
     Failed(io::Error),
 }
 
@@ -67,11 +81,12 @@ pub(crate) enum Report {
 pub(crate) struct Node {
     /// Dropping this ends the node as if it had been killed.
     alive: Sender<()>,
+    /// The node's thread, which returns its stored state.
     thread: JoinHandle<Disk>,
 }
 
 impl Node {
-    /// Starts node `index`, which includes that number in its news.
+    /// Starts the node with this `index`, by which it labels its reports.
     pub(crate) fn start(
         index: usize,
         settings: &Settings,
@@ -93,15 +108,15 @@ impl Node {
             disk,
             view: View::default(),
             joined: false,
-            talk_at: Instant::ZERO,
+            next_message_at: Instant::ZERO,
             report: Box::new(move |report| {
                 // The receiver is gone once the demo has ended.
                 let _ = reports.send((index, report));
             }),
         };
-        let (alive, orders) = channel();
+        let (alive, kill_signal) = channel();
         let thread = thread::spawn(move || {
-            if let Err(error) = running.run(&orders) {
+            if let Err(error) = running.run(&kill_signal) {
                 (running.report)(Report::Failed(error));
             }
             running.disk
@@ -134,32 +149,42 @@ impl Clock {
     }
 }
 
+/// The state of a node's thread.
 struct Running {
+    /// This node's id.
     me: NodeId,
+    /// The protocol.
     engine: Engine,
+    /// The node's socket.
     socket: UdpSocket,
+    /// The node's clock.
     clock: Clock,
+    /// The addresses of all nodes, including this one.
     addresses: Vec<(NodeId, SocketAddr)>,
+    /// The state that survives a kill.
     disk: Disk,
+    /// The view that was last reported.
     view: View,
     /// The node's process has joined the group.
     joined: bool,
-    talk_at: Instant,
+    /// When the next message is due.
+    next_message_at: Instant,
+    /// Sends a report to the display.
     report: Box<dyn Fn(Report) + Send>,
 }
 
 impl Running {
     /// Feeds datagrams and time to the protocol until the node is killed.
-    fn run(&mut self, orders: &Receiver<()>) -> io::Result<()> {
+    fn run(&mut self, kill_signal: &Receiver<()>) -> io::Result<()> {
         let mut buffer = vec![0; usize::from(u16::MAX)];
-        while orders.try_recv() != Err(TryRecvError::Disconnected) {
+        while kill_signal.try_recv() != Err(TryRecvError::Disconnected) {
             self.carry_out()?;
-            self.talk();
+            self.send_message();
             self.carry_out()?;
             if let Some(datagram) = self.wait(&mut buffer)? {
                 self.input(Input::Datagram(datagram));
             }
-            // Also after a datagram, since there may always be another one. Calls that are early do nothing.
+            // Check the timers after a datagram too, or constant traffic would starve them. A timeout that is early does nothing.
             self.input(Input::Timeout);
         }
         Ok(())
@@ -176,15 +201,15 @@ impl Running {
         let due = self
             .engine
             .poll_timeout()
-            .map_or(ORDERS_PERIOD, |at| at - now);
-        let pause = due.clamp(Duration::from_micros(100), ORDERS_PERIOD);
+            .map_or(KILL_CHECK_PERIOD, |at| at - now);
+        let pause = due.clamp(Duration::from_micros(100), KILL_CHECK_PERIOD);
         self.socket.set_read_timeout(Some(pause))?;
         match self.socket.recv_from(buffer) {
             Ok((len, from)) => {
                 let known = self.addresses.iter().any(|(_, address)| *address == from);
                 Ok(known.then(|| Bytes::copy_from_slice(&buffer[..len])))
             }
-            Err(error) if is_passing(error.kind()) => Ok(None),
+            Err(error) if is_transient(error.kind()) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -206,7 +231,7 @@ impl Running {
                 }
                 Output::Group(_)
                 | Output::Drain
-                | Output::Reserve(_)
+                | Output::Preallocate(_)
                 | Output::Ping(_)
                 | Output::Event(_)
                 | Output::Left => {}
@@ -226,7 +251,7 @@ impl Running {
                 continue;
             }
             match self.socket.send_to(bytes, address) {
-                Err(error) if !is_passing(error.kind()) => return Err(error),
+                Err(error) if !is_transient(error.kind()) => return Err(error),
                 _ => {}
             }
         }
@@ -234,9 +259,9 @@ impl Running {
     }
 
     /// Joins the group once, then sends numbers at intervals. It doesn't send without quorum, as the node may be alone then.
-    fn talk(&mut self) {
+    fn send_message(&mut self) {
         let now = self.clock.now();
-        if !self.view.ready || !self.view.quorate || now < self.talk_at {
+        if !self.view.ready || !self.view.quorate || now < self.next_message_at {
             return;
         }
         let group = GroupName::new(GROUP).expect("the name is short");
@@ -255,7 +280,7 @@ impl Running {
             group,
             payload,
         });
-        self.talk_at = now + TALK_PERIOD;
+        self.next_message_at = now + MESSAGE_PERIOD;
     }
 
     fn view(&self) -> View {
@@ -274,7 +299,7 @@ impl Running {
 }
 
 /// Returns true for harmless errors: a timeout, or a killed node that refuses a datagram.
-fn is_passing(kind: ErrorKind) -> bool {
+fn is_transient(kind: ErrorKind) -> bool {
     use ErrorKind as E;
     matches!(
         kind,

@@ -1,10 +1,12 @@
-//! Permanent lines of output, followed by a table that is redrawn in place.
+//! The demo's output: permanent lines, followed by a table of the nodes that is redrawn in place on a terminal.
 
 use std::io::{self, Write};
 
 /// A terminal, or a file to which each table is written once.
 pub(crate) struct Screen<'a> {
+    /// Where the output goes.
     out: &'a mut dyn Write,
+    /// True if the cursor can be moved, so that the table can be redrawn.
     live: bool,
     /// Number of table lines that the next output replaces.
     drawn: usize,

@@ -1,4 +1,6 @@
-//! Adapts the report's configuration to addresses on this machine.
+//! Builds the demo's configuration from the corosync.conf of a real bug report.
+//!
+//! The file is used as it is, except that its network and port are replaced by free loopback addresses on this machine.
 
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -9,19 +11,26 @@ use crate::node::Settings;
 
 /// The report's corosync.conf, unchanged.
 const REPORT: &str = include_str!("corosync.conf");
-/// The report's network and port, which are replaced by our own.
+/// The network in that file, which is replaced.
 const NETWORK: &str = "192.168.56.";
+/// The port in that file, which is replaced.
 const PORT: &str = "mcastport: 5405";
 /// Maximum number of attempts to find a port, in case another process takes one of the three in the meantime.
 const PORT_ATTEMPTS: usize = 64;
 
 /// The configuration and names of the three nodes.
 pub(crate) struct Setup {
+    /// The settings of each node, in nodelist order.
     pub(crate) nodes: Vec<Settings>,
+    /// The name of each node.
     pub(crate) names: Vec<String>,
+    /// The warnings about the file.
     findings: Vec<Diagnostic>,
+    /// The first three bytes of the nodes' addresses, such as `127.1.2.`.
     network: String,
+    /// The UDP port of all nodes.
     port: u16,
+    /// The token timeout.
     token_ms: u128,
 }
 

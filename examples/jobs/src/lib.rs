@@ -12,9 +12,11 @@ const LEASE: u64 = 5000;
 /// The queue.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Jobs {
+    /// The number of jobs ever added, which numbers them.
     added: u64,
     /// Open jobs by number: the job, the end of its lease, and the number of times it was taken.
     open: BTreeMap<u64, (String, u64, u32)>,
+    /// The latest time that any worker has passed, in milliseconds.
     now: u64,
     /// Completed jobs, in order.
     pub done: Vec<String>,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ringwright::Node;
 use ringwright_jobs::{Command, Jobs, work};
-use ringwright_turmoil::{Hosts, seeds};
+use ringwright_turmoil::{SimHosts, seeds};
 use tokio::sync::watch;
 
 const JOBS: usize = 20;
@@ -74,7 +74,7 @@ fn a_lost_workers_job_is_done_once() {
             .rng_seed(seed)
             .max_message_latency(Duration::from_millis(1))
             .build();
-        let hosts = Hosts::new(seed);
+        let hosts = SimHosts::new(seed);
         for me in 1..=3 {
             let observed = observed.clone();
             hosts.add(&mut sim, &format!("n{me}"), move || {

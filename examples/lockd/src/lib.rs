@@ -3,33 +3,42 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright::{ClusterError, Node, Replica, State, Term};
+use ringwright::{ClusterError, LeaseGuard, Node, Replica, State};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
+/// The replicated state.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Locks {
     /// Each session's time to live, and the number of its last renewal.
     sessions: BTreeMap<u64, (Duration, u64)>,
     /// Each lock's session and token.
     pub held: BTreeMap<String, (u64, u64)>,
-    /// The last session, renewal or token.
+    /// A counter that every command increments. It provides session ids, renewal numbers and fencing tokens.
     last: u64,
 }
 
+/// A change of the state.
 #[derive(Serialize, Deserialize)]
 pub enum Command {
+    /// Opens a session with this time to live.
     Open(Duration),
+    /// Renews the session with this id.
     Renew(u64),
     /// Ends a session unless it was renewed after the renewal with this number.
     Close(u64, u64),
+    /// Takes the named lock for a session.
     Lock(String, u64),
+    /// Releases the named lock if this session holds it.
     Unlock(String, u64),
 }
 
+/// Why a command was refused.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Denied {
+    /// The session doesn't exist, or has expired.
     NoSession,
+    /// The session with this id holds the lock.
     HeldBy(u64),
 }
 
@@ -62,17 +71,17 @@ impl State for Locks {
 pub async fn expire_sessions(node: &Node, locks: &Replica<Locks>) -> Result<(), ClusterError> {
     let candidacy = node.lead("expiry").await?;
     loop {
-        let term = candidacy.won().await?;
+        let guard = candidacy.won().await?;
         tokio::select! {
             biased;
-            () = term.ending() => {}
-            () = expire(locks, &term) => {}
+            () = guard.ending() => {}
+            () = expire(locks, &guard) => {}
         }
     }
 }
 
 /// Clocks differ, so each leader counts a session's time from when it has first seen the last renewal.
-async fn expire(locks: &Replica<Locks>, term: &Term) {
+async fn expire(locks: &Replica<Locks>, guard: &LeaseGuard) {
     let mut seen = BTreeMap::new();
     loop {
         sleep(Duration::from_millis(250)).await;
@@ -81,7 +90,7 @@ async fn expire(locks: &Replica<Locks>, term: &Term) {
         for (id, (ttl, renewal)) in sessions {
             if seen.entry((id, renewal)).or_insert_with(Instant::now).elapsed() > ttl {
                 // After an error, the next round or the next leader tries again.
-                let _ = locks.apply_as(term, Command::Close(id, renewal)).await;
+                let _ = locks.apply_as(guard, Command::Close(id, renewal)).await;
             }
         }
     }

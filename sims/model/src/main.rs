@@ -1,8 +1,10 @@
-//! Checks the real replicas, voter registry and leases under **every** sequence of faults within a bound.
+//! A model checker: it runs the real replicas, voter registry and leases under **every** sequence of faults within a bound. The search is
+//! stateright's; the cluster that it explores is in [`world`].
 //!
-//! `ringwright-model FAULTS INTERRUPTIONS` explores all sequences of up to FAULTS faults. A fault comes once the cluster has reacted to the
-//! fault before it, or, up to INTERRUPTIONS times, between any two steps of that reaction. Between faults, the machines take turns in a
-//! fixed order. So this is context-bounded model checking (Musuvathi and Qadeer, "Iterative Context Bounding", 2007), and no proof.
+//! `ringwright-model FAULTS INTERRUPTIONS` explores all sequences of up to FAULTS faults. A fault normally comes once the cluster has
+//! finished reacting to the previous fault. Up to INTERRUPTIONS times, it may instead come between any two steps of that reaction. Between
+//! faults, the machines take turns in a fixed order. This is context-bounded model checking (Musuvathi and Qadeer, "Iterative Context
+//! Bounding", 2007), so it proves nothing about longer sequences.
 
 mod world;
 
@@ -17,16 +19,18 @@ use world::{Fault, World};
 /// The limits of a check.
 #[derive(Clone, Copy, Debug, Hash)]
 struct Bound {
-    /// The most faults in a sequence.
+    /// The maximum number of faults in a sequence.
     faults: u8,
-    /// How many of them may come before the cluster has reacted to the fault before.
+    /// How many of the faults may interrupt the cluster's reaction to the previous fault.
     interruptions: u8,
 }
 
+/// One state of the search.
 #[derive(Clone, Debug)]
 struct State {
+    /// The machines and the network.
     world: World,
-    /// What is left of the bound.
+    /// The faults and interruptions that may still happen after this state.
     left: Bound,
 }
 
@@ -48,10 +52,12 @@ impl PartialEq for State {
     }
 }
 
+/// A transition from one state of the search to the next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
     /// One machine takes its turn, or the clock moves on.
     Step,
+    /// This fault happens.
     Fault(Fault),
 }
 
@@ -60,7 +66,7 @@ impl Model for Bound {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        // The first leader has the slow clock, or the next one has.
+        // There are two initial states: the slow clock belongs either to the first leader or to its successor.
         let state = |slow| State {
             world: World::new(slow),
             left: *self,
@@ -85,7 +91,8 @@ impl Model for Bound {
             left.interruptions -= u8::from(!world.is_settled());
             world.apply(fault);
         }
-        // Where no fault can come, there is no choice, and so no state to keep. The judge sees each step nevertheless.
+        // While no fault can be injected, the search has no choice to make, so intermediate states aren't stored. The judge still checks
+        // every step.
         while world.step() && (left.faults == 0 || left.interruptions == 0) {}
         Some(State { world, left })
     }
@@ -107,7 +114,7 @@ impl Model for Bound {
             Property::always("no acknowledged write lost", |_, state| {
                 keeps(state, Promise::NoWriteLost)
             }),
-            // These show that the check gets as far as it is meant to.
+            // These reachability properties prove that the search covers the interesting cases, and doesn't pass vacuously.
             Property::<Self>::sometimes("a second leader follows the first", |_, state| {
                 state.world.judge.terms > 1
             }),
@@ -124,7 +131,7 @@ impl Model for Bound {
     }
 }
 
-/// Explores all states within a bound. Returns their number, or the first violation with the way to it.
+/// Explores all states within a bound. Returns their number, or the first violation and the sequence of faults that leads to it.
 fn check(bound: Bound, shows_progress: bool) -> Result<usize, String> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let checker = bound
@@ -132,6 +139,7 @@ fn check(bound: Bound, shows_progress: bool) -> Result<usize, String> {
         .threads(cores)
         .finish_when(HasDiscoveries::AnyFailures)
         .spawn_dfs();
+    // Four discoveries are the expected `sometimes` properties. A fifth is a violation, which ends the search.
     while shows_progress && !checker.is_done() && checker.discoveries().len() <= 4 {
         std::thread::park_timeout(Duration::from_secs(10));
         eprintln!("{} states so far", checker.unique_state_count());
@@ -162,6 +170,7 @@ fn check(bound: Bound, shows_progress: bool) -> Result<usize, String> {
                     words.collect::<Vec<_>>().join(", ")
                 ));
             }
+            // With a single fault, not all of the `sometimes` properties are required to be reached.
             (None, Expectation::Sometimes) if bound.faults > 1 => {
                 return Err(format!("never reached: {name}"));
             }

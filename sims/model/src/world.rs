@@ -1,7 +1,8 @@
-//! Three machines and a replacement, each with the real [`Coordinator`], on a model of the ring.
+//! The cluster that the model checker explores: three machines and a spare, each running the real [`Coordinator`].
 //!
-//! The ring only tells each machine who is in its groups. Datagrams reach the machines of the same partition, unless a fault says
-//! otherwise. Nothing takes time: the clock only moves on when no machine has anything to do, which leaves a lease the least room.
+//! The Totem ring is replaced by a model that only tells each machine who is in its process groups. Datagrams reach all machines of the
+//! same partition, unless a fault interferes. Processing takes no time: the clock only advances when no machine has anything to do. That is
+//! the worst case for leases, because no delay adds to their safety margin.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -15,30 +16,31 @@ use ringwright_sims::coordination::{HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine
 
 /// The time that a cluster gets to react to a fault. It is enough for a lease to end, and the next leader to begin.
 const REACTION_TIME: Duration = Duration::from_millis(500);
-/// The delay of a machine that limps. It is longer than a read lease, and makes the others choose another sequencer.
-const LIMP: Duration = Duration::from_millis(60);
+/// The delay of datagrams to a machine with [`Fault::Limp`]. It is longer than a read lease, and makes the others choose another sequencer.
+const LIMP_DELAY: Duration = Duration::from_millis(60);
 /// The rates of a slow and a fast clock, in thousandths of the true rate. Leases allow for a difference of 3 %.
 const RATES: [u32; 2] = [985, 1015];
-/// The place of the machine that replaces another.
+/// The index in [`World::hosts`] of the spare machine, which replaces another in [`Fault::Replace`].
 const SPARE: usize = 3;
-/// The voter that an operator removes, and adds again.
-const LEAVER: u32 = 3;
+/// The node id of the voter that an operator removes, and adds again.
+const REMOVED_VOTER: u32 = 3;
 
-/// Something that happens to the cluster.
+/// A fault that the search can inject. Machines are named by their index in [`World::hosts`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Fault {
-    /// The machines form rings: those with the same number share a ring. A machine that is alone may as well be off.
+    /// The network is partitioned: machines with the same number share a ring. A machine that is alone also models one that is switched
+    /// off.
     Partition([u8; 4]),
     /// This machine loses its power and all unsaved work, and boots again.
     Crash(usize),
-    /// This machine stands still until the next fault. Its clock goes on, and it stays in its ring.
+    /// This machine is paused until the next fault. Its clock keeps running, and it stays in its ring.
     Pause(usize),
     /// The spare machine boots with an empty disk, and takes this machine's node id and its place in its ring. The old machine goes on
     /// alone, and a later partition may bring it back.
     Replace(usize),
-    /// This machine is cut off until the next fault, and no ring notices.
+    /// This machine can't send or receive datagrams until the next fault, but the membership doesn't change.
     Isolate(usize),
-    /// The datagrams to this machine take [`LIMP`] until the next fault.
+    /// This machine is slow ("limps"): datagrams to it take [`LIMP_DELAY`] until the next fault.
     Limp(usize),
     /// All datagrams are lost until the next fault.
     LoseDatagrams,
@@ -48,31 +50,35 @@ pub(crate) enum Fault {
     ChangeVoters,
 }
 
+/// One machine of the model, with its pending input.
 #[derive(Clone, Debug, Hash)]
-struct Host {
+struct ModelHost {
+    /// The disk and the application.
     machine: Machine,
+    /// The production code under test.
     coordinator: Coordinator,
-    /// Its clock's rate, in thousandths.
+    /// The rate of the machine's clock, in thousandths of the true rate.
     rate: u32,
-    /// The groups that it has joined.
+    /// The process groups that the coordinator has joined.
     groups: BTreeSet<GroupName>,
-    /// The changes of groups that the ring has for it, each with the new members.
+    /// Group membership changes that the ring has yet to deliver here: the group and its new members.
     deliveries: VecDeque<(GroupName, BTreeSet<u32>)>,
     /// The datagrams on their way here, with the times at which they arrive.
     datagrams: VecDeque<(Duration, Bytes)>,
 }
 
-impl Host {
-    /// Converts the world's time to this machine's.
+impl ModelHost {
+    /// Converts true time to the time on this machine's clock.
     fn local(&self, time: Duration) -> Duration {
         time * self.rate / 1000
     }
 
-    /// Returns the first time of the world at which this machine's clock has reached `local`.
+    /// Returns the first true time at which this machine's clock has reached `local`.
     fn global(&self, local: Duration) -> Duration {
         local * 1000 / self.rate + Duration::from_nanos(2)
     }
 
+    /// Returns the true time of the machine's next timer or arriving datagram.
     fn deadline(&self) -> Option<Duration> {
         let timeout = self.coordinator.poll_timeout().map(|at| self.global(at));
         let arrivals = self.datagrams.iter().map(|it| it.0);
@@ -90,25 +96,25 @@ impl Host {
 /// The state of all machines and of the network between them.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct World {
-    /// The machines that run: three, or four after a replacement. States share those that haven't changed.
-    hosts: Vec<Arc<Host>>,
-    /// The ring of each machine.
+    /// The machines: three, or four after a replacement. The `Arc` lets states of the search share unchanged machines.
+    hosts: Vec<Arc<ModelHost>>,
+    /// The partition number of each machine. Machines with equal numbers are in the same ring.
     rings: [u8; 4],
-    /// The datagrams that are held back, with their receivers.
+    /// The datagrams that [`Fault::ReorderDatagrams`] holds back, each with the index of its receiver.
     held: Vec<(usize, Bytes)>,
     /// The last fault. Some kinds last until the next fault.
     fault: Option<Fault>,
-    /// True while the operator wants [`LEAVER`] removed.
+    /// True while the operator wants [`REMOVED_VOTER`] removed.
     is_removed: bool,
     /// The true time.
     now: Duration,
-    /// When the cluster has had its time to react to the last fault.
+    /// The time at which the [`REACTION_TIME`] for the last fault is over.
     end: Duration,
-    /// The machine whose turn is next.
+    /// The index of the machine whose turn is next.
     next: usize,
-    /// The number of processes that were started.
+    /// The number of process starts so far, from which each process gets a unique seed.
     boots: u64,
-    /// Checks what the programs see.
+    /// Checks what the applications observe.
     pub(crate) judge: Judge,
 }
 
@@ -117,7 +123,7 @@ fn peers() -> BTreeSet<u32> {
 }
 
 impl World {
-    /// Returns a cluster that has a leader and acknowledged commands. The machine at place `slow` and the spare have slow clocks.
+    /// Returns a cluster that has a leader and acknowledged commands. The machine with the index `slow` and the spare have slow clocks.
     pub(crate) fn new(slow: usize) -> Self {
         let mut world = Self {
             hosts: Vec::new(),
@@ -142,7 +148,7 @@ impl World {
 
     fn add_host(&mut self, node: u32, rate: u32) {
         let number = u32::try_from(self.hosts.len()).expect("four machines") + 1;
-        self.hosts.push(Arc::new(Host {
+        self.hosts.push(Arc::new(ModelHost {
             machine: Machine::new(number, node),
             coordinator: Coordinator::new(node),
             rate,
@@ -153,7 +159,7 @@ impl World {
         self.boot(self.hosts.len() - 1);
     }
 
-    /// Starts a new process on a machine. A retired disk refuses to start.
+    /// Starts a new process on the machine with the index `at`. With a retired disk, the process doesn't start.
     fn boot(&mut self, at: usize) {
         self.boots += 1;
         let host = Arc::make_mut(&mut self.hosts[at]);
@@ -182,7 +188,8 @@ impl World {
         faults.extend((0..count).filter(|_| count == SPARE).map(Fault::Replace));
         for code in 0..=u8::MAX {
             let rings = [0, 2, 4, 6].map(|shift| code >> shift & 3);
-            // Each partition has one numbering, and no ring has two machines with the same node id.
+            // Equivalent numberings of one partition are skipped: a ring's number is at most one more than all earlier numbers. And no ring
+            // may have two machines with the same node id.
             let is_possible = (0..count).all(|at| {
                 let is_twin = |other: usize| {
                     rings[other] == rings[at]
@@ -191,7 +198,8 @@ impl World {
                 rings[at] <= rings[..at].iter().max().map_or(0, |it| it + 1)
                     && !(0..at).any(is_twin)
             });
-            let is_new = (0..count).any(|at| self.mates(at, rings) != self.mates(at, self.rings));
+            let is_new = (0..count)
+                .any(|at| self.ring_members(at, rings) != self.ring_members(at, self.rings));
             if is_possible && is_new && rings[count..].iter().all(|it| *it == 0) {
                 faults.push(Fault::Partition(rings));
             }
@@ -199,14 +207,14 @@ impl World {
         faults
     }
 
-    /// Returns the places of the machines that share a ring with the machine at `at`, that one included.
-    fn mates(&self, at: usize, rings: [u8; 4]) -> Vec<usize> {
+    /// Returns the indexes of all machines in the same ring as the machine `at`, including `at` itself.
+    fn ring_members(&self, at: usize, rings: [u8; 4]) -> Vec<usize> {
         (0..self.hosts.len())
             .filter(|other| rings[*other] == rings[at])
             .collect()
     }
 
-    /// Lets a fault happen. Each program then issues a command and a read.
+    /// Injects a fault. Each application then issues a command and a read.
     pub(crate) fn apply(&mut self, fault: Fault) {
         for (to, datagram) in std::mem::take(&mut self.held).into_iter().rev() {
             let copies = [(self.now, datagram.clone()), (self.now, datagram)];
@@ -215,29 +223,30 @@ impl World {
         (self.fault, self.end) = (Some(fault), self.now + REACTION_TIME);
         match fault {
             Fault::Partition(rings) => {
-                let changed = (0..self.hosts.len())
-                    .filter(|at| self.mates(*at, rings) != self.mates(*at, self.rings));
+                let changed = (0..self.hosts.len()).filter(|at| {
+                    self.ring_members(*at, rings) != self.ring_members(*at, self.rings)
+                });
                 let changed = changed.collect();
                 self.rings = rings;
                 self.form_rings(changed);
             }
             Fault::Crash(at) => {
                 self.boot(at);
-                self.form_rings(self.mates(at, self.rings));
+                self.form_rings(self.ring_members(at, self.rings));
             }
             Fault::Replace(at) => {
-                let changed = [self.mates(at, self.rings), vec![SPARE]].concat();
+                let changed = [self.ring_members(at, self.rings), vec![SPARE]].concat();
                 self.add_host(self.hosts[at].machine.node, RATES[0]);
-                // Three machines have no ring with this number.
+                // The old machine moves to ring 3, which is free because three machines only use the numbers 0 to 2.
                 (self.rings[SPARE], self.rings[at]) = (self.rings[at], 3);
                 self.form_rings(changed);
             }
             Fault::ChangeVoters => {
                 self.is_removed ^= true;
                 let command = if self.is_removed {
-                    Command::RemovePeer(LEAVER)
+                    Command::RemovePeer(REMOVED_VOTER)
                 } else {
-                    Command::AddPeer(LEAVER, String::new())
+                    Command::AddPeer(REMOVED_VOTER, String::new())
                 };
                 Arc::make_mut(&mut self.hosts[1]).machine.operate(&command);
             }
@@ -250,6 +259,7 @@ impl World {
         self.work();
     }
 
+    /// Makes each application report that it is alive, and issue a command and a read.
     fn work(&mut self) {
         for host in self.hosts.iter_mut().map(Arc::make_mut) {
             host.machine.tell(ClusterInput::Alive(HANG_TIMEOUT));
@@ -257,7 +267,7 @@ impl World {
         }
     }
 
-    /// Gives the machines at these places the new rings that they are in.
+    /// Queues the new membership of all their groups for the machines with these indexes.
     fn form_rings(&mut self, places: Vec<usize>) {
         for at in places {
             let groups = self.hosts[at].groups.iter();
@@ -270,7 +280,7 @@ impl World {
     /// Returns the nodes in a group, within the ring of the machine at `at`.
     fn members(&self, at: usize, group: &GroupName) -> BTreeSet<u32> {
         let mates = self
-            .mates(at, self.rings)
+            .ring_members(at, self.rings)
             .into_iter()
             .map(|it| &self.hosts[it]);
         mates
@@ -284,7 +294,7 @@ impl World {
         self.now >= self.end || self.judge.violation.is_some()
     }
 
-    /// Gives the next machine that has work a turn, or else moves the clock on. Returns false once the cluster is settled.
+    /// Gives the next machine that has work a turn, or else advances the clock. Returns false once the cluster has settled.
     pub(crate) fn step(&mut self) -> bool {
         let count = self.hosts.len();
         let running = (0..count).map(|it| (self.next + it) % count);
@@ -349,8 +359,9 @@ impl World {
         }
     }
 
+    /// Sends a datagram from the machine with the index `from` to the node with the id `to`, subject to the current fault.
     fn transmit(&mut self, from: usize, to: u32, bytes: Bytes) {
-        let mut mates = self.mates(from, self.rings).into_iter();
+        let mut mates = self.ring_members(from, self.rings).into_iter();
         let Some(at) = mates.find(|at| self.hosts[*at].machine.node == to) else {
             return;
         };
@@ -358,14 +369,14 @@ impl World {
             Some(Fault::LoseDatagrams) => return,
             Some(Fault::Isolate(cut)) if cut == from || cut == at => return,
             Some(Fault::ReorderDatagrams) => return self.held.push((at, bytes)),
-            Some(Fault::Limp(slow)) if slow == at => LIMP,
+            Some(Fault::Limp(slow)) if slow == at => LIMP_DELAY,
             _ => Duration::ZERO,
         };
         let host = Arc::make_mut(&mut self.hosts[at]);
         host.datagrams.push_back((self.now + delay, bytes));
     }
 
-    /// Tells the machines of a ring that one of them has joined or left a group.
+    /// Tells all members of a group in the ring of the machine `from` that this machine has joined or left the group.
     fn change_group(&mut self, from: usize, request: RingRequest) {
         let (RingRequest::Join(group) | RingRequest::Leave(group)) = request;
         let host = Arc::make_mut(&mut self.hosts[from]);
@@ -373,7 +384,7 @@ impl World {
             host.groups.insert(group.clone());
         }
         let change = (group.clone(), self.members(from, &group));
-        for at in self.mates(from, self.rings) {
+        for at in self.ring_members(from, self.rings) {
             if self.hosts[at].groups.contains(&group) {
                 Arc::make_mut(&mut self.hosts[at])
                     .deliveries
@@ -382,7 +393,7 @@ impl World {
         }
     }
 
-    /// Returns true if another machine has taken over the commands from one that limps or that the ring doesn't know to be gone.
+    /// Returns true if another machine has become the sequencer while the first machine is slow or isolated, but still in the ring.
     pub(crate) fn has_replaced_sick_sequencer(&self) -> bool {
         let (Some(Fault::Limp(0) | Fault::Isolate(0)), true) = (self.fault, self.boots == 3) else {
             return false;
@@ -391,7 +402,7 @@ impl World {
         self.rings == [0; 4] && status.is_some_and(|it| it.serves && it.sequencer != Some(1))
     }
 
-    /// Returns true if the replacement has had a command acknowledged.
+    /// Returns true if a command of the spare machine has been acknowledged.
     pub(crate) fn has_spare_written(&self) -> bool {
         self.hosts
             .get(SPARE)

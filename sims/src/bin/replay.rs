@@ -1,4 +1,7 @@
-//! Shows the run of a seed, or searches for seeds that fail.
+//! A command-line tool for randomly generated fault schedules.
+//!
+//! With `--seed`, it prints every event of one run, which is how a failing test is debugged. With `--seeds`, it runs a range of seeds and
+//! prints those that fail.
 
 use std::io::{self, Write};
 use std::process::ExitCode;
@@ -15,16 +18,25 @@ usage: replay --seed SEED [--nodes N] [-v | -vv]   shows the run of one seed
                                                    runs all of these, and stops after MAX failures
 --digests prints a line for each seed, with its digest and the milliseconds until all nodes were in one ring again.
 A number may be hexadecimal, as 0x5eed. --engine turmoil runs the production code instead of the event queue.
---schedule harsh draws a slow world with a floating address first, in which a healthy majority has to go on serving.";
+--schedule swarm also varies the machines and the network, and checks that a healthy majority keeps serving a floating address.";
 
+/// The parsed command line.
 struct Options {
+    /// The seeds to run.
     seeds: std::ops::Range<u64>,
+    /// True for `--seeds`, which only prints failures; false for `--seed`, which prints the whole run.
     sweep: bool,
+    /// The number of nodes; `None` derives it from each seed.
     nodes: Option<u32>,
+    /// The number of failures after which a sweep stops.
     failures: u64,
+    /// True if a sweep prints the digest of each seed.
     digests: bool,
+    /// How much of a single run is printed.
     detail: Detail,
+    /// The simulation engine.
     engine: Engine,
+    /// The generator of the faults.
     schedule: Schedule,
 }
 
@@ -41,7 +53,7 @@ fn main() -> ExitCode {
     };
     match good {
         Ok(true) => ExitCode::SUCCESS,
-        // The reader may close the pipe, as `| head` does.
+        // An `Err` is a failed write, usually because the reader has closed the pipe, as `| head` does.
         Ok(false) | Err(_) => ExitCode::FAILURE,
     }
 }
@@ -89,6 +101,7 @@ fn number(text: &str) -> Option<u64> {
     }
 }
 
+/// Runs one seed and prints its events. Returns true if it passed.
 fn replay<W: World>(options: &Options) -> io::Result<bool> {
     let seed = options.seeds.start;
     let plan = options.schedule.draw(seed, options.nodes);
@@ -121,6 +134,7 @@ fn replay<W: World>(options: &Options) -> io::Result<bool> {
     }
 }
 
+/// Runs all seeds, and prints the failures and a summary. Returns true if all passed.
 #[expect(
     clippy::disallowed_methods,
     reason = "measures the speed of a sweep; no run sees it"

@@ -16,9 +16,9 @@ const PROPERTY: &str = "agreed_order";
 /// Checks a history.
 pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
     let orders: Vec<_> = history
-        .lives()
+        .by_incarnation()
         .into_iter()
-        .map(|(life, entries)| (life, delivered(&entries)))
+        .map(|(incarnation, entries)| (incarnation, delivered(&entries)))
         .collect();
     for (index, (one, order)) in orders.iter().enumerate() {
         let place: BTreeMap<MessageId, usize> = order
@@ -41,6 +41,8 @@ fn delivered(entries: &[(Instant, &RecordKind)]) -> Vec<(Instant, MessageId)> {
     delivered.collect()
 }
 
+/// Checks that the deliveries `order` of `other` never go backwards in the order of `one`. `place` gives the position at which `one`
+/// delivered each message.
 fn compare(
     one: Incarnation,
     place: &BTreeMap<MessageId, usize>,
@@ -64,12 +66,12 @@ fn compare(
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::Forge;
+    use super::super::forge::HistoryBuilder;
     use super::*;
 
     #[test]
     fn two_messages_swapped_at_one_node_are_found() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         let (a, b) = (f.send(1), f.send(2));
         f.deliver(1, a).deliver(1, b).deliver(2, a).deliver(2, b);
         assert_eq!(check(&f.history, &f.settings), Ok(()));
@@ -80,7 +82,7 @@ mod tests {
 
     #[test]
     fn a_missing_message_doesnt_violate_the_order() {
-        let mut f = Forge::ring_of(2);
+        let mut f = HistoryBuilder::ring_of(2);
         let (a, b, c) = (f.send(1), f.send(2), f.send(1));
         f.deliver(1, a).deliver(1, b).deliver(1, c);
         f.deliver(2, a).deliver(2, c);

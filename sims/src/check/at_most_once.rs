@@ -13,7 +13,7 @@ const PROPERTY: &str = "at_most_once";
 
 /// Checks a history.
 pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
-    for (life, entries) in history.lives() {
+    for (incarnation, entries) in history.by_incarnation() {
         let mut seen = BTreeSet::new();
         for (at, kind) in entries {
             let RecordKind::Delivered {
@@ -25,10 +25,10 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
                 continue;
             };
             ensure(message.is_some(), PROPERTY, at, || {
-                format!("{life} delivered a message to {group} that {from} never sent")
+                format!("{incarnation} delivered a message to {group} that {from} never sent")
             })?;
             ensure(seen.insert(message), PROPERTY, at, || {
-                format!("{life} delivered {message:?} from {from} twice")
+                format!("{incarnation} delivered {message:?} from {from} twice")
             })?;
         }
     }
@@ -37,12 +37,12 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::Forge;
+    use super::super::forge::HistoryBuilder;
     use super::*;
 
     #[test]
     fn a_message_delivered_twice_is_found() {
-        let mut f = Forge::ring_of(2);
+        let mut f = HistoryBuilder::ring_of(2);
         let m = f.send(1);
         f.deliver(1, m).deliver(2, m);
         assert_eq!(check(&f.history, &f.settings), Ok(()));
@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn a_message_never_sent_is_found() {
-        let mut f = Forge::ring_of(2);
+        let mut f = HistoryBuilder::ring_of(2);
         f.deliver_unknown(1);
         assert!(check(&f.history, &f.settings).is_err());
     }

@@ -15,22 +15,30 @@ use crate::settings::Settings;
 
 const PROPERTY: &str = "configuration";
 
+/// The configuration that one node is in while its history is replayed.
 #[derive(Default)]
-struct Current {
+struct CurrentConfiguration {
+    /// The members of the last regular configuration.
     regular: Vec<NodeId>,
-    /// The transitional configuration, between the two configurations of a change.
+    /// The transitional configuration, from its delivery until the next regular one.
     transitional: Option<Configuration>,
 }
 
 /// Checks a history.
 pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
-    for (life, entries) in history.lives() {
-        let mut current = Current::default();
+    for (incarnation, entries) in history.by_incarnation() {
+        let mut current = CurrentConfiguration::default();
         for (at, kind) in entries {
             match kind {
-                RecordKind::Delivered { from, .. } => current.admit(life, at, from.node)?,
-                RecordKind::Event(Event::Transitional(next)) => current.leave(life, at, next)?,
-                RecordKind::Event(Event::Regular(next)) => current.enter(life, at, next)?,
+                RecordKind::Delivered { from, .. } => {
+                    current.check_sender(incarnation, at, from.node)?;
+                }
+                RecordKind::Event(Event::Transitional(next)) => {
+                    current.enter_transitional(incarnation, at, next)?;
+                }
+                RecordKind::Event(Event::Regular(next)) => {
+                    current.enter_regular(incarnation, at, next)?;
+                }
                 _ => {}
             }
         }
@@ -38,6 +46,7 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
     Ok(())
 }
 
+/// Returns the nodes in `of` that aren't in `these`.
 fn without(of: &[NodeId], these: &[NodeId]) -> Vec<NodeId> {
     of.iter()
         .copied()
@@ -45,38 +54,48 @@ fn without(of: &[NodeId], these: &[NodeId]) -> Vec<NodeId> {
         .collect()
 }
 
-impl Current {
-    fn admit(&self, life: Incarnation, at: Instant, from: NodeId) -> Result<(), Violation> {
+impl CurrentConfiguration {
+    /// Checks that the sender of a delivered message is a member of the current configuration.
+    fn check_sender(
+        &self,
+        incarnation: Incarnation,
+        at: Instant,
+        from: NodeId,
+    ) -> Result<(), Violation> {
         let members = match &self.transitional {
             Some(transitional) => &transitional.members,
             None => &self.regular,
         };
         ensure(members.contains(&from), PROPERTY, at, || {
-            format!("{life} delivered a message from {from:?}, which is not among {members:?}")
+            format!(
+                "{incarnation} delivered a message from {from:?}, which is not among {members:?}"
+            )
         })
     }
 
-    fn leave(
+    /// Checks a transitional configuration against the last regular one, and makes it current.
+    fn enter_transitional(
         &mut self,
-        life: Incarnation,
+        incarnation: Incarnation,
         at: Instant,
         next: &Configuration,
     ) -> Result<(), Violation> {
         let Configuration { members, left, .. } = next;
         let holds = self.transitional.is_none()
             && without(members, &self.regular).is_empty()
-            && (members.contains(&life.node) || self.regular.is_empty())
+            && (members.contains(&incarnation.node) || self.regular.is_empty())
             && *left == without(&self.regular, members);
         ensure(holds, PROPERTY, at, || {
-            format!("{life} moves from {:?} to {next:?}", self.regular)
+            format!("{incarnation} moves from {:?} to {next:?}", self.regular)
         })?;
         self.transitional = Some(next.clone());
         Ok(())
     }
 
-    fn enter(
+    /// Checks a regular configuration against the transitional one before it, and makes it current.
+    fn enter_regular(
         &mut self,
-        life: Incarnation,
+        incarnation: Incarnation,
         at: Instant,
         next: &Configuration,
     ) -> Result<(), Violation> {
@@ -86,9 +105,9 @@ impl Current {
                 && next.joined == without(&next.members, &came.members)
                 && without(&came.members, &next.members).is_empty()
         });
-        let holds = holds && next.members.contains(&life.node) && next.members.is_sorted();
+        let holds = holds && next.members.contains(&incarnation.node) && next.members.is_sorted();
         ensure(holds, PROPERTY, at, || {
-            format!("{life} moves through {came:?} to {next:?}")
+            format!("{incarnation} moves through {came:?} to {next:?}")
         })?;
         self.regular.clone_from(&next.members);
         Ok(())
@@ -97,12 +116,12 @@ impl Current {
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::Forge;
+    use super::super::forge::HistoryBuilder;
     use super::*;
 
     #[test]
     fn a_sender_outside_the_configuration_is_found() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         let m = f.send(3);
         f.deliver(1, m);
         assert_eq!(check(&f.history, &f.settings), Ok(()));
@@ -118,7 +137,7 @@ mod tests {
 
     #[test]
     fn a_sender_outside_the_transitional_configuration_is_found() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         let m = f.send(3);
         f.transitional(1, 9, &[1, 2]).deliver(1, m);
         assert!(check(&f.history, &f.settings).is_err());
@@ -126,7 +145,7 @@ mod tests {
 
     #[test]
     fn a_ring_without_the_node_itself_is_found() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         f.transitional(1, 9, &[1]).regular(1, 9, &[2, 3]);
         assert!(check(&f.history, &f.settings).is_err());
     }

@@ -1,6 +1,8 @@
-//! A fault of another node, however long it lasts, delays a failover by at most half, beyond the time that the ring takes to re-form.
+//! Checks that a lasting fault of an uninvolved node slows a failover down by at most 50 %, not counting the time that the ring takes to
+//! re-form.
 //!
-//! Source: docs/internals/invariants.md, "Bounded failover".
+//! The tests run the same failover with and without the faulty node, and compare the two. Source: docs/internals/invariants.md, "Bounded
+//! failover".
 
 use std::ops::Range;
 use std::time::Duration;
@@ -11,7 +13,7 @@ use super::healthy::outages;
 use super::{Violation, ensure};
 use crate::history::{History, RecordKind};
 
-/// The longest time for which a fast ring may be changing while it excludes a host: corosync's time with five nodes.
+/// The longest time that a ring with fast failure detection may take to exclude a host. It is what corosync takes with five nodes.
 const RING_CHANGE_MAX: Duration = Duration::from_secs(11);
 
 /// Returns the time from a holder's loss, at the start of `time`, until another machine holds the resource. If none does, the result is
@@ -26,11 +28,11 @@ pub fn duration(history: &History, resource: &str, time: &Range<Instant>) -> Dur
         .since(time.start)
 }
 
-/// Returns the part of `time` in which a node has no operational ring, or a ring with the `lost` node.
+/// Returns how long, within `time`, `node` had no operational ring or had a ring that still included the `lost` node.
 fn without_ring(history: &History, node: NodeId, lost: NodeId, time: &Range<Instant>) -> Duration {
     let (mut total, mut since) = (Duration::ZERO, Some(time.start));
     let records = history.records.iter();
-    for record in records.filter(|it| it.life.node == node && time.contains(&it.at)) {
+    for record in records.filter(|it| it.incarnation.node == node && time.contains(&it.at)) {
         match &record.kind {
             RecordKind::Event(Event::Ring(ring::Event::Gather(_))) => {
                 since = since.or(Some(record.at));
@@ -51,24 +53,28 @@ fn without_ring(history: &History, node: NodeId, lost: NodeId, time: &Range<Inst
 pub struct Failover<'a> {
     /// The resource that moves.
     pub resource: &'a str,
-    /// Its holder, which is lost at the start of `time`.
+    /// The node that held the resource, and that fails at the start of `time`.
     pub lost: NodeId,
-    /// A node without faults.
+    /// A node without faults, from whose point of view the ring is observed.
     pub healthy: NodeId,
-    /// From the loss until the resource has moved, or the run has ended.
+    /// The interval from the holder's failure until the resource has moved, or the run has ended.
     pub time: Range<Instant>,
     /// The [`duration`] of the same failover without the faulty node.
-    pub calm: Duration,
+    pub baseline: Duration,
 }
 
 impl Failover<'_> {
-    /// Checks the failover. Returns true if it took at most half as long again, and false if only a slow change of the ring made it
-    /// take longer.
+    /// Checks the failover. Returns true if it took at most 1.5 times the baseline, and false if it took longer but only because the ring
+    /// was slow to re-form. Any other delay is a violation.
     pub fn check(&self, history: &History) -> Result<bool, Violation> {
-        let Self { resource, calm, .. } = *self;
+        let Self {
+            resource,
+            baseline: calm,
+            ..
+        } = *self;
         let took = duration(history, resource, &self.time);
         let changing = without_ring(history, self.healthy, self.lost, &self.time);
-        // A ring that never forms is no excuse.
+        // The time without a ring is excused only up to a limit, or a ring that never forms would pass.
         let allowed = changing.clamp(calm, calm.max(RING_CHANGE_MAX)) + calm / 2;
         ensure(
             took <= allowed,
@@ -86,7 +92,7 @@ impl Failover<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::Forge;
+    use super::super::forge::HistoryBuilder;
     use super::*;
 
     #[test]
@@ -95,17 +101,17 @@ mod tests {
             resource: "address".into(),
             until: None,
         };
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         f.record(1, holds());
         f.record(1, RecordKind::Loses("address".into()));
         let lost = f.history.records.last().unwrap().at;
-        let verdict = |f: &Forge, calm| {
+        let verdict = |f: &HistoryBuilder, calm| {
             let failover = Failover {
                 resource: "address",
                 lost: NodeId(1),
                 healthy: NodeId(2),
                 time: lost..f.history.records.last().unwrap().at + Duration::from_nanos(1),
-                calm: Duration::from_nanos(calm),
+                baseline: Duration::from_nanos(calm),
             };
             failover.check(&f.history).ok()
         };

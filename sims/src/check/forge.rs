@@ -1,4 +1,4 @@
-//! Handmade histories, to prove that the checkers find violations.
+//! Builds histories by hand. The unit tests of the checkers use them to show that each checker detects a violation.
 
 use ringwright_node::group::{Process, Reason};
 use ringwright_node::ring::Configuration;
@@ -9,15 +9,19 @@ use crate::script::Store;
 use crate::settings::Settings;
 
 /// A history under construction. Every node has process 7 in group `g`.
-pub(super) struct Forge {
+pub(super) struct HistoryBuilder {
+    /// The history so far.
     pub(super) history: History,
+    /// The settings that the checkers get with the history.
     pub(super) settings: Settings,
+    /// The current incarnation of each node, indexed by its id minus one.
     lives: Vec<Incarnation>,
+    /// The time of the last record in nanoseconds. Each record advances it by one.
     time: u64,
 }
 
-/// The first life of a node.
-pub(super) fn life(node: u32) -> Incarnation {
+/// Returns the first incarnation of a node.
+pub(super) fn incarnation(node: u32) -> Incarnation {
     Incarnation {
         node: NodeId(node),
         number: 0,
@@ -40,13 +44,13 @@ fn processes(nodes: &[u32]) -> Vec<Process> {
     nodes.iter().map(process).collect()
 }
 
-impl Forge {
+impl HistoryBuilder {
     /// Creates a history with all `nodes` nodes in ring 1.5, synchronised, with their group.
     pub(super) fn ring_of(nodes: u32) -> Self {
         let mut forge = Self {
             history: History::default(),
             settings: Settings::new(nodes, 0),
-            lives: (1..=nodes).map(life).collect(),
+            lives: (1..=nodes).map(incarnation).collect(),
             time: 0,
         };
         let all: Vec<u32> = (1..=nodes).collect();
@@ -54,7 +58,7 @@ impl Forge {
             forge.record(node, RecordKind::Started(Store::Lost));
             forge.transitional(node, 5, &[]).regular(node, 5, &all);
             forge.membership(node, &all, &[]);
-            // The process already exists before the stay that is compared.
+            // A second ring follows, so that each process exists for the whole time in the ring that the checkers compare.
             forge.transitional(node, 6, &all).regular(node, 6, &all);
         }
         forge
@@ -62,9 +66,9 @@ impl Forge {
 
     pub(super) fn record(&mut self, node: u32, kind: RecordKind) -> &mut Self {
         self.time += 1;
-        let life = self.lives[node as usize - 1];
+        let incarnation = self.lives[node as usize - 1];
         self.history
-            .record(Instant::from_nanos(self.time), life, kind);
+            .record(Instant::from_nanos(self.time), incarnation, kind);
         self
     }
 
@@ -77,7 +81,7 @@ impl Forge {
     pub(super) fn send(&mut self, node: u32) -> MessageId {
         let id = MessageId(u32::try_from(self.history.sent.len()).expect("few messages"));
         self.history.sent.push(Sent {
-            life: self.lives[node as usize - 1],
+            incarnation: self.lives[node as usize - 1],
             pid: 7,
             group: group(),
             len: 4,
@@ -89,7 +93,7 @@ impl Forge {
     pub(super) fn deliver(&mut self, node: u32, message: MessageId) -> &mut Self {
         let sent = &self.history.sent[message.0 as usize];
         let from = Process {
-            node: sent.life.node,
+            node: sent.incarnation.node,
             pid: sent.pid,
         };
         let message = Some(message);
@@ -128,9 +132,15 @@ impl Forge {
         self.record(node, kind)
     }
 
+    /// Returns the members of the node's last regular configuration.
     fn members(&self, node: u32) -> Vec<NodeId> {
-        let life = self.lives[node as usize - 1];
-        let mut own = self.history.records.iter().rev().filter(|r| r.life == life);
+        let incarnation = self.lives[node as usize - 1];
+        let mut own = self
+            .history
+            .records
+            .iter()
+            .rev()
+            .filter(|r| r.incarnation == incarnation);
         own.find_map(|record| match &record.kind {
             RecordKind::Event(Event::Regular(ring)) => Some(ring.members.clone()),
             RecordKind::Started(_) => Some(Vec::new()),
@@ -139,9 +149,15 @@ impl Forge {
         .unwrap_or_default()
     }
 
+    /// Returns the members of the node's last transitional configuration.
     fn companions(&self, node: u32) -> Vec<NodeId> {
-        let life = self.lives[node as usize - 1];
-        let mut own = self.history.records.iter().rev().filter(|r| r.life == life);
+        let incarnation = self.lives[node as usize - 1];
+        let mut own = self
+            .history
+            .records
+            .iter()
+            .rev()
+            .filter(|r| r.incarnation == incarnation);
         own.find_map(|record| match &record.kind {
             RecordKind::Event(Event::Transitional(ring)) => Some(ring.members.clone()),
             _ => None,
@@ -198,6 +214,7 @@ impl Forge {
         self
     }
 
+    /// Records that a node reports whether it is quorate in the ring with this sequence and these members.
     pub(super) fn verdict(
         &mut self,
         node: u32,

@@ -16,7 +16,7 @@ const PROPERTY: &str = "groups";
 
 /// Checks a history.
 pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
-    for (life, entries) in history.lives() {
+    for (incarnation, entries) in history.by_incarnation() {
         let mut ring: Vec<NodeId> = Vec::new();
         let mut groups: BTreeMap<GroupName, Vec<Process>> = BTreeMap::new();
         for (at, kind) in entries {
@@ -30,7 +30,9 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
                 } => {
                     let outside = members.iter().find(|process| !ring.contains(&process.node));
                     ensure(outside.is_none(), PROPERTY, at, || {
-                        format!("{life} sees {outside:?} in {group}, but the ring is {ring:?}")
+                        format!(
+                            "{incarnation} sees {outside:?} in {group}, but the ring is {ring:?}"
+                        )
                     })?;
                     let before = groups.remove(group);
                     if let Some(before) = &before {
@@ -40,12 +42,12 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
                             at,
                             || {
                                 format!(
-                                    "{life} sees {group} change from {before:?} to {members:?}, with +{joined:?} −{left:?}"
+                                    "{incarnation} sees {group} change from {before:?} to {members:?}, with +{joined:?} −{left:?}"
                                 )
                             },
                         )?;
                     }
-                    if is_local(life, members) {
+                    if is_local(incarnation, members) {
                         groups.insert(group.clone(), members.clone());
                     }
                 }
@@ -56,11 +58,14 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A node without local processes is not notified of changes.
-fn is_local(life: Incarnation, members: &[Process]) -> bool {
-    members.iter().any(|process| process.node == life.node)
+/// Returns true if any of the members runs on this node. A node without a local member isn't notified of the group's changes.
+fn is_local(incarnation: Incarnation, members: &[Process]) -> bool {
+    members
+        .iter()
+        .any(|process| process.node == incarnation.node)
 }
 
+/// Returns the membership that results from applying `left` and `joined` to `before`.
 fn after(
     before: &[Process],
     joined: &[(Process, Reason)],
@@ -76,15 +81,15 @@ fn after(
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::Forge;
+    use super::super::forge::HistoryBuilder;
     use super::*;
 
     #[test]
     fn a_process_outside_the_ring_is_found() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         f.move_to(&[1, 2], 9, &[1, 2]).membership(1, &[1, 2], &[3]);
         assert_eq!(check(&f.history, &f.settings), Ok(()));
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         f.move_to(&[1, 2], 9, &[1, 2])
             .membership(1, &[1, 2, 3], &[]);
         assert!(check(&f.history, &f.settings).is_err());
@@ -92,7 +97,7 @@ mod tests {
 
     #[test]
     fn a_process_that_vanishes_is_found() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         f.membership(1, &[1, 2], &[]);
         assert_eq!(
             check(&f.history, &f.settings).unwrap_err().property,

@@ -1,7 +1,7 @@
-//! A healthy, connected majority goes on serving while other nodes have faults: none of it is excluded, its messages are delivered in
-//! time, and its resources stay where they are.
+//! Checks that a healthy, connected majority keeps working while other nodes have faults. None of its nodes may be excluded, its messages
+//! must be delivered in time, and its resources must stay where they are.
 //!
-//! Source: docs/internals/invariants.md.
+//! Swarm schedules choose the healthy nodes, and run this check. Source: docs/internals/invariants.md.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -12,15 +12,15 @@ use ringwright_node::{Event, Instant, NodeId};
 use super::{Violation, ensure};
 use crate::history::{History, MessageId, Record, RecordKind};
 
-/// The nodes that no fault may harm.
+/// The nodes that a schedule's faults spare, and the service that they must keep up.
 #[derive(Clone, Debug)]
 pub struct Healthy {
-    /// The nodes, which are a majority.
+    /// The healthy nodes. They are a majority of the cluster.
     pub nodes: Vec<NodeId>,
     /// The times, from the beginning of the check, at which a fault of another node begins or ends.
     pub changes: BTreeSet<Duration>,
-    /// The longest time in which a message of one of them has to reach all of them. A resource may be down for twice as long, as
-    /// a lease has to end first. The time begins anew with each of the `changes`: no messages pass while a ring is changing.
+    /// The time within which a message from a healthy node must reach all healthy nodes. A resource may be down for twice as long, because
+    /// its lease has to expire first. The clock restarts at each of the `changes`, because no messages pass while a ring is changing.
     pub limit: Duration,
     /// True if no resource may stop at all, because no fault harms the node that holds them.
     pub keeps_resources: bool,
@@ -61,15 +61,17 @@ impl Healthy {
         )
     }
 
+    /// Returns the records of the healthy nodes within `time`.
     fn records<'a>(
         &'a self,
         history: &'a History,
         time: &'a Range<Instant>,
     ) -> impl Iterator<Item = &'a Record> {
         let records = history.records.iter();
-        records.filter(|it| time.contains(&it.at) && self.nodes.contains(&it.life.node))
+        records.filter(|it| time.contains(&it.at) && self.nodes.contains(&it.incarnation.node))
     }
 
+    /// Checks that every ring that a healthy node installs includes all healthy nodes.
     fn none_excluded(&self, history: &History, time: &Range<Instant>) -> Result<(), Violation> {
         self.records(history, time).try_for_each(|record| {
             let RecordKind::Event(Event::Regular(ring)) = &record.kind else {
@@ -77,15 +79,16 @@ impl Healthy {
             };
             let lost = self.nodes.iter().find(|it| !ring.members.contains(it));
             ensure(lost.is_none(), "healthy_stay", record.at, || {
-                let (life, members) = (record.life, &ring.members);
+                let (incarnation, members) = (record.incarnation, &ring.members);
                 format!(
-                    "{life} goes on with {members:?}, though {:?} are healthy",
+                    "{incarnation} goes on with {members:?}, though {:?} are healthy",
                     self.nodes
                 )
             })
         })
     }
 
+    /// Checks that every message from a healthy node reaches all healthy nodes by its deadline.
     fn messages_in_time(&self, history: &History, time: &Range<Instant>) -> Result<(), Violation> {
         // For each message, when it was sent and is due, and the number of healthy nodes that have delivered it by then.
         let mut messages: BTreeMap<MessageId, (Instant, Instant, usize)> = BTreeMap::new();
@@ -115,14 +118,15 @@ impl Healthy {
     }
 }
 
-/// Returns the times before `end` at which no machine holds a resource that one has held.
+/// Returns the intervals before `end` in which no machine held a resource, each with the resource's name. The time before a resource's
+/// first start doesn't count.
 #[must_use]
 pub fn outages(history: &History, end: Instant) -> Vec<(&str, Range<Instant>)> {
-    // For each resource, its last holder and the end of the hold.
+    // For each resource, its last holder and the time until which that machine holds it.
     let mut held: BTreeMap<&str, (NodeId, Instant)> = BTreeMap::new();
     let mut outages = Vec::new();
     for record in history.records.iter().take_while(|it| it.at <= end) {
-        let node = record.life.node;
+        let node = record.incarnation.node;
         match &record.kind {
             RecordKind::Holds { resource, until } => {
                 let before = held.insert(resource, (node, until.unwrap_or(end)));
@@ -145,7 +149,7 @@ pub fn outages(history: &History, end: Instant) -> Vec<(&str, Range<Instant>)> {
     outages
 }
 
-/// Returns true if a machine holds each of these resources at this time, which is the end of the history.
+/// Returns true if each of these resources is held by some machine at `now`, which is the end of the history.
 #[must_use]
 pub fn are_held(history: &History, resources: &[&str], now: Instant) -> bool {
     resources.iter().all(|wanted| {
@@ -155,14 +159,15 @@ pub fn are_held(history: &History, resources: &[&str], now: Instant) -> bool {
             .rev()
             .filter_map(|record| match &record.kind {
                 RecordKind::Holds { resource, until } if resource == wanted => {
-                    Some((record.life.node, until.is_none_or(|it| it > now)))
+                    Some((record.incarnation.node, until.is_none_or(|it| it > now)))
                 }
                 RecordKind::Loses(resource) if resource == wanted => {
-                    Some((record.life.node, false))
+                    Some((record.incarnation.node, false))
                 }
                 _ => None,
             });
-        // A former holder may drop a resource long after its lease has ended.
+        // A former holder may drop a resource long after its lease has ended, so the resource's last record isn't enough. The last record
+        // of each node counts.
         let mut ended = Vec::new();
         latest.any(|(node, holds)| {
             let is_latest = !ended.contains(&node);
@@ -174,14 +179,17 @@ pub fn are_held(history: &History, resources: &[&str], now: Instant) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::Forge;
+    use super::super::forge::HistoryBuilder;
     use super::*;
 
     /// Returns the property that is broken for the healthy nodes 1 and 2 in a ring of three.
-    fn broken(keeps_resources: bool, story: impl FnOnce(&mut Forge)) -> Option<&'static str> {
-        let mut f = Forge::ring_of(3);
+    fn broken(
+        keeps_resources: bool,
+        story: impl FnOnce(&mut HistoryBuilder),
+    ) -> Option<&'static str> {
+        let mut f = HistoryBuilder::ring_of(3);
         f.record(1, holds(None));
-        let last = |f: &Forge| f.history.records.last().unwrap().at;
+        let last = |f: &HistoryBuilder| f.history.records.last().unwrap().at;
         let start = last(&f) + Duration::from_nanos(1);
         story(&mut f);
         let healthy = Healthy {
@@ -236,15 +244,15 @@ mod tests {
 
     #[test]
     fn a_resource_stays_or_returns() {
-        let stop = |f: &mut Forge| _ = f.record(1, RecordKind::Loses("address".into()));
-        let moved = |f: &mut Forge| {
+        let stop = |f: &mut HistoryBuilder| _ = f.record(1, RecordKind::Loses("address".into()));
+        let moved = |f: &mut HistoryBuilder| {
             stop(f);
             f.record(2, holds(None));
         };
         assert_eq!(broken(false, moved), None);
         assert_eq!(broken(true, moved), Some("resource_stays"));
         assert_eq!(broken(false, stop), Some("resource_returns"));
-        let expires = |f: &mut Forge| {
+        let expires = |f: &mut HistoryBuilder| {
             let soon = f.history.records.last().unwrap().at + Duration::from_nanos(2);
             f.record(1, holds(Some(soon)));
         };

@@ -1,7 +1,7 @@
-//! Properties that must hold in every run, one per file.
+//! The properties that a simulated run must satisfy, one per file. Each checker reads a [`History`] and returns the first [`Violation`].
 //!
-//! [`safety`] checks any history at any time; [`settled`] checks what must be true once the faults are over, and
-//! [`healthy`] and [`failover`] what must be true while they go on.
+//! [`safety`] checks the properties that hold at any time, whatever the faults. [`settled`] checks that the cluster has recovered once the
+//! faults are over. [`healthy`] and [`failover`] check that the unaffected nodes keep working while the faults last.
 
 pub mod agreed_order;
 pub mod at_most_once;
@@ -43,6 +43,7 @@ pub fn safety(history: &History, settings: &Settings) -> Result<(), Violation> {
     SAFETY.iter().try_for_each(|check| check(history, settings))
 }
 
+/// Returns a violation of `property` at the time `at`, unless `holds` is true.
 fn ensure(
     holds: bool,
     property: &'static str,

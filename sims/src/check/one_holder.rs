@@ -18,9 +18,10 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
     if settings.managers.is_empty() {
         return Ok(());
     }
+    // For each resource and holder, the end of the lease; `None` if the resource is held without one.
     let mut held: BTreeMap<(&str, NodeId), Option<Instant>> = BTreeMap::new();
     for record in &history.records {
-        let node = record.life.node;
+        let node = record.incarnation.node;
         match &record.kind {
             RecordKind::Holds { resource, until } => {
                 let all = (resource.as_str(), NodeId(0))..=(resource.as_str(), NodeId(u32::MAX));
@@ -43,7 +44,7 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::Forge;
+    use super::super::forge::HistoryBuilder;
     use super::*;
 
     fn holds(until: Option<u64>) -> RecordKind {
@@ -53,8 +54,8 @@ mod tests {
         }
     }
 
-    fn forge() -> Forge {
-        let mut f = Forge::ring_of(3);
+    fn forge() -> HistoryBuilder {
+        let mut f = HistoryBuilder::ring_of(3);
         f.settings = f.settings.with_resources();
         f
     }

@@ -1,8 +1,8 @@
-//! Two nodes that consider themselves quorate are never in rings without a common member.
+//! Two nodes that consider themselves quorate are never in rings without a common member: at most one side of a partition has quorum.
 //!
-//! A verdict is valid until the next one, so a node that hasn't noticed yet that its ring is broken is still included: the
-//! ring that it remembers shares a member with every later majority. corosync's `two_node` in a cluster with more or fewer than two nodes
-//! breaks this by design and is not checked, nor are nodes whose files disagree. Source: votequorum(5).
+//! A node counts as quorate until it reports otherwise, even if it hasn't noticed yet that its ring is broken. The property still holds,
+//! because the ring that the node remembers shares a member with every later majority. corosync's `two_node` breaks the property by design,
+//! so such clusters aren't checked, nor are clusters whose files disagree. Source: votequorum(5).
 
 use std::collections::BTreeMap;
 
@@ -17,12 +17,12 @@ const PROPERTY: &str = "one_side";
 
 /// Checks a history.
 pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
-    if !is_promised(settings) {
+    if !applies_to(settings) {
         return Ok(());
     }
     let mut quorate: BTreeMap<NodeId, &[NodeId]> = BTreeMap::new();
     for record in &history.records {
-        let node = record.life.node;
+        let node = record.incarnation.node;
         match &record.kind {
             RecordKind::Event(Event::Quorum {
                 quorate: true,
@@ -35,7 +35,7 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
                 ensure(apart.is_none(), PROPERTY, record.at, || {
                     format!(
                         "{} is quorate with {members:?}, and so is another side: {apart:?}",
-                        record.life
+                        record.incarnation
                     )
                 })?;
                 quorate.insert(node, members);
@@ -53,8 +53,8 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Returns true if all files agree and none requests corosync's `two_node`.
-fn is_promised(settings: &Settings) -> bool {
+/// Returns true if the property applies: there are more than two nodes, all files agree, and none requests corosync's `two_node`.
+fn applies_to(settings: &Settings) -> bool {
     let mut all = settings
         .ids()
         .into_iter()
@@ -68,12 +68,12 @@ fn is_promised(settings: &Settings) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::Forge;
+    use super::super::forge::HistoryBuilder;
     use super::*;
 
     #[test]
     fn two_quorate_sides_are_found() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         f.verdict(1, 6, &[1, 2, 3], true);
         f.move_to(&[2, 3], 9, &[2, 3]).verdict(2, 9, &[2, 3], true);
         assert_eq!(check(&f.history, &f.settings), Ok(()));

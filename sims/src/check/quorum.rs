@@ -1,9 +1,9 @@
-//! Only a majority of the configured votes is quorate, and a verdict refers to the installed ring.
+//! A node only reports quorum for its installed ring, and only if that ring has a majority of the configured votes.
 //!
-//! A verdict belongs to a ring, not to an instant: a node that hasn't noticed yet that its ring is broken still shows the last
-//! one. So each verdict is checked when it is given. Since two majorities of the same votes share a node, and a node is in one
-//! ring at a time, no two rings of disjoint members are ever given a quorate verdict. `two_node` is the documented exception for
-//! a cluster of two, and is not checked for its lone node. Source: votequorum(5).
+//! A report of quorum (a *verdict*) describes a ring, not an instant: a node that hasn't noticed yet that its ring is broken still shows
+//! its last verdict. So each verdict is checked at the moment at which it is given. Two majorities share a node, and a node is in one ring
+//! at a time, so two rings with disjoint members are never both quorate. `two_node` is the documented exception for a cluster of two, and
+//! isn't checked. Source: votequorum(5).
 
 use ringwright_node::ring::Configuration;
 use ringwright_node::{Event, quorum::Options};
@@ -22,8 +22,8 @@ pub fn is_majority(members: usize, options: &Options) -> bool {
 
 /// Checks a history.
 pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
-    for (life, entries) in history.lives() {
-        let options = settings.quorum_of(life.node);
+    for (incarnation, entries) in history.by_incarnation() {
+        let options = settings.quorum_of(incarnation.node);
         let mut installed: Option<&Configuration> = None;
         for (at, kind) in entries {
             match kind {
@@ -37,7 +37,7 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
                         .is_some_and(|ring| ring.ring_id == *ring_id && ring.members == *members);
                     ensure(current, PROPERTY, at, || {
                         format!(
-                            "{life} has a verdict for {ring_id} of {members:?} while in {installed:?}"
+                            "{incarnation} has a verdict for {ring_id} of {members:?} while in {installed:?}"
                         )
                     })?;
                     // A quorum device may give its votes to any side.
@@ -46,7 +46,7 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
                         || options.device.is_some();
                     ensure(!quorate || allowed, PROPERTY, at, || {
                         format!(
-                            "{life} is quorate with {members:?} of {} nodes",
+                            "{incarnation} is quorate with {members:?} of {} nodes",
                             settings.nodes
                         )
                     })?;
@@ -60,12 +60,12 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::Forge;
+    use super::super::forge::HistoryBuilder;
     use super::*;
 
     #[test]
     fn a_quorate_minority_is_found() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         f.verdict(1, 6, &[1, 2, 3], true);
         f.move_to(&[1], 9, &[1]).verdict(1, 9, &[1], false);
         assert_eq!(check(&f.history, &f.settings), Ok(()));
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn a_verdict_for_the_wrong_ring_is_found() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         f.move_to(&[1, 2], 9, &[1, 2])
             .verdict(1, 5, &[1, 2, 3], true);
         assert!(check(&f.history, &f.settings).is_err());

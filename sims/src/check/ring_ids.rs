@@ -1,8 +1,9 @@
 //! A ring id identifies one membership, and a node installs it at most once, even across restarts.
 //!
-//! This holds as long as the representative keeps its ring sequence. If it lost the sequence between two rings with the same id,
-//! they count as different rings. Ring sequences within one life increase, up to the maximum. Source: "The Totem single-ring
-//! ordering and membership protocol", section 5 (the ring sequence number is kept on stable storage so that ring ids are unique).
+//! This holds as long as the representative keeps its stored ring sequence. If it lost the sequence between two rings with the same id,
+//! they count as different rings. Within one incarnation of a node, ring sequences increase until they wrap around at the maximum. Source:
+//! "The Totem single-ring ordering and membership protocol", section 5 (the ring sequence number is kept on stable storage so that ring ids
+//! are unique).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,7 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
     let mut installed = BTreeSet::new();
     let mut last = BTreeMap::new();
     for record in &history.records {
-        let (at, life) = (record.at, record.life);
+        let (at, incarnation) = (record.at, record.incarnation);
         let RecordKind::Event(Event::Regular(ring)) = &record.kind else {
             continue;
         };
@@ -29,20 +30,23 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
         let known = members.entry(key).or_insert_with(|| ring.members.clone());
         ensure(*known == ring.members, PROPERTY, at, || {
             format!(
-                "{} has the members {known:?}, but {:?} at {life}",
+                "{} has the members {known:?}, but {:?} at {incarnation}",
                 ring.ring_id, ring.members
             )
         })?;
-        ensure(installed.insert((life.node, key)), PROPERTY, at, || {
-            format!("{life} installed {} again", ring.ring_id)
-        })?;
-        let before = last.insert(life, ring.ring_id.seq);
+        ensure(
+            installed.insert((incarnation.node, key)),
+            PROPERTY,
+            at,
+            || format!("{incarnation} installed {} again", ring.ring_id),
+        )?;
+        let before = last.insert(incarnation, ring.ring_id.seq);
         let has_wrapped = before.is_some_and(|seq| seq > RING_SEQ_MAX);
         ensure(
             has_wrapped || before < Some(ring.ring_id.seq),
             PROPERTY,
             at,
-            || format!("{life} installed {} after {before:x?}", ring.ring_id),
+            || format!("{incarnation} installed {} after {before:x?}", ring.ring_id),
         )?;
         ensure(
             ring.members.first() == Some(&ring.ring_id.rep),
@@ -56,13 +60,13 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::Forge;
+    use super::super::forge::HistoryBuilder;
     use super::*;
     use crate::script::Store;
 
     #[test]
     fn an_id_for_two_memberships_is_found() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         f.move_to(&[1], 9, &[1]);
         assert_eq!(check(&f.history, &f.settings), Ok(()));
         f.transitional(2, 9, &[2]).regular_of(2, (1, 9), &[1, 2]);
@@ -75,7 +79,7 @@ mod tests {
     #[test]
     fn an_id_reused_after_a_restart_is_found() {
         for (store, found) in [(Store::Kept, true), (Store::Lost, false)] {
-            let mut f = Forge::ring_of(1);
+            let mut f = HistoryBuilder::ring_of(1);
             f.restart(1, store)
                 .transitional(1, 5, &[])
                 .regular(1, 5, &[1]);

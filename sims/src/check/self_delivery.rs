@@ -12,11 +12,15 @@ use crate::history::{History, Incarnation, MessageId, RecordKind};
 /// The name of the property.
 pub const PROPERTY: &str = "self_delivery";
 
-/// Returns the messages that `life` accepted and has not delivered yet.
+/// Returns the messages that `incarnation` accepted and has not delivered yet.
 #[must_use]
-pub fn outstanding(history: &History, life: Incarnation) -> BTreeSet<MessageId> {
+pub fn outstanding(history: &History, incarnation: Incarnation) -> BTreeSet<MessageId> {
     let mut outstanding = BTreeSet::new();
-    for record in history.records.iter().filter(|record| record.life == life) {
+    for record in history
+        .records
+        .iter()
+        .filter(|record| record.incarnation == incarnation)
+    {
         match &record.kind {
             RecordKind::Sent(message) => {
                 outstanding.insert(*message);
@@ -33,19 +37,19 @@ pub fn outstanding(history: &History, life: Incarnation) -> BTreeSet<MessageId> 
     outstanding
 }
 
-/// Checks the lives that are still running.
+/// Checks that none of the incarnations that are still running has undelivered messages of its own.
 pub fn check(history: &History, survivors: &[Incarnation]) -> Result<(), Violation> {
     let at = history
         .records
         .last()
         .map(|record| record.at)
         .unwrap_or_default();
-    for &life in survivors {
-        let outstanding = outstanding(history, life);
+    for &incarnation in survivors {
+        let outstanding = outstanding(history, incarnation);
         ensure(outstanding.is_empty(), PROPERTY, at, || {
             let first = outstanding.first();
             format!(
-                "{life} never delivered {} of its own messages, first {first:?}",
+                "{incarnation} never delivered {} of its own messages, first {first:?}",
                 outstanding.len()
             )
         })?;
@@ -55,20 +59,20 @@ pub fn check(history: &History, survivors: &[Incarnation]) -> Result<(), Violati
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::{Forge, life};
+    use super::super::forge::{HistoryBuilder, incarnation};
     use super::*;
 
     #[test]
     fn a_missing_self_delivery_is_found() {
-        let mut f = Forge::ring_of(2);
+        let mut f = HistoryBuilder::ring_of(2);
         let m = f.send(1);
         f.deliver(2, m);
-        assert_eq!(check(&f.history, &[life(2)]), Ok(()));
+        assert_eq!(check(&f.history, &[incarnation(2)]), Ok(()));
         assert_eq!(
-            check(&f.history, &[life(1)]).unwrap_err().property,
+            check(&f.history, &[incarnation(1)]).unwrap_err().property,
             PROPERTY
         );
         f.deliver(1, m);
-        assert_eq!(check(&f.history, &[life(1)]), Ok(()));
+        assert_eq!(check(&f.history, &[incarnation(1)]), Ok(()));
     }
 }

@@ -18,15 +18,15 @@ const PROPERTY: &str = "settled";
 
 /// Checks the current state of a world: `Ok` once it has settled.
 pub fn check<W: World>(world: &W, settings: &Settings) -> Result<(), Violation> {
-    together(world, settings)?;
+    in_one_ring(world, settings)?;
     let ids = settings.ids().into_iter();
     let live: Vec<NodeId> = ids.filter(|&node| world.status(node).is_some()).collect();
     let survivors = survivors(world.history(), &live);
     self_delivery::check(world.history(), &survivors)
 }
 
-/// Checks the ring alone; messages may still be pending.
-pub fn together<W: World>(world: &W, settings: &Settings) -> Result<(), Violation> {
+/// Checks that all running nodes are in one operational ring, with the right quorum verdict. Messages may still be pending.
+pub fn in_one_ring<W: World>(world: &W, settings: &Settings) -> Result<(), Violation> {
     let fail = |details: String| {
         let (property, at) = (PROPERTY, world.now());
         Err(Violation {
@@ -76,12 +76,13 @@ pub fn together<W: World>(world: &W, settings: &Settings) -> Result<(), Violatio
     Ok(())
 }
 
-/// Returns true if each message of the present ring has reached its whole group. Its sender has it first.
-pub(crate) fn has_spread(history: &History) -> bool {
+/// Returns true if each message that any node has delivered in the current ring has reached all members of its group. The sender delivers a
+/// message first, so [`check`] alone doesn't show this.
+pub(crate) fn is_delivered_everywhere(history: &History) -> bool {
     let mut groups = BTreeMap::<_, BTreeSet<NodeId>>::new();
     let mut missing = BTreeMap::<_, BTreeSet<NodeId>>::new();
     for record in &history.records {
-        let node = record.life.node;
+        let node = record.incarnation.node;
         match &record.kind {
             RecordKind::Event(Event::Regular(_)) => missing.clear(),
             RecordKind::Membership { group, members, .. } => {
@@ -108,7 +109,7 @@ pub(crate) fn has_spread(history: &History) -> bool {
     missing.values().all(BTreeSet::is_empty)
 }
 
-/// Returns the latest life of each running node.
+/// Returns the latest incarnation of each running node.
 fn survivors(history: &History, live: &[NodeId]) -> Vec<Incarnation> {
     live.iter()
         .filter_map(|&node| {
@@ -116,8 +117,8 @@ fn survivors(history: &History, live: &[NodeId]) -> Vec<Incarnation> {
                 .records
                 .iter()
                 .rev()
-                .map(|record| record.life)
-                .find(|life| life.node == node)
+                .map(|record| record.incarnation)
+                .find(|incarnation| incarnation.node == node)
         })
         .collect()
 }

@@ -18,44 +18,56 @@ use crate::settings::Settings;
 
 const PROPERTY: &str = "virtual_synchrony";
 
+/// Identifies a ring even if its id was reused; see [`History::ring_key`].
 type RingKey = (RingId, usize);
 
-/// One observation of a group's processes.
+/// Something that a node delivered to the processes of one group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Observation {
+    /// A message; `None` if no node sent it.
     Message(Option<MessageId>),
+    /// A new membership of the group.
     Members(Vec<Process>),
     /// Everything after this was observed in the transitional configuration.
     Transitional,
 }
 
-/// The time that a life spends in one ring, until the next.
+/// What one incarnation of a node observed from installing one ring until installing the next.
 #[derive(Debug, Default)]
-struct Stay {
-    life: Option<Incarnation>,
+struct RingPeriod {
+    /// The observing incarnation; `None` before its first ring.
+    incarnation: Option<Incarnation>,
+    /// The ring; `None` before the first.
     ring: Option<RingKey>,
+    /// The next ring, once it is installed.
     next: Option<RingKey>,
-    /// The nodes that move along to the next ring.
+    /// The members of the transitional configuration: the nodes that move to the next ring together with this node.
     companions: Vec<NodeId>,
+    /// The time at which the next ring was installed.
     until: Instant,
     /// The observations by group, for groups with local processes the whole time.
     seen: BTreeMap<GroupName, Vec<Observation>>,
+    /// True once the services have synchronised in this ring. Group memberships are only compared from then on.
     synchronised: bool,
+    /// True once the transitional configuration was delivered.
     in_transition: bool,
+    /// The groups in which this node gained its first or lost its last process during the period.
     incomplete: BTreeSet<GroupName>,
 }
 
 /// Checks a history.
 pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
-    let mut by_move: BTreeMap<(Option<RingKey>, Option<RingKey>), Vec<Stay>> = BTreeMap::new();
-    for (life, entries) in history.lives() {
-        for stay in stays(history, life, &entries) {
+    let mut by_move: BTreeMap<(Option<RingKey>, Option<RingKey>), Vec<RingPeriod>> =
+        BTreeMap::new();
+    for (incarnation, entries) in history.by_incarnation() {
+        for stay in ring_periods(history, incarnation, &entries) {
             by_move
                 .entry((stay.ring, stay.next))
                 .or_default()
                 .push(stay);
         }
     }
+    // If two different rings with the same id lead to the same next ring, recovery has mixed their messages, and they are skipped.
     let mut alike: BTreeMap<_, usize> = BTreeMap::new();
     for (ring, next) in by_move.keys() {
         *alike.entry((ring.map(|(id, _)| id), *next)).or_default() += 1;
@@ -73,8 +85,9 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
     Ok(())
 }
 
-fn compare(one: &Stay, other: &Stay) -> Result<(), Violation> {
-    let (Some(a), Some(b)) = (one.life, other.life) else {
+/// Checks that two nodes that moved to the next ring together observed the same in each group that they share.
+fn compare(one: &RingPeriod, other: &RingPeriod) -> Result<(), Violation> {
+    let (Some(a), Some(b)) = (one.incarnation, other.incarnation) else {
         return Ok(());
     };
     let together = one.companions.contains(&b.node) && other.companions.contains(&a.node);
@@ -111,18 +124,25 @@ fn compare(one: &Stay, other: &Stay) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Returns every stay of a life in a ring that was followed by another ring.
-fn stays(history: &History, life: Incarnation, entries: &[(Instant, &RecordKind)]) -> Vec<Stay> {
+/// Returns one period for each ring of an incarnation that was followed by another ring.
+fn ring_periods(
+    history: &History,
+    incarnation: Incarnation,
+    entries: &[(Instant, &RecordKind)],
+) -> Vec<RingPeriod> {
     let mut stays = Vec::new();
     let mut local: BTreeSet<GroupName> = BTreeSet::new();
-    let mut stay = Stay::default();
+    let mut stay = RingPeriod::default();
     for &(at, kind) in entries {
         match kind {
             RecordKind::Delivered { message, group, .. } => {
                 stay.see(group, Observation::Message(*message));
             }
             RecordKind::Membership { group, members, .. } => {
-                let is_local = members.iter().any(|process| process.node == life.node);
+                let is_local = members
+                    .iter()
+                    .any(|process| process.node == incarnation.node);
+                // A node that enters or leaves a group midway sees only a part of its messages, so the group isn't compared.
                 if is_local != local.contains(group) {
                     stay.incomplete.insert(group.clone());
                     stay.seen.remove(group);
@@ -149,11 +169,11 @@ fn stays(history: &History, life: Incarnation, entries: &[(Instant, &RecordKind)
                 stay.next = Some(key);
                 stay.until = at;
                 let seen = local.iter().map(|group| (group.clone(), Vec::new()));
-                let new = Stay {
-                    life: Some(life),
+                let new = RingPeriod {
+                    incarnation: Some(incarnation),
                     ring: Some(key),
                     seen: seen.collect(),
-                    ..Stay::default()
+                    ..RingPeriod::default()
                 };
                 let old = std::mem::replace(&mut stay, new);
                 stays.extend(old.ring.is_some().then_some(old));
@@ -164,7 +184,8 @@ fn stays(history: &History, life: Incarnation, entries: &[(Instant, &RecordKind)
     stays
 }
 
-impl Stay {
+impl RingPeriod {
+    /// Records an observation, if the group is being compared.
     fn see(&mut self, group: &GroupName, seen: Observation) {
         if let Some(list) = self.seen.get_mut(group) {
             list.push(seen);
@@ -174,13 +195,13 @@ impl Stay {
 
 #[cfg(test)]
 mod tests {
-    use super::super::forge::Forge;
+    use super::super::forge::HistoryBuilder;
     use super::*;
     use crate::script::Store;
 
     #[test]
     fn a_message_missing_at_one_companion_is_found() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         let (a, b) = (f.send(1), f.send(3));
         f.deliver(1, a).deliver(1, b).deliver(2, a).deliver(3, a);
         f.move_to(&[1, 2], 9, &[1, 2]);
@@ -190,7 +211,7 @@ mod tests {
 
     #[test]
     fn a_node_left_behind_may_miss_messages() {
-        let mut f = Forge::ring_of(3);
+        let mut f = HistoryBuilder::ring_of(3);
         let (a, b) = (f.send(1), f.send(3));
         f.deliver(1, a).deliver(1, b).deliver(2, a).deliver(2, b);
         f.deliver(3, a);
@@ -205,7 +226,7 @@ mod tests {
             (Store::Kept, 9, true),
             (Store::Lost, 13, true),
         ] {
-            let mut f = Forge::ring_of(4);
+            let mut f = HistoryBuilder::ring_of(4);
             f.restart(1, store).restart(2, store);
             for node in [1, 2] {
                 f.regular(node, 5, &[1, 2]).membership(node, &[1, 2], &[]);
@@ -225,7 +246,7 @@ mod tests {
 
     #[test]
     fn delivery_in_different_configurations_is_found() {
-        let mut f = Forge::ring_of(2);
+        let mut f = HistoryBuilder::ring_of(2);
         let a = f.send(1);
         f.deliver(1, a)
             .transitional(1, 9, &[1, 2])

@@ -1,4 +1,7 @@
-//! A cluster for scenarios, driven by a few verbs that are applied as they are called.
+//! [`ScriptedCluster`], the interface for hand-written simulation tests.
+//!
+//! A test calls methods such as `crash`, `cut` and `until_one_ring`. Each applies a script command to the engine at once, or advances
+//! virtual time.
 
 mod resources;
 
@@ -13,7 +16,7 @@ use ringwright_totem::wire::Kind;
 use crate::check::{self, Violation};
 use crate::history::{Incarnation, MessageId, RecordKind};
 use crate::narrate::{Detail, story};
-use crate::script::{Link, Script, Store, Verb};
+use crate::script::{Link, Script, ScriptCommand, Store};
 use crate::settings::Settings;
 use crate::step::Step;
 use crate::world::World;
@@ -25,19 +28,24 @@ const TIME_LIMIT: Duration = Duration::from_mins(2);
 /// Polling interval while waiting, in virtual time.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// Nodes 1 to n, each with process 1 in one group. A failed expectation panics with the story so far. On drop, all of the world's
-/// [`SAFETY`](crate::check::SAFETY) properties must hold. Inside [`seeds`](crate::seeds()), a failure also prints the line that replays it.
+/// A simulated cluster that a test controls step by step. Its nodes have the ids 1 to n, and each runs a client process 1 in a common
+/// group.
+///
+/// If a wait times out, the cluster panics with all events so far. When it is dropped, it checks all [`SAFETY`](crate::check::SAFETY)
+/// properties. Inside [`seeds`](crate::seeds()), a failure also prints the command line that replays it.
 #[derive(Debug)]
-pub struct Cluster<W: World = Step> {
+pub struct ScriptedCluster<W: World = Step> {
+    /// The simulation engine.
     world: W,
+    /// The settings from which the engine was created.
     settings: Settings,
-    /// The verbs that are applied as time passes, in order.
-    pending: VecDeque<(Instant, Verb)>,
-    /// The caller has requested the verdict.
+    /// The rest of the script given to [`Self::play`], with absolute times.
+    pending: VecDeque<(Instant, ScriptCommand)>,
+    /// True once the caller has run [`Self::verdict`], so that dropping the cluster doesn't check again.
     is_checked: bool,
 }
 
-impl Cluster {
+impl ScriptedCluster {
     /// Creates a cluster of `nodes` nodes on the fast engine, all just started.
     #[must_use]
     pub fn new(nodes: u32) -> Self {
@@ -63,13 +71,14 @@ impl Cluster {
         self.world.node(NodeId(node)).expect("the node is running")
     }
 
-    /// Lets a program such as Pacemaker begin or cease to follow the membership on a node.
+    /// Tells a node whether it has a client, such as Pacemaker, that needs conservative failure detection timeouts.
     pub fn set_followed(&mut self, node: u32, is_followed: bool) -> &mut Self {
         self.world.set_followed(NodeId(node), is_followed);
         self
     }
 
-    /// Suspends a machine for `time`, as a hypervisor does: it hears nothing, and its clock stands still. Ends all cuts.
+    /// Suspends a machine for `time`, as a hypervisor does: it receives nothing, and its clock stops. Afterwards all network faults are
+    /// healed.
     pub fn suspend(&mut self, node: u32, time: Duration) -> &mut Self {
         self.freeze(node).isolate(&[node]).pass(time);
         self.world.set_clock_back(NodeId(node), time);
@@ -77,7 +86,7 @@ impl Cluster {
     }
 }
 
-impl<W: World> Cluster<W> {
+impl<W: World> ScriptedCluster<W> {
     /// Creates a cluster with no node running.
     #[must_use]
     pub fn not_started(settings: Settings) -> Self {
@@ -101,28 +110,30 @@ impl<W: World> Cluster<W> {
         &self.world
     }
 
-    /// Applies any verb now.
-    pub fn apply(&mut self, verb: &Verb) -> &mut Self {
-        self.world.apply(verb);
+    /// Applies any command now.
+    pub fn apply(&mut self, command: &ScriptCommand) -> &mut Self {
+        self.world.apply(command);
         self
     }
 
     /// Applies a script as time passes, in place of the rest of an earlier script. Its times count from now.
     pub fn play(&mut self, script: Script) -> &mut Self {
         let now = self.now();
-        let from_now = |(at, verb): (Instant, Verb)| (now + at.since(Instant::ZERO), verb);
+        let from_now =
+            |(at, command): (Instant, ScriptCommand)| (now + at.since(Instant::ZERO), command);
         self.pending = script.into_iter().map(from_now).collect();
         self
     }
 
-    /// Handles the world's next event, or the script's next verb. Returns false if there is neither until `end`.
+    /// Handles the world's next event, or the script's next command. Returns false if there is neither until `end`.
     fn step(&mut self, end: Instant) -> bool {
         let due = self.pending.front().map_or(end, |(at, _)| end.min(*at));
         if self.world.step(due) {
             return true;
         }
         let next = self.pending.pop_front_if(|(at, _)| *at <= end);
-        next.inspect(|(_, verb)| self.world.apply(verb)).is_some()
+        next.inspect(|(_, command)| self.world.apply(command))
+            .is_some()
     }
 
     /// The cluster's settings.
@@ -134,34 +145,34 @@ impl<W: World> Cluster<W> {
     /// Starts a node and its process 1, which joins the group.
     pub fn start(&mut self, node: u32, store: Store) -> &mut Self {
         let (node, pid, group) = (NodeId(node), 1, GROUP.to_owned());
-        self.apply(&Verb::Start { node, store })
-            .apply(&Verb::Join { node, pid, group })
+        self.apply(&ScriptCommand::Start { node, store })
+            .apply(&ScriptCommand::Join { node, pid, group })
     }
 
     /// Kills a node's process.
     pub fn crash(&mut self, node: u32) -> &mut Self {
-        self.apply(&Verb::Crash(NodeId(node)))
+        self.apply(&ScriptCommand::Crash(NodeId(node)))
     }
 
     /// Makes a node leave gracefully.
     pub fn leave(&mut self, node: u32) -> &mut Self {
-        self.apply(&Verb::Leave(NodeId(node)))
+        self.apply(&ScriptCommand::Leave(NodeId(node)))
     }
 
     /// Pauses a node's process for `time`.
     pub fn pause(&mut self, node: u32, time: Duration) -> &mut Self {
-        self.apply(&Verb::Pause(NodeId(node))).pass(time);
-        self.apply(&Verb::Resume(NodeId(node)))
+        self.apply(&ScriptCommand::Pause(NodeId(node))).pass(time);
+        self.apply(&ScriptCommand::Resume(NodeId(node)))
     }
 
     /// Pauses a node's process until [`Self::resume`].
     pub fn freeze(&mut self, node: u32) -> &mut Self {
-        self.apply(&Verb::Pause(NodeId(node)))
+        self.apply(&ScriptCommand::Pause(NodeId(node)))
     }
 
     /// Resumes a node's process.
     pub fn resume(&mut self, node: u32) -> &mut Self {
-        self.apply(&Verb::Resume(NodeId(node)))
+        self.apply(&ScriptCommand::Resume(NodeId(node)))
     }
 
     /// Drops all datagrams from the nodes `from` to the nodes `to`.
@@ -188,23 +199,23 @@ impl<W: World> Cluster<W> {
     /// Sets the link properties from each of `from` to each of `to`.
     pub fn link(&mut self, from: &[u32], to: &[u32], link: Link) -> &mut Self {
         let (from, to) = (ids(from), ids(to));
-        self.apply(&Verb::Link { from, to, link })
+        self.apply(&ScriptCommand::Link { from, to, link })
     }
 
     /// Makes the network perfect again.
     pub fn heal(&mut self) -> &mut Self {
-        self.apply(&Verb::Heal)
+        self.apply(&ScriptCommand::Heal)
     }
 
     /// Drops the next `count` datagrams of a kind sent to a node.
     pub fn drop_next(&mut self, to: u32, kind: Kind, count: u32) -> &mut Self {
         let to = NodeId(to);
-        self.apply(&Verb::DropNext { to, kind, count })
+        self.apply(&ScriptCommand::DropNext { to, kind, count })
     }
 
     /// Delivers a datagram that no node sent.
     pub fn inject(&mut self, to: u32, bytes: Bytes) -> &mut Self {
-        self.apply(&Verb::Inject {
+        self.apply(&ScriptCommand::Inject {
             to: NodeId(to),
             bytes,
         })
@@ -217,7 +228,7 @@ impl<W: World> Cluster<W> {
     pub fn multicast(&mut self, node: u32, len: usize) -> MessageId {
         let before = self.world.history().sent.len();
         let (node, pid, group) = (NodeId(node), 1, GROUP.to_owned());
-        self.apply(&Verb::Send {
+        self.apply(&ScriptCommand::Send {
             node,
             pid,
             group,
@@ -228,7 +239,7 @@ impl<W: World> Cluster<W> {
         MessageId(u32::try_from(before).expect("few messages"))
     }
 
-    /// Advances the time.
+    /// Runs the simulation for this much virtual time.
     pub fn pass(&mut self, time: Duration) -> &mut Self {
         let until = self.now() + time;
         while self.step(until) {}
@@ -266,7 +277,7 @@ impl<W: World> Cluster<W> {
         let settings = self.settings.clone();
         self.until("a settled cluster", |world| {
             check::settled::check(world, &settings).is_ok()
-                && check::settled::has_spread(world.history())
+                && check::settled::is_delivered_everywhere(world.history())
         })
     }
 
@@ -301,10 +312,10 @@ impl<W: World> Cluster<W> {
         check::safety(self.world.history(), &self.settings)
     }
 
-    /// Returns the messages that a node delivered in its current or last life, in order.
+    /// Returns the messages that the latest incarnation of a node delivered, in order.
     #[must_use]
     pub fn delivered(&self, node: u32) -> Vec<MessageId> {
-        let own = self.of_last_life(node);
+        let own = self.latest_records(node);
         own.filter_map(|kind| match kind {
             RecordKind::Delivered { message, .. } => *message,
             _ => None,
@@ -312,10 +323,10 @@ impl<W: World> Cluster<W> {
         .collect()
     }
 
-    /// Returns the rings that a node installed in its current or last life, in order.
+    /// Returns the rings that the latest incarnation of a node installed, in order.
     #[must_use]
     pub fn rings(&self, node: u32) -> Vec<Configuration> {
-        let own = self.of_last_life(node);
+        let own = self.latest_records(node);
         own.filter_map(|kind| match kind {
             RecordKind::Event(Event::Regular(ring)) => Some(ring.clone()),
             _ => None,
@@ -323,10 +334,10 @@ impl<W: World> Cluster<W> {
         .collect()
     }
 
-    /// Returns true if a node emitted a matching event in its current or last life.
+    /// Returns true if the latest incarnation of a node emitted a matching event.
     #[must_use]
     pub fn emitted(&self, node: u32, is_it: impl Fn(&Event) -> bool) -> bool {
-        self.of_last_life(node)
+        self.latest_records(node)
             .any(|kind| matches!(kind, RecordKind::Event(event) if is_it(event)))
     }
 
@@ -337,16 +348,20 @@ impl<W: World> Cluster<W> {
         status.is_some_and(|status| status.quorate)
     }
 
-    fn of_last_life(&self, node: u32) -> impl Iterator<Item = &RecordKind> {
+    /// Returns the records of the latest incarnation of a node.
+    fn latest_records(&self, node: u32) -> impl Iterator<Item = &RecordKind> {
         let records = &self.world.history().records;
-        let of_node = records.iter().map(|record| record.life);
-        let last: Option<Incarnation> = of_node.filter(|life| life.node == NodeId(node)).max();
+        let of_node = records.iter().map(|record| record.incarnation);
+        let last: Option<Incarnation> = of_node
+            .filter(|incarnation| incarnation.node == NodeId(node))
+            .max();
         records
             .iter()
-            .filter(move |record| Some(record.life) == last)
+            .filter(move |record| Some(record.incarnation) == last)
             .map(|record| &record.kind)
     }
 
+    /// Panics with all events so far, unless `holds` is true.
     fn expect(&self, holds: bool, what: &str) {
         assert!(
             holds,
@@ -357,7 +372,7 @@ impl<W: World> Cluster<W> {
     }
 }
 
-impl<W: World> Drop for Cluster<W> {
+impl<W: World> Drop for ScriptedCluster<W> {
     fn drop(&mut self) {
         if self.is_checked || std::thread::panicking() {
             return;

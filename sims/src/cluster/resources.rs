@@ -1,32 +1,34 @@
-//! Resources of a cluster on the fast engine.
+//! The methods of [`ScriptedCluster`] for tests of the resource manager: configuring resources, finding their holders, and tampering with
+//! them. They only exist on the [`Step`] engine.
 
 use std::time::Duration;
 
 use ringwright_node::manager::{Change, ChangeError, CibVersion, Input, Manager};
 use ringwright_node::{Instant, NodeId};
 
-use super::Cluster;
+use super::ScriptedCluster;
 use crate::host::Kernel;
 use crate::step::{Environment, Executor, Step};
 
 /// Maximum time to wait for the answer to a change.
 const ANSWER_TIMEOUT: Duration = Duration::from_mins(5);
 
-/// An empty configuration, up to its resources.
+/// The XML of an empty configuration, up to and including `<resources>`.
 const CIB_START: &str = concat!(
     r#"<cib validate-with="pacemaker-3.7" admin_epoch="0" epoch="0" num_updates="0">"#,
     "<configuration><crm_config/><nodes/><resources>",
 );
+/// The rest of an empty configuration, from `</resources>` on.
 const CIB_END: &str = "</resources><constraints/></configuration><status/></cib>";
 
-impl Cluster<Step> {
+impl ScriptedCluster<Step> {
     /// Configures the cluster, and waits until every member has stored the configuration. `xml` is a whole `cib`, or only the
     /// content of its `resources`.
     ///
     /// ```
-    /// use ringwright_sims::{Cluster, Settings};
+    /// use ringwright_sims::{ScriptedCluster, Settings};
     ///
-    /// let mut cluster = Cluster::started(Settings::new(3, 7).with_resources());
+    /// let mut cluster = ScriptedCluster::started(Settings::new(3, 7).with_resources());
     /// cluster.configure(r#"<primitive id="ClusterIP" class="ocf" provider="heartbeat" type="IPaddr2"/>"#);
     /// cluster.until("an address", |world| world.holders("ClusterIP") == [1]);
     /// cluster.crash(1);
@@ -46,7 +48,13 @@ impl Cluster<Step> {
         let at = nodes.find(|node| self.world.node(**node).is_some());
         let at = at.expect("a node with a resource manager is running").0;
         let (text, base) = (text.into(), None);
-        if let Err(error) = self.change(at, Change::Replace { text, base }) {
+        if let Err(error) = self.change(
+            at,
+            Change::Replace {
+                text,
+                based_on: base,
+            },
+        ) {
             panic!("the configuration is refused: {error}");
         }
         self
@@ -94,7 +102,7 @@ impl Cluster<Step> {
         self.world.environment_mut()
     }
 
-    /// Lets a node only vote from its next start on.
+    /// Makes a node run without a resource manager from its next start on, so that it only votes.
     pub fn remove_manager(&mut self, node: u32) -> &mut Self {
         self.settings.managers.remove(&NodeId(node));
         self.world.remove_manager(NodeId(node));
@@ -108,12 +116,13 @@ impl Cluster<Step> {
         self
     }
 
-    /// Lets a stranger repeat to a machine every request to revoke leases that was ever sent. Returns how many it obeyed.
+    /// Simulates a replay attack: sends a machine every lease revocation request that any node has ever sent. Returns how many of them the
+    /// machine obeyed.
     pub fn repeat_revocations(&mut self, to: u32) -> usize {
         self.world.repeat_revocations(NodeId(to))
     }
 
-    /// Makes a machine release everything that it holds on leases, as another node's request does.
+    /// Makes a machine release all its leased resources, as it would on another node's revocation request.
     pub fn revoke_leases(&mut self, of: u32) -> &mut Self {
         self.world.on_kernel(NodeId(of), Kernel::revoke);
         self

@@ -1,4 +1,5 @@
-//! Takes a cluster through a scenario.
+//! Runs one [`Trial`]: it starts the cluster, injects the scenario's faults and the profile's stalls through the [`Driver`], and passes the
+//! nodes' reports to [`Views`], which computes the results.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +9,7 @@ use ringwright_node::NodeId;
 use super::views::{Role, Views};
 use super::{Driver, LASTING, Measurement, Period, Profile, Scenario, Trial, Waits};
 use crate::Rng;
-use crate::script::{Link, Store, Verb};
+use crate::script::{Link, ScriptCommand, Store};
 
 /// The time within which all nodes of a cold start begin.
 const START_SPREAD: Duration = Duration::from_millis(100);
@@ -16,19 +17,20 @@ const START_SPREAD: Duration = Duration::from_millis(100);
 const FAULT_SPREAD: Duration = Duration::from_secs(5);
 /// The least time for which a cut goes on after the others have noticed it, so that the isolated node notices too.
 const CUT_MIN: Duration = Duration::from_secs(10);
-/// The time that a cluster is still observed after it has agreed. Quorum follows a new ring, and so does the next restart.
-const AFTERMATH: Duration = Duration::from_secs(2);
+/// How long a cluster is still observed after its views agree. Quorum is reported shortly after a new ring, and the next restart of a
+/// rolling restart also waits this long.
+const SETTLE_TIME: Duration = Duration::from_secs(2);
 /// The most nodes that a rolling restart restarts. Further restarts cost time and show nothing new.
 const RESTARTS_MAX: usize = 16;
 /// The time between two changes of a flapping link, and between two pauses.
-const BEAT: Duration = Duration::from_secs(20);
+const FAULT_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Something that is planned for a later time.
 #[derive(Debug)]
 enum Planned {
-    /// These verbs are applied.
-    Verbs(Vec<Verb>),
-    /// This host stands still for this long.
+    /// These commands are applied.
+    Commands(Vec<ScriptCommand>),
+    /// This host stalls for this long.
     Stall(NodeId, Duration),
     /// This host runs again.
     Resume(NodeId),
@@ -50,7 +52,7 @@ struct Experiment<'a> {
     quorum_wait: Duration,
     /// What the nodes have reported.
     views: Views,
-    /// What will happen, by its time.
+    /// The planned actions, by the time at which they are due.
     agenda: BTreeMap<Duration, Vec<Planned>>,
     /// The time and the length of the profile's next stall.
     next_stall: Option<(Duration, Duration)>,
@@ -62,6 +64,7 @@ struct Experiment<'a> {
     bytes_before: u64,
 }
 
+/// Runs a trial on a cluster in which no node has started yet.
 pub(super) fn run(trial: &Trial, driver: &mut dyn Driver, waits: Waits) -> Measurement {
     let mut rng = Rng::new(trial.seed ^ 0xC0_4E26);
     let all = driver.nodes();
@@ -90,14 +93,16 @@ pub(super) fn run(trial: &Trial, driver: &mut dyn Driver, waits: Waits) -> Measu
             .is_some()
     {
         experiment.begin_period();
-        measurement.seconds = experiment.suffer(trial.scenario).map(|it| it.as_secs_f64());
+        measurement.seconds = experiment
+            .apply_scenario(trial.scenario)
+            .map(|it| it.as_secs_f64());
         measurement.fault = experiment.period();
     }
     measurement
 }
 
 impl Experiment<'_> {
-    /// Runs all that comes before the fault. Returns `None` if the views don't converge.
+    /// Starts the cluster, warms it up, and measures its `idle` period. Returns `None` if the views don't converge.
     fn prepare(&mut self, trial: &Trial, waits: Waits, idle: &mut Period) -> Option<()> {
         let (victim, others) = (self.victims[0], self.victims[1..].to_vec());
         let is_join = trial.scenario == Scenario::Join;
@@ -107,7 +112,7 @@ impl Experiment<'_> {
             self.all.clone()
         });
         self.until_agreed()?;
-        // From here on, the views know who is excluded.
+        // `Views` only tracks exclusions within a period, so one begins here to catch the exclusions during the warm-up.
         self.begin_period();
         if self.profile.loss_permille > 0 {
             self.set_all_links(None);
@@ -132,13 +137,13 @@ impl Experiment<'_> {
     }
 
     /// Applies a scenario, and returns its [time](Measurement::seconds).
-    fn suffer(&mut self, scenario: Scenario) -> Option<Duration> {
+    fn apply_scenario(&mut self, scenario: Scenario) -> Option<Duration> {
         let (from, all, victim) = (self.driver.now(), self.all.clone(), self.victims[0]);
         match scenario {
             Scenario::ColdStart => self.start(&all),
             Scenario::Join => self.start(&[victim]),
-            Scenario::Leave => self.end(Verb::Leave(victim), Role::Leaving),
-            Scenario::Kill => self.end(Verb::Crash(victim), Role::Gone),
+            Scenario::Leave => self.end(ScriptCommand::Leave(victim), Role::Leaving),
+            Scenario::Kill => self.end(ScriptCommand::Crash(victim), Role::Gone),
             Scenario::Cut => self.isolate(&[victim]),
             Scenario::Heal => {
                 self.set_role(&[victim], Role::Healthy);
@@ -149,7 +154,12 @@ impl Experiment<'_> {
                 let lost = self.victims[..(all.len() / 4).max(2)].to_vec();
                 // A host without power doesn't refuse packets, unlike a host whose process was killed.
                 self.isolate(&lost);
-                self.apply(&lost.into_iter().map(Verb::Crash).collect::<Vec<_>>());
+                self.apply(
+                    &lost
+                        .into_iter()
+                        .map(ScriptCommand::Crash)
+                        .collect::<Vec<_>>(),
+                );
             }
             _ => {
                 self.begin_lasting(scenario);
@@ -158,12 +168,13 @@ impl Experiment<'_> {
             }
         }
         let agreed = self.until_agreed()?;
-        self.pass(AFTERMATH);
+        self.pass(SETTLE_TIME);
         let until = self.driver.now() + self.quorum_wait;
         while self.views.lacks_quorum() && self.step(until) {}
         Some(agreed.saturating_sub(from))
     }
 
+    /// Injects a lasting fault, or plans its steps.
     fn begin_lasting(&mut self, scenario: Scenario) {
         let (now, all, victims) = (self.driver.now(), self.all.clone(), self.victims.clone());
         match scenario {
@@ -171,8 +182,8 @@ impl Experiment<'_> {
                 self.set_role(&victims[..1], Role::Sick);
                 for beat in 0..6 {
                     let loss = (beat % 2 == 0).then_some(1000);
-                    let verbs = self.links(&all, &victims[..1], loss);
-                    self.plan(now + BEAT * beat, Planned::Verbs(verbs));
+                    let commands = self.links(&all, &victims[..1], loss);
+                    self.plan(now + FAULT_INTERVAL * beat, Planned::Commands(commands));
                 }
             }
             Scenario::LossyNode => {
@@ -191,7 +202,7 @@ impl Experiment<'_> {
                 for (beat, length) in (0..).zip(lengths) {
                     let node = *self.rng.pick(&all);
                     let stall = Planned::Stall(node, Duration::from_millis(length));
-                    self.plan(now + BEAT * beat, stall);
+                    self.plan(now + FAULT_INTERVAL * beat, stall);
                 }
             }
             _ => unreachable!("{scenario} is no lasting fault"),
@@ -204,10 +215,10 @@ impl Experiment<'_> {
         for node in self.victims.clone().into_iter().take(RESTARTS_MAX) {
             self.until_settled()?;
             let from = self.driver.now();
-            self.end(Verb::Restart(node), Role::Restarting);
+            self.end(ScriptCommand::Restart(node), Role::Restarting);
             total += self.until_agreed()?.saturating_sub(from);
             count += 1;
-            self.pass(AFTERMATH);
+            self.pass(SETTLE_TIME);
             self.set_role(&[node], Role::Healthy);
         }
         Some(total / count)
@@ -224,18 +235,22 @@ impl Experiment<'_> {
         };
         for &node in nodes {
             let (at, store) = (now + self.rng.duration(spread), Store::Kept);
-            self.plan(at, Planned::Verbs(vec![Verb::Start { node, store }]));
+            self.plan(
+                at,
+                Planned::Commands(vec![ScriptCommand::Start { node, store }]),
+            );
         }
     }
 
-    /// Applies a verb that ends a node's process.
-    fn end(&mut self, verb: Verb, role: Role) {
-        let node = verb.node().expect("the verb names a node");
+    /// Applies a command that ends a node's process.
+    fn end(&mut self, command: ScriptCommand, role: Role) {
+        let node = command.node().expect("the command names a node");
         self.set_role(&[node], role);
         self.views.forget(node, self.driver.now());
-        self.apply(&[verb]);
+        self.apply(&[command]);
     }
 
+    /// Cuts all links to and from these nodes, and expects the others to drop them.
     fn isolate(&mut self, nodes: &[NodeId]) {
         self.set_role(nodes, Role::Gone);
         self.apply(&self.both_ways(nodes, &self.all, Some(1000)));
@@ -246,14 +261,15 @@ impl Experiment<'_> {
         self.apply(&self.links(&self.all, &self.all, loss));
     }
 
-    fn both_ways(&self, one: &[NodeId], other: &[NodeId], loss: Option<u32>) -> Vec<Verb> {
+    /// Returns the commands that set the links between two sets of nodes in both directions; see [`Self::links`].
+    fn both_ways(&self, one: &[NodeId], other: &[NodeId], loss: Option<u32>) -> Vec<ScriptCommand> {
         [self.links(one, other, loss), self.links(other, one, loss)].concat()
     }
 
-    /// Returns the verbs that give these links the profile's latency, and this loss per thousand or else the profile's.
-    fn links(&self, from: &[NodeId], to: &[NodeId], loss: Option<u32>) -> Vec<Verb> {
+    /// Returns the commands that give these links the profile's latency, and this loss per thousand or else the profile's.
+    fn links(&self, from: &[NodeId], to: &[NodeId], loss: Option<u32>) -> Vec<ScriptCommand> {
         let position = |node: &NodeId| self.all.binary_search(node).expect("a known node");
-        let mut verbs = Vec::new();
+        let mut commands = Vec::new();
         for sender in from {
             for receiver in to.iter().filter(|receiver| *receiver != sender) {
                 let usual = self
@@ -265,14 +281,14 @@ impl Experiment<'_> {
                     Some(loss) => Link { loss, ..usual },
                 };
                 let (from, to) = (vec![*sender], vec![*receiver]);
-                verbs.push(Verb::Link { from, to, link });
+                commands.push(ScriptCommand::Link { from, to, link });
             }
         }
-        verbs
+        commands
     }
 
-    fn apply(&mut self, verbs: &[Verb]) {
-        self.driver.apply(verbs);
+    fn apply(&mut self, commands: &[ScriptCommand]) {
+        self.driver.apply(commands);
     }
 
     fn set_role(&mut self, nodes: &[NodeId], role: Role) {
@@ -289,20 +305,21 @@ impl Experiment<'_> {
         self.next_stall = drawn.map(|(wait, length)| (self.driver.now() + wait, length));
     }
 
+    /// Performs a planned action that is due.
     fn carry_out(&mut self, planned: Planned) {
         let now = self.driver.now();
         match planned {
-            Planned::Verbs(verbs) => self.apply(&verbs),
+            Planned::Commands(commands) => self.apply(&commands),
             Planned::Stall(node, length) if self.views.can_stall(node) => {
                 self.views.set_stalled(node, true, now);
-                self.apply(&[Verb::Stall(node)]);
+                self.apply(&[ScriptCommand::Stall(node)]);
                 self.plan(now + length, Planned::Resume(node));
             }
             // The scenario has already done something else to this node.
             Planned::Stall(..) => {}
             Planned::Resume(node) => {
                 self.views.set_stalled(node, false, now);
-                self.apply(&[Verb::Resume(node)]);
+                self.apply(&[ScriptCommand::Resume(node)]);
             }
         }
     }
@@ -344,7 +361,7 @@ impl Experiment<'_> {
         self.views.agreed_since()
     }
 
-    /// Waits until the healthy nodes agree and no host stands still.
+    /// Waits until the healthy nodes agree and no host is stalled.
     fn until_settled(&mut self) -> Option<()> {
         let until = self.driver.now() + self.limit;
         while self.views.agreed_since().is_none() || self.views.has_stall() {

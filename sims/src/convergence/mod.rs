@@ -1,7 +1,7 @@
 //! Measures how long the members of a cluster take to agree on a change, for any membership protocol.
 //!
-//! A [`Trial`] takes a cluster through one [`Scenario`] on a network with a given [`Profile`]. It only knows the cluster through the
-//! trait [`Driver`], so the same code measures ringwright and the model of corosync ([`Totem`]), other libraries, and real processes.
+//! A [`Trial`] takes a cluster through one [`Scenario`] on a network with a given [`Profile`]. It only knows the cluster through the trait
+//! [`Driver`], so the same code measures ringwright and the model of corosync ([`TotemCluster`]), other libraries, and real processes.
 //!
 //! A *view* is the list of members that one node reports. The *healthy* nodes are the nodes that the scenario doesn't harm.
 
@@ -17,11 +17,11 @@ use std::time::Duration;
 use ringwright_node::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::script::Verb;
+use crate::script::ScriptCommand;
 
 pub use profile::Profile;
 pub use scenario::{LASTING, Scenario};
-pub use totem::{Totem, TotemError, default_conf};
+pub use totem::{TotemCluster, TotemError, default_conf};
 
 /// A cluster under measurement: its nodes, the network between them, and a clock.
 pub trait Driver {
@@ -31,8 +31,8 @@ pub trait Driver {
     /// Returns the time since the cluster was created.
     fn now(&self) -> Duration;
 
-    /// Applies these verbs at the same moment. Trials only use `Start`, `Leave`, `Restart`, `Crash`, `Stall`, `Resume` and `Link`.
-    fn apply(&mut self, verbs: &[Verb]);
+    /// Applies these commands at the same moment. Trials only use `Start`, `Leave`, `Restart`, `Crash`, `Stall`, `Resume` and `Link`.
+    fn apply(&mut self, commands: &[ScriptCommand]);
 
     /// Runs until a node reports something. Returns `None` if the clock reaches `until` first.
     fn next_report(&mut self, until: Duration) -> Option<Report>;
@@ -80,7 +80,7 @@ pub struct Waits {
     pub reconnect: Duration,
     /// The time after which views that still differ count as never converging.
     pub limit: Duration,
-    /// The time after an agreement in which quorum may still return, as by a quorum device or `last_man_standing`.
+    /// How long to wait for quorum after the views agree. A quorum device or `last_man_standing` may restore it later.
     pub quorum: Duration,
 }
 
@@ -96,7 +96,7 @@ impl Default for Waits {
     }
 }
 
-/// One measurement. The cluster forms, warms up, idles, and then suffers the scenario.
+/// One measurement. The cluster forms, warms up and idles, and then the scenario is applied to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Trial {
     /// What happens to the cluster.
@@ -148,7 +148,7 @@ pub struct Period {
     pub exclusions: u32,
     /// The bytes that all nodes sent, with the headers of Ethernet, IP and UDP.
     pub bytes: u64,
-    /// What the period cost the users of a ring; `None` for gossip.
+    /// How long the ring and quorum were unavailable in this period; `None` for gossip protocols, which have neither.
     pub outage: Option<Outage>,
 }
 

@@ -1,4 +1,6 @@
-//! The networks on which clusters are measured.
+//! The network conditions under which convergence is measured: latency, packet loss, and hosts that stall.
+//!
+//! A [`Profile`] is part of every [`Trial`](super::Trial), and is turned into link properties and stall times here.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::Rng;
 use crate::script::Link;
 
-/// The shortest stall. Shorter ones disturb no protocol.
+/// The length of the shortest stall. Shorter stalls don't disturb any of the protocols.
 const STALL_MIN: Duration = Duration::from_millis(10);
 
 /// The latency and loss of a network, and the stalls of its hosts. The named profiles are assumptions, not recordings.
@@ -35,7 +37,7 @@ impl Profile {
         stall_interval_s: 0,
         stall_max_ms: 5000,
     };
-    /// Virtual machines that stand still now and then, as in snapshots and live migrations.
+    /// Virtual machines that stall now and then, as they do during snapshots and live migrations.
     pub const VM: Self = Self {
         latency_us: 200,
         stall_interval_s: 900,

@@ -1,4 +1,5 @@
-//! The scenarios of the benchmark.
+//! The scenarios of the convergence benchmark: their names, descriptions and minimum cluster sizes. The module `experiment` injects their
+//! faults.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,21 +17,34 @@ pub const LASTING: Duration = Duration::from_mins(2);
 /// "Omni-Paxos: Breaking the Barriers of Partial Connectivity" (2023).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[expect(missing_docs, reason = "`description` has a sentence for each")]
 pub enum Scenario {
+    /// All nodes start within 0.1 s.
     ColdStart,
+    /// One node starts, and joins the running cluster.
     Join,
+    /// One node shuts down gracefully.
     Leave,
+    /// One node's process is killed, while its host stays reachable.
     Kill,
+    /// One node is cut off from the network, or loses power.
     Cut,
+    /// A node that was cut off becomes reachable again.
     Heal,
+    /// The nodes restart one after another.
     RollingRestart,
+    /// A quarter of the nodes, at least two, lose power at once.
     Crashes,
+    /// One node receives nothing for 20 s of every 40 s.
     FlappingLink,
+    /// One node loses 80 % of the packets that it sends.
     LossyNode,
+    /// All links fail except those of one node, the hub.
     Star,
+    /// One node is cut off, and the others only reach one hub.
     IsolatedAndStar,
+    /// Two nodes lose the link between them, and still reach all others.
     Chained,
+    /// Hosts stall one after another, for 0.25 to 8 s.
     Pauses,
 }
 

@@ -1,4 +1,5 @@
-//! Records the times in which a condition held.
+//! Records the time intervals in which a condition held, such as "this node has quorum". The module `views` uses them to add up how long a
+//! cluster was without agreement, ring or quorum.
 
 use std::time::Duration;
 

@@ -121,7 +121,7 @@ fn measure(
         idle_seconds,
         seed: 3,
     };
-    Totem::new(conf, implementation)
+    TotemCluster::new(conf, implementation)
         .expect("a valid file")
         .measure(&trial)
 }
@@ -136,7 +136,7 @@ fn conf(nodes: u32) -> String {
 
 #[test]
 fn corosync_and_a_patient_ring_wait_for_token_and_consensus() {
-    let conf = Totem::with_key(&conf(3), "failure_detection", "patient");
+    let conf = TotemCluster::with_key(&conf(3), "failure_detection", "patient");
     for implementation in [Implementation::Corosync3_1_7, Implementation::Ringwright] {
         for scenario in [Scenario::Kill, Scenario::Cut] {
             let measured = on_lan(&conf, implementation, scenario);
@@ -152,10 +152,11 @@ fn corosync_and_a_patient_ring_wait_for_token_and_consensus() {
     }
 }
 
-/// The benchmark once charged only corosync for starting, and so showed a join as a hundred times faster. Source: real daemons.
+/// The benchmark once only counted the startup time of corosync, which made ringwright's join look a hundred times faster. Source: real
+/// daemons.
 #[test]
 fn both_daemons_take_time_to_start() {
-    let conf = Totem::with_key(&conf(3), "transport", "udpu");
+    let conf = TotemCluster::with_key(&conf(3), "transport", "udpu");
     let [corosync, ours] = [Implementation::Corosync3_1_7, Implementation::Ringwright]
         .map(|it| on_lan(&conf, it, Scenario::Join).seconds.unwrap());
     assert!(
@@ -210,7 +211,7 @@ fn stalls_exclude_healthy_nodes_only_from_a_fast_ring() {
         ..Profile::VM
     };
     let [fast, patient] = ["fast", "patient"].map(|mode| {
-        let conf = Totem::with_key(&conf(3), "failure_detection", mode);
+        let conf = TotemCluster::with_key(&conf(3), "failure_detection", mode);
         measure(
             &conf,
             Implementation::Ringwright,
@@ -229,7 +230,7 @@ fn stalls_exclude_healthy_nodes_only_from_a_fast_ring() {
 /// The simulator skips idle time in long steps, which would make an idle ring look free.
 #[test]
 fn an_idle_ring_sends_all_the_time() {
-    let conf = Totem::with_key(&conf(3), "transport", "udpu");
+    let conf = TotemCluster::with_key(&conf(3), "transport", "udpu");
     let bytes = |seconds| {
         measure(
             &conf,
@@ -264,7 +265,7 @@ fn every_scenario_converges_reproducibly() {
 
 #[test]
 fn partial_partitions_split_a_ring_that_cannot_relay() {
-    let conf = Totem::with_key(&conf(4), "transport", "udpu");
+    let conf = TotemCluster::with_key(&conf(4), "transport", "udpu");
     for scenario in [Scenario::Star, Scenario::IsolatedAndStar, Scenario::Chained] {
         let measured = on_lan(&conf, Implementation::Corosync3_1_7, scenario);
         assert!(measured.seconds > Some(100.0), "{scenario}: {measured:?}");

@@ -1,4 +1,6 @@
-//! Simulated clusters of ringwright or of the model of corosync, as subjects of the benchmark.
+//! Connects the convergence benchmark to simulated clusters of ringwright, or of the model of corosync.
+//!
+//! [`TotemCluster`] implements [`Driver`] on top of the [`Step`] engine, and adds the time that real daemons take to start and stop.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write;
@@ -10,14 +12,15 @@ use ringwright_node::{Event, Instant, NodeId, ring};
 use super::{Change, Driver, Measurement, Report, Trial, Waits};
 use crate::history::RecordKind;
 use crate::implementation::Implementation;
-use crate::script::{Store, Verb};
+use crate::script::{ScriptCommand, Store};
 use crate::settings::Settings;
 use crate::setup::{Setup, SetupError};
 use crate::start::normal_boot;
 use crate::step::Step;
 use crate::world::World;
 
-/// The longest step of the world. It skips idle time only in longer steps, which would hide traffic and stop the nodes' clocks.
+/// The longest step by which the engine is advanced. In longer steps it would skip idle time, which would hide traffic and stop the nodes'
+/// clocks.
 const STEP_MAX: Duration = Duration::from_secs(1);
 
 /// The time that a daemon's process needs outside the protocol. Source: both daemons on the testbed.
@@ -77,14 +80,14 @@ pub enum TotemError {
 
 /// A cluster in which all machines have the same corosync.conf and the same daemon.
 #[derive(Clone, Debug)]
-pub struct Totem {
+pub struct TotemCluster {
     /// The machines and their timers; each trial replaces the seed.
     settings: Settings,
     /// The daemon of all machines.
     implementation: Implementation,
 }
 
-impl Totem {
+impl TotemCluster {
     /// Creates the cluster that a corosync.conf describes.
     ///
     /// # Errors
@@ -155,7 +158,7 @@ impl Totem {
     }
 }
 
-/// A running [`Totem`] cluster.
+/// A running [`TotemCluster`].
 #[derive(Debug)]
 struct Simulation {
     /// The machines and the network.
@@ -164,8 +167,8 @@ struct Simulation {
     nodes: Vec<NodeId>,
     /// How long the daemon takes to start and to stop.
     times: ProcessTimes,
-    /// The verbs that wait for a process to start or to stop, by their time and node.
-    delayed: BTreeMap<(Duration, NodeId), Verb>,
+    /// The commands that wait for a process to start or to stop, by their time and node.
+    delayed: BTreeMap<(Duration, NodeId), ScriptCommand>,
     /// The nodes that start again once they have left.
     restarting: BTreeSet<NodeId>,
     /// The nodes that have installed a ring, and haven't given it up yet.
@@ -177,15 +180,15 @@ struct Simulation {
 }
 
 impl Simulation {
-    fn delay(&mut self, time: Duration, node: NodeId, verb: Verb) {
-        self.delayed.insert((self.now() + time, node), verb);
+    fn delay(&mut self, time: Duration, node: NodeId, command: ScriptCommand) {
+        self.delayed.insert((self.now() + time, node), command);
     }
 
     /// Turns the history's new records into reports.
     fn read_history(&mut self) {
         while let Some(record) = self.world.history().records.get(self.records_seen) {
             self.records_seen += 1;
-            let (at, node) = (record.at.since(Instant::ZERO), record.life.node);
+            let (at, node) = (record.at.since(Instant::ZERO), record.incarnation.node);
             let change = match &record.kind {
                 RecordKind::Event(Event::Regular(ring)) => {
                     self.in_ring.insert(node);
@@ -206,7 +209,7 @@ impl Simulation {
                     self.delay(
                         self.times.exit + self.times.start,
                         node,
-                        Verb::Start { node, store },
+                        ScriptCommand::Start { node, store },
                     );
                     continue;
                 }
@@ -216,12 +219,12 @@ impl Simulation {
         }
     }
 
-    /// Returns the time of a node's last token, if the next one is overdue. An idle ring lets its token rest, so a shorter gap
-    /// doesn't show that the ring had stopped.
+    /// Returns the time at which a node last received the token, if the next token is overdue. An idle ring holds its token for a while, so
+    /// a shorter gap doesn't show that the ring had stopped.
     fn token_lost_since(&self, node: NodeId) -> Option<Duration> {
         let ring = self.world.node(node)?.engine().ring();
         let last = ring.visits()?.accepted.since(Instant::ZERO);
-        let usual = ring.timing().rest() * 3 / 2 + ring.conditions().delay;
+        let usual = ring.timing().hold_time() * 3 / 2 + ring.conditions().delay;
         (self.now().saturating_sub(last) > usual).then_some(last)
     }
 }
@@ -235,16 +238,18 @@ impl Driver for Simulation {
         self.world.now().since(Instant::ZERO)
     }
 
-    fn apply(&mut self, verbs: &[Verb]) {
-        for verb in verbs {
-            match *verb {
-                Verb::Start { node, .. } => self.delay(self.times.start, node, verb.clone()),
-                Verb::Leave(node) => self.delay(self.times.leave, node, verb.clone()),
-                Verb::Restart(node) => {
-                    self.restarting.insert(node);
-                    self.delay(self.times.leave, node, Verb::Leave(node));
+    fn apply(&mut self, commands: &[ScriptCommand]) {
+        for command in commands {
+            match *command {
+                ScriptCommand::Start { node, .. } => {
+                    self.delay(self.times.start, node, command.clone());
                 }
-                _ => self.world.apply(verb),
+                ScriptCommand::Leave(node) => self.delay(self.times.leave, node, command.clone()),
+                ScriptCommand::Restart(node) => {
+                    self.restarting.insert(node);
+                    self.delay(self.times.leave, node, ScriptCommand::Leave(node));
+                }
+                _ => self.world.apply(command),
             }
         }
     }
@@ -261,8 +266,8 @@ impl Driver for Simulation {
                 continue;
             }
             if due == Some(limit) {
-                let (_, verb) = self.delayed.pop_first()?;
-                self.world.apply(&verb);
+                let (_, command) = self.delayed.pop_first()?;
+                self.world.apply(&command);
             } else if limit == until {
                 return None;
             }

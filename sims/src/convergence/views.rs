@@ -1,4 +1,5 @@
-//! Follows the views of all nodes, and derives the measures from them. It treats all protocols alike.
+//! Tracks the membership view of every node during a trial, and computes the results from them: the time without agreement, the number of
+//! views, and the exclusions of healthy nodes. It treats all protocols alike.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,9 +17,9 @@ pub(super) enum Role {
     Healthy,
     /// The node must be in every view again soon, but others may drop it first.
     Restarting,
-    /// The node is harmed but reachable at times, so views may have it or not.
+    /// The node has a fault but is reachable at times, so views may include it or not.
     Sick,
-    /// The node is leaving in order. It must not stay in any view, but it doesn't stop a ring.
+    /// The node is shutting down gracefully. It must disappear from all views, but a ring that includes it still works.
     Leaving,
     /// The node is stopped or unreachable, and must not be in any view.
     #[default]
@@ -30,7 +31,7 @@ pub(super) enum Role {
 struct Observed {
     /// What the scenario expects of the node.
     role: Role,
-    /// True while the node's host stands still. Views may then have the node or not.
+    /// True while the node's host is stalled. Views may then include the node or not.
     is_stalled: bool,
     /// The members of the node's view, ascending; empty before the first view of its process.
     members: Vec<NodeId>,
@@ -91,7 +92,7 @@ impl Views {
         self.judge_all(now);
     }
 
-    /// Records that a host stands still, or runs again.
+    /// Records that a host stalls, or runs again.
     pub(super) fn set_stalled(&mut self, id: NodeId, is_stalled: bool, now: Duration) {
         self.node(id).is_stalled = is_stalled;
         self.judge_all(now);
@@ -102,7 +103,7 @@ impl Views {
         self.nodes[&id].role == Role::Healthy && !self.nodes[&id].is_stalled
     }
 
-    /// Returns true if any host stands still.
+    /// Returns true if any host is stalled.
     pub(super) fn has_stall(&self) -> bool {
         self.nodes.values().any(|node| node.is_stalled)
     }
@@ -171,7 +172,7 @@ impl Views {
         let [saw_most, sees_most] =
             [&old[..], new].map(|view| 2 * view.iter().filter(is_healthy).count() > healthy);
         for (&id, node) in &mut self.nodes {
-            // A node without sight of the majority has been excluded itself; the nodes that it misses have not.
+            // An observer that no longer sees a majority has been excluded itself. The nodes missing from its view don't count as excluded.
             let (had, has) = if id == observer {
                 (saw_most, sees_most)
             } else {
@@ -192,6 +193,7 @@ impl Views {
         nodes.filter(|node| node.is_healthy()).count()
     }
 
+    /// Re-evaluates every node's ring and the agreement, after a change of roles or stalls.
     fn judge_all(&mut self, now: Duration) {
         for id in self.nodes.keys().copied().collect::<Vec<_>>() {
             self.judge_ring(id, now);
@@ -235,7 +237,8 @@ impl Views {
             && self.nodes.iter().all(is_correct)
     }
 
-    /// Starts counting afresh. A node that is still excluded counts once, or a cluster that has fallen apart would look flawless.
+    /// Begins a new period of measurement. A node that is still excluded counts as one exclusion, or a cluster that has already fallen
+    /// apart would look flawless.
     pub(super) fn begin_period(&mut self, now: Duration) {
         self.period_start = Some(now);
         self.seen.clear();

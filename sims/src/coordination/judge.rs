@@ -1,20 +1,21 @@
-//! Checks what the programs see. It knows nothing of the protocol.
+//! Checks the guarantees of leadership and replication from the outside, using only what the applications observe.
 //!
-//! Each replica's state is a list, and each command appends a unique number and returns its position. The positions order all commands, so
-//! a history is linearizable (Herlihy and Wing, "Linearizability", 1990) if all replicas have the same numbers at the same positions, no
-//! command gets a position before one that was answered earlier, and no read misses such a position.
+//! Each replica's state is a list. Each command appends a unique number and returns its position, so the positions order all commands. A
+//! history is then linearizable (Herlihy and Wing, "Linearizability", 1990) if all replicas have the same numbers at the same positions, no
+//! command gets a position before that of a command that was answered earlier, and no read misses such a position.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ringwright_node::coordination::ReplicaId;
 
-/// A promise to the programs.
+/// A guarantee that applications can rely on. An *item* is a leadership or a shard, and a *term* is one period of owning it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Property {
-    /// At no time do two programs have a valid term for one item.
+    /// At no time do two applications validly own the same item.
     OneOwner,
-    /// Each term of an item has a higher token than the one before it, and no command of an earlier term follows one of a later term.
+    /// Each term of an item has a higher fencing token than the previous term, and no command of an earlier term is applied after a command
+    /// of a later term.
     RisingTokens,
     /// Replicas agree, and every later command and read comes after each command that was acknowledged.
     NoWriteLost,
@@ -28,29 +29,29 @@ type Item = Vec<u8>;
 struct Ledger {
     /// The longest list that any replica has had.
     list: Vec<u64>,
-    /// The highest position that any program was told of.
+    /// The highest position that any application has been told of, in a reply or a read.
     known: u64,
-    /// The token of the last command that a leader has issued, in the order of the list.
+    /// The highest fencing token among the commands in `list`.
     token: u64,
 }
 
-/// The terms of one process.
+/// The items that one process owns, and its lease on them.
 #[derive(Clone, Debug, Default, Hash)]
 struct Owner {
-    /// Its items, by token.
+    /// The owned items, by fencing token.
     items: BTreeMap<u64, Item>,
-    /// When its lease ends, by the world's clock.
+    /// The end of the process's lease, in true time.
     until: Duration,
 }
 
-/// Watches all programs of a cluster.
+/// Observes all applications of a cluster, and remembers the first violated [`Property`].
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Judge {
     /// The lists, by replica.
     ledgers: BTreeMap<ReplicaId, Ledger>,
     /// The processes that run, by the numbers of their machines.
     owners: BTreeMap<u32, Owner>,
-    /// The last token of each item.
+    /// The latest fencing token of each item.
     tokens: BTreeMap<Item, u64>,
     /// The token under which each command was issued, by the command's number from 1; 0 for a command without a fence.
     commands: Vec<u64>,
@@ -69,7 +70,7 @@ impl Judge {
         self.violation.get_or_insert((property, how));
     }
 
-    /// Returns a new command, which is issued under this token, or with 0 under none.
+    /// Returns the number of a new command that is issued under this fencing token. The token 0 means that it has none.
     pub(super) fn new_command(&mut self, token: u64) -> u64 {
         self.commands.push(token);
         self.commands.len() as u64
@@ -80,7 +81,7 @@ impl Judge {
         self.ledgers.get(&replica).map_or(0, |it| it.known)
     }
 
-    /// A machine's copy of a replica has this list, of which the numbers from place `from` on are new.
+    /// Checks a machine's copy of a replica's list against all other copies. The entries from index `from` on are new.
     pub(super) fn on_list(&mut self, machine: u32, replica: ReplicaId, list: &[u64], from: usize) {
         for (at, &number) in list.iter().enumerate().skip(from) {
             let ledger = self.ledgers.entry(replica).or_default();
@@ -113,7 +114,8 @@ impl Judge {
         }
     }
 
-    /// A program is told that a replica has at least `position` commands. `least` is what it must have, by what was known at the call.
+    /// Checks a reply or a read that shows `position` commands. It must show at least `least`, given what was acknowledged before the call
+    /// began.
     pub(super) fn on_position(
         &mut self,
         machine: u32,
@@ -133,7 +135,7 @@ impl Judge {
         }
     }
 
-    /// A replica has found that it has committed entries that the others lack.
+    /// Records the violation that a replica has committed entries that the others lack.
     pub(super) fn on_divergence(&mut self, machine: u32) {
         self.fail(
             Property::NoWriteLost,
@@ -141,6 +143,7 @@ impl Judge {
         );
     }
 
+    /// Records that a machine has won an item, and checks that the fencing token has risen and that nobody else owns the item.
     pub(super) fn on_won(&mut self, now: Duration, machine: u32, item: Item, token: u64) {
         self.terms += 1;
         if let Some(last) = self
@@ -161,22 +164,24 @@ impl Judge {
         self.check_owners(now, machine);
     }
 
+    /// Records that a machine has lost the item with this fencing token.
     pub(super) fn on_lost(&mut self, machine: u32, token: u64) {
         self.owners.entry(machine).or_default().items.remove(&token);
     }
 
-    /// A machine's lease now ends at this time of the world.
+    /// Records that a machine's lease now ends at `until`, in true time.
     pub(super) fn on_lease(&mut self, now: Duration, machine: u32, until: Duration) {
         self.owners.entry(machine).or_default().until = until;
         self.check_owners(now, machine);
     }
 
-    /// A machine's process has ended.
+    /// Records that a machine's process has ended, and owns nothing any more.
     pub fn on_end(&mut self, machine: u32) {
         self.owners.remove(&machine);
     }
 
-    /// Two terms can only begin to overlap when one of them is won or extended.
+    /// Checks that no other machine validly owns any of this machine's items. It is enough to call this when an item is won or a lease is
+    /// extended, because only then can two terms begin to overlap.
     fn check_owners(&mut self, now: Duration, machine: u32) {
         let own = &self.owners[&machine];
         let shares_item = |other: &Owner| {
@@ -197,7 +202,7 @@ impl Judge {
         }
     }
 
-    /// Returns the machine whose term for an item is valid now, and its token.
+    /// Returns the machine that validly owns an item of this group now, and its fencing token.
     pub fn owner(&self, now: Duration, group: &str) -> Option<(u32, u64)> {
         let mut valid = self.owners.iter().filter(|(_, it)| it.until > now);
         valid.find_map(|(machine, owner)| {

@@ -1,13 +1,16 @@
-//! A machine's disk and its program. The caller owns the node, and decides when the disk and the program get on with their work.
+//! One machine of the test application: an in-memory disk, and a program that appends numbers to replicated lists.
+//!
+//! The caller owns the coordinator and passes its outputs to [`Machine::on_output`]. The resulting work is queued, and the caller decides
+//! when the disk and the program run, which is how tests make them slow.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::coordination::registry::{Command, Offer, Piece, Profile, Registry};
+use ringwright_node::coordination::registry::{Candidacy, Command, Profile, Registry, Shard};
 use ringwright_node::coordination::replica::{
-    self, Answer, Config, Failure, Fence, File, Log, State, Stop, Trust,
+    self, Answer, Config, Failure, Fence, Log, LogCondition, SnapshotFile, State, Stop,
 };
 use ringwright_node::coordination::{
     ClusterInput, Input, Open, Output, ReplicaId, ReplicaInput, Start,
@@ -25,7 +28,7 @@ pub const SHARDS: &str = "shards";
 pub const HANG_TIMEOUT: Duration = Duration::from_secs(4);
 /// The timeout of calls.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Logs are compacted early, so that short runs meet snapshots.
+/// The size in bytes at which a log is compacted. It is small, so that even short runs take snapshots.
 const LOG_BYTES: usize = 4096;
 
 /// A list of numbers; see [`Judge`].
@@ -53,21 +56,23 @@ fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> T {
     postcard::from_bytes(bytes).expect("the snapshot is sound")
 }
 
-/// What survives a crash.
+/// The state of a machine that survives a crash.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Disk {
     /// The log of each replica.
     logs: BTreeMap<ReplicaId, Log>,
     /// The snapshots.
-    files: BTreeMap<File, Bytes>,
+    files: BTreeMap<SnapshotFile, Bytes>,
     /// True once a replica on it has stopped, because the disk is retired.
     pub is_retired: bool,
 }
 
 impl Disk {
-    /// Does what a node does when it finds that its files are copies, or damaged.
-    pub fn doubt(&mut self, trust: Trust) {
-        self.logs.values_mut().for_each(|log| log.doubt(trust));
+    /// Marks all logs as not fully trustworthy, as a node does when it finds that its files are copies, or damaged.
+    pub fn doubt(&mut self, trust: LogCondition) {
+        self.logs
+            .values_mut()
+            .for_each(|log| log.set_found_condition(trust));
     }
 
     /// Returns the bytes of a replica's snapshot; `None` if its state is the initial one.
@@ -77,12 +82,13 @@ impl Disk {
         Some(self.files[&log.snapshot()?.0?].clone())
     }
 
-    fn keep(&mut self, bytes: Bytes) -> File {
+    /// Stores a snapshot, and returns its identity.
+    fn keep(&mut self, bytes: Bytes) -> SnapshotFile {
         let mut hasher = DefaultHasher::new();
         bytes.hash(&mut hasher);
         let (len, sum, version) = (bytes.len() as u64, hasher.finish(), 0);
-        self.files.insert(File { len, sum, version }, bytes);
-        File { len, sum, version }
+        self.files.insert(SnapshotFile { len, sum, version }, bytes);
+        SnapshotFile { len, sum, version }
     }
 }
 
@@ -102,7 +108,7 @@ struct OpenReplica {
     list: List,
     /// For each pending command, the highest position that was known when it was issued.
     commands: BTreeMap<u64, u64>,
-    /// The same for each pending read.
+    /// For each pending read, by its number, the highest position that was known when it was issued.
     reads: BTreeMap<u64, u64>,
     /// The bytes of the snapshot that it is fetching.
     download: Vec<u8>,
@@ -110,7 +116,7 @@ struct OpenReplica {
     writes: u64,
 }
 
-/// A machine. Its inputs go to the node in the order in which [`Machine::take_input`] returns them.
+/// A disk and a program. Its inputs go to the node in the order in which [`Machine::take_input`] returns them.
 #[derive(Clone, Debug, Hash)]
 pub struct Machine {
     /// The number by which the judge knows it. Two machines may have the same node id.
@@ -125,7 +131,7 @@ pub struct Machine {
     disk_jobs: VecDeque<(ReplicaId, DiskJob)>,
     /// The work that waits for the program, in order.
     program_jobs: VecDeque<(ReplicaId, replica::Output)>,
-    /// The inputs that the node doesn't have yet.
+    /// The inputs that haven't been given to the node yet.
     inputs: VecDeque<Input>,
     /// The fence of the leadership, from when it is won until a command with that fence is refused.
     fence: Option<Fence>,
@@ -159,6 +165,7 @@ impl Machine {
         };
     }
 
+    /// Returns the parameters with which a replica is opened from this machine's disk.
     fn settings(&mut self, id: ReplicaId, peers: &BTreeSet<u32>, seed: u64) -> Open {
         let seed = (seed ^ id.0).wrapping_mul(0x9E37_79B9_7F4A_7C15);
         Open {
@@ -186,7 +193,7 @@ impl Machine {
                 ..Profile::default()
             },
             nonce: seed,
-            // With a clock that stands still, only the registry keeps tokens rising.
+            // The wall clock is constant here, so the test shows that the registry alone keeps fencing tokens rising.
             since_1970: Duration::ZERO,
             listening_time: Duration::ZERO,
             hang_timeout: HANG_TIMEOUT,
@@ -222,20 +229,20 @@ impl Machine {
         self.inputs.push_back(Input::Cluster(input));
     }
 
-    /// Offers to own this number of items in a group.
+    /// Makes this machine a candidate for `count` shards of a group.
     pub fn offer(&mut self, group: &str, count: u8) {
-        let piece = |key| Piece {
+        let piece = |key| Shard {
             key: vec![key],
             weight: 1,
             apart: None,
         };
-        let offer = Offer {
-            pieces: (0..count).map(piece).collect(),
+        let offer = Candidacy {
+            shards: (0..count).map(piece).collect(),
             capacity: count.into(),
         };
-        self.tell(ClusterInput::Offer {
+        self.tell(ClusterInput::Candidacy {
             group: group.into(),
-            offer,
+            candidacy: offer,
             grace: Duration::from_secs(1),
         });
     }
@@ -247,8 +254,8 @@ impl Machine {
             .push_back(Input::Replica(ReplicaId::REGISTRY, commands));
     }
 
-    /// Issues a command and a read to each open replica. A leader's commands have its fence, even
-    /// if its lease is over: it may have stood still just after looking at the clock.
+    /// Issues a command and a read to each open replica. A former leader still attaches its fence, even if its lease is over. That models a
+    /// process that was paused just after checking its lease.
     pub fn work(&mut self, judge: &mut Judge) {
         for (&id, open) in self.replicas.range_mut(LEDGER..) {
             let command = judge.new_command(self.fence.as_ref().map_or(0, |it| it.token));
@@ -285,10 +292,11 @@ impl Machine {
         self.inputs.pop_front()
     }
 
-    /// Carries out an output of the node, or queues it. `global` converts the node's times to the world's.
+    /// Carries out an output of the node, or queues it. `global` converts the node's times to true time.
     ///
     /// # Panics
-    /// If a replica fails, or stops for another reason than a retired disk.
+    ///
+    /// Panics if a replica fails, or stops for any reason other than a retired disk.
     pub fn on_output(
         &mut self,
         now: Duration,
@@ -327,7 +335,7 @@ impl Machine {
                     self.fence = Some(fence);
                 }
             }
-            Output::Recalled(token) => self.tell(ClusterInput::LetGo(token)),
+            Output::Recalled(token) => self.tell(ClusterInput::Release(token)),
             Output::Lost(token, _) => judge.on_lost(self.number, token),
             Output::Lease { until, .. } => judge.on_lease(now, self.number, global(until)),
             Output::Report(..)

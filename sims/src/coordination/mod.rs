@@ -1,7 +1,7 @@
-//! Programs with a leader, shards and replicas on the sans-IO node, without a runtime.
+//! A test application that uses leader election, shards and replicated state through the sans-IO coordinator, without an async runtime.
 //!
-//! A [`Machine`] is a disk and a program: it carries out a coordinator's outputs, and returns its inputs. The [`Judge`] checks what the
-//! programs see. The tests in `sims/tests/coordination` run them on the fast engine under random faults, and the package
+//! A [`Machine`] is a disk and the application: it carries out a coordinator's outputs, and produces its inputs. The [`Judge`] checks what
+//! the applications observe. The tests in `sims/tests/coordination` run them on the `Step` engine under random faults, and the package
 //! `ringwright-model` runs them on a model of the ring under all faults within a bound.
 
 mod judge;

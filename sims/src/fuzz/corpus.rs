@@ -1,8 +1,10 @@
-//! Runs a fuzzer's corpus, and random mutations of it, without a fuzzer.
+//! Runs a fuzz target on its saved corpus, and on random mutations of it, from an ordinary test. Inputs that once crashed the code thus
+//! stay regression tests, without needing a fuzzer.
 
 use std::fs;
 use std::path::Path;
 
+/// Returns the contents of all files in the directory, sorted by name.
 fn files(corpus: &Path) -> Vec<Vec<u8>> {
     let entries = fs::read_dir(corpus).unwrap_or_else(|e| panic!("{}: {e}", corpus.display()));
     let mut paths: Vec<_> = entries
@@ -29,7 +31,7 @@ pub fn edit(corpus: &Path, run: fn(&[u8]), times: u32) {
     let corpus = files(corpus);
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     let mut below = |limit: usize| {
-        // Knuth's generator; its upper bits are the random ones.
+        // This is Knuth's linear congruential generator. Only its upper bits are random enough.
         state = state
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);

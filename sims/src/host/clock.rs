@@ -1,4 +1,5 @@
-//! A machine's clock, which may run faster or slower than true time.
+//! A machine's clock, which may run faster or slower than true time, and stops while the machine is suspended. The engine converts all
+//! times that it exchanges with a node, so that tests can show that leases tolerate clock drift.
 
 use std::time::Duration;
 
@@ -9,8 +10,9 @@ const MILLION: i64 = 1_000_000;
 /// A clock that gains `rate` parts per million on true time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Clock {
+    /// The parts per million by which the clock runs fast; negative if it runs slow.
     rate: i64,
-    /// Time for which it has stood still.
+    /// The total time for which the clock was stopped.
     behind: Duration,
 }
 
@@ -22,7 +24,7 @@ impl Clock {
         }
     }
 
-    /// The machine was suspended for this long.
+    /// Sets the clock back by the time for which the machine was suspended.
     pub(crate) fn lose(&mut self, time: Duration) {
         self.behind += time;
     }
@@ -45,6 +47,7 @@ impl Clock {
     }
 }
 
+/// Multiplies a time by the fraction `by / of`.
 fn scale(at: Instant, by: i64, of: i64) -> Instant {
     let nanos = i128::from(at.as_nanos()) * i128::from(by) / i128::from(of);
     Instant::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))

@@ -1,4 +1,5 @@
-//! Packets on their way between machines.
+//! Packets on their way between machines, and the queue that orders them by arrival time. [`Network`](super::Network) creates the packets,
+//! and the engine holds them in [`Flights`] until they arrive.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -7,7 +8,7 @@ use std::net::IpAddr;
 use bytes::Bytes;
 use ringwright_node::{Instant, NodeId};
 
-use super::Seal;
+use super::Encryption;
 
 /// A datagram in flight.
 #[derive(Clone, Debug)]
@@ -22,8 +23,8 @@ pub struct Flight {
     pub destination: IpAddr,
     /// The destination port.
     pub port: u16,
-    /// The seal of its payload.
-    pub seal: Seal,
+    /// The key, if any, with which the payload counts as encrypted.
+    pub encryption: Encryption,
     /// The payload.
     pub bytes: Bytes,
     /// The kind of packet.
@@ -35,7 +36,7 @@ pub struct Flight {
 pub enum FlightKind {
     /// A daemon's datagram.
     Datagram,
-    /// A report that a datagram to the sender's address was refused.
+    /// An ICMP error, which reports that a datagram was refused.
     Refusal,
     /// A ping.
     Ping,
@@ -46,10 +47,13 @@ pub enum FlightKind {
 /// All packets in flight. Those that arrive at the same time keep their order.
 #[derive(Debug, Default)]
 pub struct Flights {
-    /// The arrival time, the serial number and the slot of each. Only these small keys are moved as the queue changes.
+    /// The arrival time, serial number and index in `slots` of each packet. The heap only moves these small keys, not the packets.
     queue: BinaryHeap<Reverse<(Instant, u64, usize)>>,
+    /// The packets; `None` marks a free slot.
     slots: Vec<Option<Flight>>,
+    /// The indexes of the free slots.
     free: Vec<usize>,
+    /// The number of packets pushed so far, which gives each its serial number.
     count: u64,
 }
 

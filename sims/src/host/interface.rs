@@ -1,12 +1,16 @@
-//! A machine's interface to the cluster's network.
+//! A machine's interface to the cluster's network. The script commands `down`, `flush` and `up` change it, and the network checks it for
+//! every packet.
 
 use std::net::IpAddr;
 
 /// An interface and its configured addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Interface {
+    /// The configured addresses.
     addresses: Vec<IpAddr>,
+    /// True while the interface is up.
     up: bool,
+    /// True while the addresses are removed, as by `ip address flush`.
     flushed: bool,
 }
 

@@ -1,9 +1,12 @@
-//! A machine's kernel, which holds addresses and other resources.
+//! Models what really runs on a machine, whatever its resource manager believes.
+//!
+//! The simulated resource agents act on a [`Kernel`]. Like Linux with an address that has a lifetime, it drops a leased resource when the
+//! lease expires, even if the daemon is dead.
 
 use std::collections::BTreeMap;
 
 use ringwright_node::Instant;
-use ringwright_node::manager::Ticket;
+use ringwright_node::manager::RevocationNonce;
 use ringwright_node::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
 
 /// A resource that a kernel holds.
@@ -11,7 +14,7 @@ use ringwright_node::resource::{Action, Execution, ExitCode, Lease, Operation, O
 pub(crate) struct Held {
     /// The end of its lease; `None` means that it is held until it is stopped.
     pub(crate) until: Option<Instant>,
-    /// Other machines may run instances of the same clone.
+    /// True for an instance of a clone, which other machines may run at the same time.
     pub(crate) is_clone: bool,
 }
 
@@ -19,18 +22,20 @@ pub(crate) struct Held {
 /// the machine's own clock.
 #[derive(Debug, Default)]
 pub(crate) struct Kernel {
+    /// The resources on this machine by name, including those whose leases have expired.
     held: BTreeMap<String, Held>,
-    /// Resources started by the current process, with their last permitted end. Only these can be renewed.
+    /// The resources that the current process has started, each with the end of its lease. Only these can be renewed.
     started: BTreeMap<String, Option<Instant>>,
     /// Starts in progress, with the end of their leases.
     starting: BTreeMap<String, Instant>,
-    /// When another node made this kernel release everything it held on leases.
+    /// The time at which another node last revoked this machine's leases.
     revoked: Option<Instant>,
-    /// The ticket that authorizes this. It outlives the process.
-    pub(crate) ticket: Option<Ticket>,
+    /// The revocation nonce that a request must present to revoke the leases. It outlives the daemon's process.
+    pub(crate) ticket: Option<RevocationNonce>,
 }
 
-/// The name under which a machine holds a promoted instance, of which there is at most one.
+/// Returns the name under which a machine holds the promoted role of a resource. It is tracked as a resource of its own, because at most
+/// one machine may have it.
 fn promoted(resource: &str) -> String {
     format!("{resource} (promoted)")
 }
@@ -67,7 +72,7 @@ impl Kernel {
         self.starting.remove(resource);
     }
 
-    /// Carries out an agent's action.
+    /// Carries out an agent's action, and returns its result.
     pub(crate) fn act(&mut self, now: Instant, action: &Action) -> Outcome {
         let mut outcome = self.carry_out(now, action);
         if action.agent.kind == "Reloading" && outcome.runs() {
@@ -76,16 +81,19 @@ impl Kernel {
         outcome
     }
 
+    /// Changes the held resources as the action's operation demands.
     fn carry_out(&mut self, now: Instant, action: &Action) -> Outcome {
         let resource = &action.resource;
         if action.agent.is_device() {
-            // The device responds, but isn't held by any machine.
+            // A fence device responds, but isn't held by any machine.
             return Outcome::done(ExitCode::Ok);
         }
         match action.operation {
+            // This test agent reports a successful start, but never runs.
             Operation::Start if action.agent.kind == "NeverRunning" => {}
             Operation::Start => {
                 let until = self.starting.remove(resource);
+                // A start fails if its lease has expired or was revoked while the agent ran.
                 let is_late = |lease: Lease| self.revoked.is_some_and(|at| lease.since <= at);
                 if until.is_some_and(|until| until <= now) || action.lease.is_some_and(is_late) {
                     return Outcome::failed(Execution::Cancelled, ExitCode::Error, "too late");
@@ -114,7 +122,7 @@ impl Kernel {
         Outcome::done(ExitCode::Ok)
     }
 
-    /// Moves the end of a lease.
+    /// Extends the lease of a resource, or of a start in progress, to `until`.
     pub(crate) fn renew(&mut self, now: Instant, resource: &str, until: Instant) -> Renewal {
         if let Some(last) = self.starting.get_mut(resource).filter(|last| **last > now) {
             if until <= now {
@@ -123,7 +131,7 @@ impl Kernel {
             *last = until;
             return Renewal::Renewed;
         }
-        // Only a start puts a resource on a lease.
+        // Only a resource that this process has started with a lease can be renewed.
         if !self.holds(now, resource) || !matches!(self.started.get(resource), Some(Some(_))) {
             let is_revoked = self.revoked.is_some() && !self.held.contains_key(resource);
             return if is_revoked {
@@ -148,8 +156,8 @@ impl Kernel {
         self.held.retain(|_, held| held.until.is_none());
     }
 
-    /// Handles a request to revoke the leases. Returns true if the answer has the ticket's proof.
-    pub(crate) fn on_request(&mut self, now: Instant, ticket: Ticket) -> bool {
+    /// Handles another node's request to revoke the leases. Returns true if it had the right nonce and was obeyed.
+    pub(crate) fn on_request(&mut self, now: Instant, ticket: RevocationNonce) -> bool {
         let obeys = self.ticket == Some(ticket);
         if obeys {
             self.revoke(now);

@@ -1,4 +1,5 @@
-//! Counts lost datagrams.
+//! Counts the datagrams that the simulated network loses, by time, path and cause. Timelines and diagrams use the counts to show why two
+//! nodes didn't hear each other.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// The reason why a datagram was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Cause {
+pub enum LossCause {
     /// The direction was cut.
     Cut,
     /// The datagram was lost at random.
@@ -29,13 +30,13 @@ pub enum Cause {
     NotBound,
     /// The sender's address was not in the receiver's nodelist.
     Unlisted,
-    /// The datagram was sealed with another key than the receiver's.
+    /// The datagram was encrypted with a different key from the receiver's.
     WrongKey,
     /// The receiver's socket was full.
     Full,
 }
 
-impl fmt::Display for Cause {
+impl fmt::Display for LossCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Cut => "cut",
@@ -60,13 +61,13 @@ pub const SLOT: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Losses {
     /// The counts; a slot is the time divided by [`SLOT`].
-    pub counts: BTreeMap<(u32, NodeId, NodeId, Cause), u32>,
-    /// Time that the world has skipped, before the next losses.
+    pub counts: BTreeMap<(u32, NodeId, NodeId, LossCause), u32>,
+    /// The idle time that the engine has skipped. It is added to the time of each new loss.
     pub(super) skipped: Duration,
 }
 
 impl Losses {
-    pub(crate) fn count(&mut self, at: Instant, from: NodeId, to: NodeId, cause: Cause) {
+    pub(crate) fn count(&mut self, at: Instant, from: NodeId, to: NodeId, cause: LossCause) {
         let slot =
             (at + self.skipped).as_nanos() / u64::try_from(SLOT.as_nanos()).unwrap_or(u64::MAX);
         let slot = u32::try_from(slot).unwrap_or(u32::MAX);

@@ -20,9 +20,9 @@ pub(crate) use clock::Clock;
 pub use flight::{Flight, FlightKind, Flights};
 pub use interface::Interface;
 pub(crate) use kernel::{Held, Kernel};
-pub use losses::{Cause, Losses, SLOT};
+pub use losses::{LossCause, Losses, SLOT};
 pub use network::{Arrival, Network};
-pub use socket::{Bound, Seal, Socket};
+pub use socket::{Bound, Encryption, Socket};
 pub use traffic::{Amount, Traffic};
 
 /// How a daemon exited by itself.

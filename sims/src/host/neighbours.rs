@@ -1,4 +1,6 @@
-//! A machine's neighbour table: the owners that it has learnt for addresses.
+//! A machine's neighbour (ARP) table, which maps each address to the host that answered for it.
+//!
+//! It matters when two hosts have the same address: the sender keeps using the host that answered first.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -9,22 +11,26 @@ use ringwright_node::{Instant, NodeId};
 /// The host that answers for an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Owner {
+    /// A machine of the cluster.
     Machine(NodeId),
     /// A machine outside the cluster, without a listening socket.
-    Stranger,
+    Outside,
 }
 
 /// Time for which Linux keeps sending to an owner that doesn't answer before it resolves the address again:
 /// `delay_first_probe_time`, 5 s, and three probes a second apart.
 const ENTRY_TIMEOUT: Duration = Duration::from_secs(8);
 
+/// The neighbour table of one machine.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Neighbours(VecMap<IpAddr, Entry>);
 
+/// What a machine knows about one address.
 #[derive(Clone, Copy, Debug)]
 struct Entry {
+    /// The host that answered for the address.
     owner: Owner,
-    /// The start of the time in which it hasn't answered.
+    /// Since when the owner hasn't answered; `None` while it does.
     silent: Option<Instant>,
 }
 

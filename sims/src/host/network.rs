@@ -1,5 +1,7 @@
-//! The simulated network, which decides whether, where, when and how often a datagram arrives. Everything derives from one seed,
-//! for both engines.
+//! The simulated network, which decides whether, where, when and how often a datagram arrives.
+//!
+//! Both engines call [`Network::send`] for each datagram, hold the resulting packets until their arrival time, and then call
+//! [`Network::arrive`]. All random choices derive from one seed.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -11,27 +13,27 @@ use ringwright_map::VecMap;
 use ringwright_node::{Instant, NodeId, Target};
 
 use super::flight::{Flight, FlightKind};
-use super::losses::{Cause, Losses};
+use super::losses::{LossCause, Losses};
 use super::neighbours::{Neighbours, Owner};
 use super::paths::{Fate, Paths};
 use super::{Bound, Interface, Socket, Traffic};
 use crate::Rng;
-use crate::script::{Link, Verb};
+use crate::script::{Link, ScriptCommand};
 
-/// The number of packets that wait for a machine that stands still; more are dropped.
+/// The maximum number of packets that are queued for a stalled machine. Further packets are dropped.
 const WAITING_MAX: usize = 1000;
 
 /// The bytes that Ethernet, IPv4 and UDP put before a datagram, as an interface counts them.
 const HEADERS_LEN: usize = 42;
 
-/// The result of an arrival.
+/// What happens to a packet that reaches its destination machine.
 #[derive(Clone, Debug)]
 pub enum Arrival {
-    /// The daemon receives it.
+    /// The daemon receives the packet.
     Received,
-    /// No daemon receives it.
+    /// No daemon receives the packet, and the sender isn't told.
     Lost,
-    /// No daemon receives it, and the machine reports that: see [`Network::answer`].
+    /// No socket is bound, and the machine sends an ICMP error back: see [`Network::answer`].
     Refused,
     /// The machine answers a ping: see [`Network::answer`].
     Answered,
@@ -39,18 +41,21 @@ pub enum Arrival {
 
 /// A machine as the network sees it.
 #[derive(Debug)]
-struct Station {
+struct Endpoint {
+    /// The machine's network interface.
     interface: Interface,
+    /// The machine's ARP table.
     neighbours: Neighbours,
-    /// Decides which of two owners answers it first, so that a seed has the same races whatever the daemons send.
+    /// Decides which host answers this machine first if two have the same address. It is a separate generator, so that a seed has the same
+    /// winners whatever the daemons send.
     races: Rng,
     /// The sockets of the running daemon.
     sockets: Vec<Socket>,
-    /// The packets that wait while the machine stands still; `None` while it runs.
+    /// The packets that are queued while the machine is stalled; `None` while it runs.
     waiting: Option<Vec<Flight>>,
 }
 
-impl Station {
+impl Endpoint {
     /// Returns the socket that receives datagrams to this address and port.
     fn listener(&self, destination: IpAddr, port: u16) -> Option<&Socket> {
         let mut sockets = self.sockets.iter();
@@ -61,14 +66,19 @@ impl Station {
 /// The interfaces and sockets of all machines, and the links between them in each direction.
 #[derive(Debug)]
 pub struct Network {
-    stations: VecMap<NodeId, Station>,
+    /// The machines, by id.
+    endpoints: VecMap<NodeId, Endpoint>,
     /// Addresses that a machine outside the cluster also has.
     duplicate_addresses: BTreeSet<IpAddr>,
+    /// The latency, loss and other properties of each direction between two machines.
     paths: Paths,
+    /// The counts of lost datagrams.
     losses: Losses,
+    /// The counts of sent datagrams, by type of frame.
     traffic: Traffic,
     /// The length of all packets so far, lost or not, with their headers. Unlike `traffic`, it includes pings and refusals.
     bytes_sent: u64,
+    /// Draws losses, delays and duplicates.
     rng: Rng,
 }
 
@@ -77,7 +87,7 @@ impl Network {
     #[must_use]
     pub fn new(machines: impl IntoIterator<Item = (NodeId, Vec<IpAddr>)>, seed: u64) -> Self {
         let station = |(node, addresses): (NodeId, _)| {
-            let station = Station {
+            let station = Endpoint {
                 interface: Interface::new(addresses),
                 neighbours: Neighbours::default(),
                 races: Rng::new(seed.wrapping_mul(2 * u64::from(node.0) + 1)),
@@ -87,7 +97,7 @@ impl Network {
             (node, station)
         };
         Self {
-            stations: machines.into_iter().map(station).collect(),
+            endpoints: machines.into_iter().map(station).collect(),
             duplicate_addresses: BTreeSet::new(),
             paths: Paths::default(),
             losses: Losses::default(),
@@ -97,23 +107,23 @@ impl Network {
         }
     }
 
-    fn station(&mut self, node: NodeId) -> &mut Station {
-        self.stations
+    fn endpoint(&mut self, node: NodeId) -> &mut Endpoint {
+        self.endpoints
             .get_mut(&node)
             .unwrap_or_else(|| panic!("{node:?} is not a machine of this world"))
     }
 
-    /// Applies a verb's effect on the network, if it has any.
-    pub fn apply(&mut self, verb: &Verb) {
-        match verb {
-            Verb::Link { from, to, link } => self.set_link(from, to, link),
-            Verb::Heal => self.heal(),
-            Verb::DropNext { to, kind, count } => self.paths.drop_next(*to, *kind, *count),
-            Verb::Down(node) => self.change_interface(*node, Interface::down),
-            Verb::Flush(node) => self.change_interface(*node, Interface::flush),
-            Verb::Up(node) => self.change_interface(*node, Interface::up),
-            Verb::Twin { of, on } => self.twin(*of, *on),
-            Verb::Forget(nodes) => nodes.iter().for_each(|&node| self.forget(node)),
+    /// Applies a command's effect on the network, if it has any.
+    pub fn apply(&mut self, command: &ScriptCommand) {
+        match command {
+            ScriptCommand::Link { from, to, link } => self.set_link(from, to, link),
+            ScriptCommand::Heal => self.heal(),
+            ScriptCommand::DropNext { to, kind, count } => self.paths.drop_next(*to, *kind, *count),
+            ScriptCommand::Down(node) => self.change_interface(*node, Interface::down),
+            ScriptCommand::Flush(node) => self.change_interface(*node, Interface::flush),
+            ScriptCommand::Up(node) => self.change_interface(*node, Interface::up),
+            ScriptCommand::Twin { of, on } => self.set_duplicate_address(*of, *on),
+            ScriptCommand::Forget(nodes) => nodes.iter().for_each(|&node| self.forget(node)),
             _ => {}
         }
     }
@@ -124,7 +134,7 @@ impl Network {
     /// Panics if there is no such machine.
     #[must_use]
     pub fn interface(&self, node: NodeId) -> &Interface {
-        &self.stations[&node].interface
+        &self.endpoints[&node].interface
     }
 
     /// Changes a machine's interface.
@@ -132,7 +142,7 @@ impl Network {
     /// # Panics
     /// Panics if there is no such machine.
     fn change_interface(&mut self, node: NodeId, change: impl FnOnce(&mut Interface)) {
-        let station = self.station(node);
+        let station = self.endpoint(node);
         change(&mut station.interface);
         if !station.interface.is_up() {
             // Linux drops the neighbour entries of an interface that goes down.
@@ -145,13 +155,13 @@ impl Network {
     /// # Panics
     /// Panics if there is no such machine.
     pub fn set_sockets(&mut self, node: NodeId, sockets: impl IntoIterator<Item = Socket>) {
-        self.station(node).sockets = sockets.into_iter().collect();
+        self.endpoint(node).sockets = sockets.into_iter().collect();
     }
 
     /// Returns the sockets of a machine's daemon.
     #[must_use]
     pub fn sockets(&self, node: NodeId) -> &[Socket] {
-        let station = self.stations.get(&node);
+        let station = self.endpoints.get(&node);
         station.map_or(&[], |station| &station.sockets)
     }
 
@@ -173,7 +183,7 @@ impl Network {
     /// # Panics
     /// Panics if there is no such machine.
     pub fn bind(&mut self, node: NodeId, bound: Bound) {
-        for socket in &mut self.station(node).sockets {
+        for socket in &mut self.endpoint(node).sockets {
             socket.bound = bound;
         }
     }
@@ -182,8 +192,8 @@ impl Network {
     ///
     /// # Panics
     /// Panics if there is no such machine.
-    fn twin(&mut self, of: NodeId, on: bool) {
-        let interface = &self.station(of).interface;
+    fn set_duplicate_address(&mut self, of: NodeId, on: bool) {
+        let interface = &self.endpoint(of).interface;
         let addresses = interface.configured_addresses().to_vec();
         for address in addresses {
             if on {
@@ -199,10 +209,10 @@ impl Network {
     /// # Panics
     /// Panics if there is no such machine.
     fn forget(&mut self, node: NodeId) {
-        self.station(node).neighbours.forget();
+        self.endpoint(node).neighbours.forget();
     }
 
-    /// Sets the properties of links.
+    /// Sets the properties of the paths from each of `from` to each of `to`. If `link.only` is set, only that knet link is changed.
     fn set_link(&mut self, from: &[NodeId], to: &[NodeId], link: &Link) {
         for (a, b) in from.iter().flat_map(|&a| to.iter().map(move |&b| (a, b))) {
             let Some(place) = link.only else {
@@ -228,17 +238,17 @@ impl Network {
         self.duplicate_addresses.is_empty() && self.paths.is_steady()
     }
 
-    /// Lets a machine stand still: whatever arrives for it waits.
+    /// Stalls a machine: packets that arrive for it are queued until it resumes.
     pub fn stall(&mut self, node: NodeId) {
-        self.station(node).waiting.get_or_insert_default();
+        self.endpoint(node).waiting.get_or_insert_default();
     }
 
     /// Ends a [stall](Self::stall), and returns the packets that have waited.
     pub fn resume(&mut self, node: NodeId) -> Vec<Flight> {
-        self.station(node).waiting.take().unwrap_or_default()
+        self.endpoint(node).waiting.take().unwrap_or_default()
     }
 
-    /// Skips time in which nothing was sent.
+    /// Accounts for idle time that the engine has skipped.
     pub(crate) fn skip(&mut self, time: Duration) {
         self.losses.skipped += time;
     }
@@ -271,13 +281,13 @@ impl Network {
         bytes: &Bytes,
         mut fly: impl FnMut(Instant, Flight),
     ) {
-        let sockets = std::mem::take(&mut self.station(from).sockets);
+        let sockets = std::mem::take(&mut self.endpoint(from).sockets);
         if let Some(socket) = sockets.first() {
             for destination in socket.destinations(to) {
                 self.send_from_socket(now, (from, socket), destination, bytes, &mut fly);
             }
         }
-        self.station(from).sockets = sockets;
+        self.endpoint(from).sockets = sockets;
     }
 
     /// Sends a packet of knet on one link to one address.
@@ -289,14 +299,15 @@ impl Network {
         bytes: &Bytes,
         mut fly: impl FnMut(Instant, Flight),
     ) {
-        let sockets = std::mem::take(&mut self.station(from).sockets);
+        let sockets = std::mem::take(&mut self.endpoint(from).sockets);
         let socket = sockets.iter().find(|socket| socket.link == Some(link));
         if let Some(socket) = socket {
             self.send_from_socket(now, (from, socket), destination, bytes, &mut fly);
         }
-        self.station(from).sockets = sockets;
+        self.endpoint(from).sockets = sockets;
     }
 
+    /// Sends a datagram from a socket to one address, or to all other machines if the address is the socket's multicast group.
     fn send_from_socket(
         &mut self,
         now: Instant,
@@ -309,7 +320,9 @@ impl Network {
             || !self.interface(from).is_usable(socket.address) && !socket.address.is_loopback();
         if is_away {
             let configured_owner = self.configured_owner(destination);
-            return self.losses.count(now, from, configured_owner, Cause::Away);
+            return self
+                .losses
+                .count(now, from, configured_owner, LossCause::Away);
         }
         self.traffic.count(bytes);
         let mut flight = Flight {
@@ -318,29 +331,29 @@ impl Network {
             source: socket.address,
             destination,
             port: socket.port,
-            seal: socket.seal,
+            encryption: socket.encryption,
             bytes: bytes.clone(),
             kind: FlightKind::Datagram,
         };
         if socket.group == Some(destination) {
             for to in self.others(from) {
                 flight.to = to;
-                self.fly(now, &flight, fly);
+                self.transmit(now, &flight, fly);
             }
         } else if let Some(to) = self.owner(now, from, destination) {
             flight.to = to;
-            self.fly(now, &flight, fly);
+            self.transmit(now, &flight, fly);
         }
     }
 
     fn others(&self, from: NodeId) -> Vec<NodeId> {
-        let all = self.stations.keys().copied();
+        let all = self.endpoints.keys().copied();
         all.filter(|&node| node != from).collect()
     }
 
     /// Returns the machine that should have an address; 0 if there is none.
     fn configured_owner(&self, address: IpAddr) -> NodeId {
-        let mut stations = self.stations.iter();
+        let mut stations = self.endpoints.iter();
         let owner = stations
             .find(|(_, station)| station.interface.configured_addresses().contains(&address));
         owner.map_or(NodeId(0), |(&node, _)| node)
@@ -349,24 +362,24 @@ impl Network {
     /// Returns the machine that receives datagrams to an address, according to the sender's neighbour table.
     fn owner(&mut self, now: Instant, from: NodeId, address: IpAddr) -> Option<NodeId> {
         // Nearly always, the owner is known and still has the address.
-        if let Some(node) = self.stations[&from].neighbours.answering(address)
-            && self.stations[&node].interface.is_usable(address)
+        if let Some(node) = self.endpoints[&from].neighbours.answering(address)
+            && self.endpoints[&node].interface.is_usable(address)
         {
             return Some(node);
         }
-        // One table is modified while all interfaces are read.
-        let mut neighbours = std::mem::take(&mut self.station(from).neighbours);
-        let mut races = self.station(from).races.clone();
-        let (stations, duplicate_addresses) = (&self.stations, &self.duplicate_addresses);
+        // The sender's table is taken out, because it is modified while the interfaces of all machines are read.
+        let mut neighbours = std::mem::take(&mut self.endpoint(from).neighbours);
+        let mut races = self.endpoint(from).races.clone();
+        let (stations, duplicate_addresses) = (&self.endpoints, &self.duplicate_addresses);
         let answers = |owner: Owner| match owner {
             Owner::Machine(node) => stations[&node].interface.is_usable(address),
-            Owner::Stranger => duplicate_addresses.contains(&address),
+            Owner::Outside => duplicate_addresses.contains(&address),
         };
         let known = neighbours.known(now, address, answers);
         let owner = known.or_else(|| {
             let machines = stations.iter().map(|(&node, _)| Owner::Machine(node));
             let owners: Vec<Owner> = machines
-                .chain([Owner::Stranger])
+                .chain([Owner::Outside])
                 .filter(|&owner| answers(owner))
                 .collect();
             let owner = match owners[..] {
@@ -377,19 +390,20 @@ impl Network {
             neighbours.learn(address, owner);
             Some(owner)
         });
-        let station = self.station(from);
+        let station = self.endpoint(from);
         (station.neighbours, station.races) = (neighbours, races);
         let cause = match owner {
             Some(Owner::Machine(node)) => return Some(node),
-            Some(Owner::Stranger) => Cause::WrongOwner,
-            None => Cause::NoOwner,
+            Some(Owner::Outside) => LossCause::WrongOwner,
+            None => LossCause::NoOwner,
         };
         let configured_owner = self.configured_owner(address);
         self.losses.count(now, from, configured_owner, cause);
         None
     }
 
-    fn fly(&mut self, now: Instant, flight: &Flight, fly: &mut impl FnMut(Instant, Flight)) {
+    /// Puts a packet on its path, and calls `fly` for each copy that will arrive, or for the ICMP error if a filter rejects it.
+    fn transmit(&mut self, now: Instant, flight: &Flight, fly: &mut impl FnMut(Instant, Flight)) {
         self.bytes_sent += (flight.bytes.len() + HEADERS_LEN) as u64;
         match self.paths.carry(now, flight, &mut self.rng) {
             Ok(arrivals) => {
@@ -399,7 +413,8 @@ impl Network {
             }
             Err(Fate::Lost(cause)) => self.losses.count(now, flight.from, flight.to, cause),
             Err(Fate::Refused) => {
-                self.losses.count(now, flight.from, flight.to, Cause::Cut);
+                self.losses
+                    .count(now, flight.from, flight.to, LossCause::Cut);
                 if let Some((at, refusal)) = self.answer(now, flight) {
                     fly(at, refusal);
                 }
@@ -410,7 +425,7 @@ impl Network {
     /// Handles the arrival of a datagram, and returns whether the daemon gets it. If no socket is bound, the machine's kernel
     /// refuses it.
     pub fn arrive(&mut self, now: Instant, flight: &Flight) -> Arrival {
-        if let Some(waiting) = &mut self.station(flight.to).waiting {
+        if let Some(waiting) = &mut self.endpoint(flight.to).waiting {
             if waiting.len() < WAITING_MAX {
                 waiting.push(flight.clone());
             } else {
@@ -422,7 +437,7 @@ impl Network {
             FlightKind::Datagram => {}
             FlightKind::Refusal | FlightKind::Pong => return self.arrive_back(flight),
             FlightKind::Ping => {
-                let interface = &self.stations[&flight.to].interface;
+                let interface = &self.endpoints[&flight.to].interface;
                 return if interface.is_up() && interface.is_usable(flight.destination) {
                     Arrival::Answered
                 } else {
@@ -430,30 +445,30 @@ impl Network {
                 };
             }
         }
-        let station = &self.stations[&flight.to];
+        let station = &self.endpoints[&flight.to];
         let is_group = flight.destination.is_multicast() || is_broadcast(flight.destination);
         let cause = match station.listener(flight.destination, flight.port) {
-            _ if !station.interface.is_up() => Some(Cause::NoOwner),
+            _ if !station.interface.is_up() => Some(LossCause::NoOwner),
             _ if !is_group && !station.interface.is_usable(flight.destination) => {
-                Some(Cause::NoOwner)
+                Some(LossCause::NoOwner)
             }
             Some(socket) => {
                 if !socket.is_listed(flight.source) {
-                    Some(Cause::Unlisted)
-                } else if socket.seal != flight.seal {
-                    Some(Cause::WrongKey)
+                    Some(LossCause::Unlisted)
+                } else if socket.encryption != flight.encryption {
+                    Some(LossCause::WrongKey)
                 } else {
                     None
                 }
             }
-            None => Some(Cause::NotBound),
+            None => Some(LossCause::NotBound),
         };
         let Some(cause) = cause else {
             return Arrival::Received;
         };
         self.losses.count(now, flight.from, flight.to, cause);
         match cause {
-            Cause::NotBound if !is_group => Arrival::Refused,
+            LossCause::NotBound if !is_group => Arrival::Refused,
             _ => Arrival::Lost,
         }
     }
@@ -461,7 +476,7 @@ impl Network {
     /// Returns the link of knet on which a datagram arrives; `None` without knet.
     #[must_use]
     pub fn link_of(&self, flight: &Flight) -> Option<u8> {
-        let station = self.stations.get(&flight.to)?;
+        let station = self.endpoints.get(&flight.to)?;
         station.listener(flight.destination, flight.port)?.link
     }
 
@@ -473,13 +488,13 @@ impl Network {
         node: NodeId,
         mut fly: impl FnMut(Instant, Flight),
     ) {
-        let sockets = std::mem::take(&mut self.station(from).sockets);
+        let sockets = std::mem::take(&mut self.endpoint(from).sockets);
         for socket in &sockets {
             for &(_, destination) in socket.peers.iter().filter(|(peer, _)| *peer == node) {
                 self.ping_from_socket(now, (from, socket), destination, &mut fly);
             }
         }
-        self.station(from).sockets = sockets;
+        self.endpoint(from).sockets = sockets;
     }
 
     fn ping_from_socket(
@@ -501,11 +516,11 @@ impl Network {
                 source: socket.address,
                 destination,
                 port: 0,
-                seal: socket.seal,
+                encryption: socket.encryption,
                 bytes: Bytes::new(),
                 kind: FlightKind::Ping,
             };
-            self.fly(now, &ping, fly);
+            self.transmit(now, &ping, fly);
         }
     }
 
@@ -518,14 +533,14 @@ impl Network {
         datagram: Option<&Bytes>,
         mut fly: impl FnMut(Instant, Flight),
     ) {
-        let sockets = std::mem::take(&mut self.station(from).sockets);
+        let sockets = std::mem::take(&mut self.endpoint(from).sockets);
         if let Some(socket) = sockets.iter().find(|socket| socket.address == source) {
             match datagram {
                 Some(it) => self.send_from_socket(now, (from, socket), destination, it, &mut fly),
                 None => self.ping_from_socket(now, (from, socket), destination, &mut fly),
             }
         }
-        self.station(from).sockets = sockets;
+        self.endpoint(from).sockets = sockets;
     }
 
     /// Returns true if nothing gets from one machine to the first address of another.
@@ -536,8 +551,8 @@ impl Network {
         !is_up || link.is_some_and(|link| link.cut || link.refused)
     }
 
-    /// Sends a machine's answer back, the refusal of a datagram or the answer to a ping, subject to the properties of the return
-    /// link. Returns `None` if it is lost.
+    /// Sends a machine's answer to a packet back to the sender: a pong for a ping, and otherwise an ICMP error. Returns the arrival time
+    /// and the answer, or `None` if the return path loses it.
     pub fn answer(&mut self, now: Instant, flight: &Flight) -> Option<(Instant, Flight)> {
         let kind = match flight.kind {
             FlightKind::Ping => FlightKind::Pong,
@@ -553,13 +568,13 @@ impl Network {
             ..flight.clone()
         };
         let mut back = None;
-        self.fly(now, &answer, &mut |at, flight| back = Some((at, flight)));
+        self.transmit(now, &answer, &mut |at, flight| back = Some((at, flight)));
         back
     }
 
     /// Delivers a refusal or the answer to a ping to the socket that caused it, if it still exists.
     fn arrive_back(&self, flight: &Flight) -> Arrival {
-        let station = &self.stations[&flight.to];
+        let station = &self.endpoints[&flight.to];
         let is_there = station.interface.is_usable(flight.destination);
         let mut sockets = station.sockets.iter();
         if is_there && sockets.any(|socket| socket.address == flight.destination) {
@@ -577,7 +592,8 @@ impl Network {
         peer.map(|&(node, _)| node)
     }
 
-    /// Returns the arrival time of another program's datagram that is sent now; `None` if it is lost.
+    /// Returns the arrival time of a datagram that is sent now outside the daemon's sockets, such as a lease revocation; `None` if it is
+    /// lost.
     pub(crate) fn arrival_time(
         &mut self,
         now: Instant,
@@ -585,7 +601,7 @@ impl Network {
         to: NodeId,
     ) -> Option<Instant> {
         let link = self.paths.usual_link(from, to);
-        let works = |node| self.interface(node).is_up() && self.stations[&node].waiting.is_none();
+        let works = |node| self.interface(node).is_up() && self.endpoints[&node].waiting.is_none();
         if !works(from) || !works(to) || link.cut || link.refused || self.rng.chance(link.loss) {
             return None;
         }
@@ -594,7 +610,7 @@ impl Network {
 
     /// Records that a daemon's socket was full when a datagram arrived.
     pub fn overflow(&mut self, now: Instant, from: NodeId, to: NodeId) {
-        self.losses.count(now, from, to, Cause::Full);
+        self.losses.count(now, from, to, LossCause::Full);
     }
 }
 

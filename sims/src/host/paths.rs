@@ -1,4 +1,6 @@
-//! The paths between the machines, which lose, delay, queue and duplicate packets.
+//! The one-way paths between the machines, which lose, delay, queue and duplicate packets.
+//!
+//! Scripts set each path's [`Link`] properties, and [`Network`](super::Network) asks [`Paths::carry`] what happens to each packet.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -9,11 +11,11 @@ use ringwright_node::{Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
 use super::flight::{Flight, FlightKind, kind_number};
-use super::losses::Cause;
+use super::losses::LossCause;
 use crate::Rng;
 use crate::script::{End, Link};
 
-/// With a longer delay, timers may expire although nothing is lost.
+/// The longest delay of a path that counts as steady. With a longer delay, timers may expire although nothing is lost.
 const DELAY_STEADY_MAX: Duration = Duration::from_millis(20);
 
 /// The bytes that Ethernet, IP and UDP add to a datagram.
@@ -22,6 +24,7 @@ const HEADERS_LEN: usize = 66;
 /// One direction between two machines.
 #[derive(Debug, Default)]
 struct Path {
+    /// The properties for all destination addresses that aren't in `specific`.
     link: Link,
     /// Links that differ from `link`, by the network of the receiver's address.
     specific: BTreeMap<u64, Link>,
@@ -42,15 +45,17 @@ impl Path {
 /// All paths; those that were never mentioned are perfect.
 #[derive(Debug, Default)]
 pub(super) struct Paths {
+    /// The paths that were configured or used, by sender and receiver.
     known: BTreeMap<(NodeId, NodeId), Path>,
-    /// The time at which each queue will be empty, by its sender and receiver; `None` stands for all.
+    /// The time at which each rate-limited queue will be empty, by its sender and receiver. `None` means that all senders, or all
+    /// receivers, share the queue.
     queues: BTreeMap<(Option<NodeId>, Option<NodeId>), Instant>,
-    /// Frames that are to be lost: receiver, type and number.
+    /// The losses that a script has requested: the receiver, the type of frame, and how many more are to be dropped.
     drops: Vec<(NodeId, Kind, u32)>,
 }
 
 impl Paths {
-    /// Sets the properties of a path; with a `network`, only for addresses in that.
+    /// Sets the properties of a path. With a `network`, they only apply to destination addresses in that network.
     pub(super) fn set(&mut self, path: (NodeId, NodeId), network: Option<u64>, link: Link) {
         let path = self.known.entry(path).or_default();
         if let Some(network) = network {
@@ -71,7 +76,7 @@ impl Paths {
         path.map_or_else(Link::default, |path| path.link(destination).clone())
     }
 
-    /// Returns the properties of a path, apart from those of single networks.
+    /// Returns the general properties of a path, ignoring those set for single networks.
     pub(super) fn usual_link(&self, from: NodeId, to: NodeId) -> Link {
         let path = self.known.get(&(from, to));
         path.map_or_else(Link::default, |path| path.link.clone())
@@ -110,21 +115,22 @@ impl Paths {
         if link.refused && flight.kind == FlightKind::Datagram {
             return Err(Fate::Refused);
         } else if link.cut {
-            return Err(Fate::Lost(Cause::Cut));
+            return Err(Fate::Lost(LossCause::Cut));
         } else if len > link.len_max {
-            return Err(Fate::Lost(Cause::TooLong));
+            return Err(Fate::Lost(LossCause::TooLong));
         } else if rng.chance(link.loss) || is_ping && rng.chance(link.ping_loss) {
-            return Err(Fate::Lost(Cause::Loss));
+            return Err(Fate::Lost(LossCause::Loss));
         } else if take_requested_drop(&mut self.drops, flight) {
-            return Err(Fate::Lost(Cause::Chosen));
+            return Err(Fate::Lost(LossCause::Chosen));
         }
         let (mut sent, mut last) = (now, path.last);
+        // On a rate-limited path, the packet waits behind earlier ones, and is dropped if the queue is too long.
         if link.rate > 0 {
             let from = (link.shared != Some(End::Receiver)).then_some(flight.from);
             let to = (link.shared != Some(End::Sender)).then_some(flight.to);
             let free = self.queues.entry((from, to)).or_default();
             if free.since(now) > link.queue {
-                return Err(Fate::Lost(Cause::Full));
+                return Err(Fate::Lost(LossCause::Full));
             }
             let bits = 8 * (len + HEADERS_LEN) as u64;
             sent = now.max(*free) + Duration::from_millis(bits) / link.rate;
@@ -138,6 +144,7 @@ impl Paths {
             } else if rng.chance(link.reorder) {
                 at + rng.duration(link.late_max())
             } else {
+                // Despite jitter, a packet that isn't chosen for reordering never overtakes an earlier one.
                 last = at.max(last);
                 last
             }
@@ -150,11 +157,13 @@ impl Paths {
 
 /// What happens to a packet that doesn't arrive.
 pub(super) enum Fate {
-    Lost(Cause),
+    /// The packet is lost silently, for this reason.
+    Lost(LossCause),
     /// A packet filter refuses it on the receiver's behalf.
     Refused,
 }
 
+/// Returns true if a script has requested the loss of this packet, and counts that request down.
 fn take_requested_drop(drops: &mut [(NodeId, Kind, u32)], flight: &Flight) -> bool {
     let drop = drops.iter_mut().find(|(to, of, count)| {
         *to == flight.to && *count > 0 && Some(of.number()) == kind_number(&flight.bytes)
@@ -167,7 +176,7 @@ mod tests {
     use std::net::Ipv4Addr;
 
     use super::*;
-    use crate::host::Seal;
+    use crate::host::Encryption;
 
     /// Returns the milliseconds after which packets of these lengths arrive, if they are all sent at once.
     fn carried(link: Link, kind: FlightKind, lengths: &[usize]) -> Vec<Option<u128>> {
@@ -180,7 +189,7 @@ mod tests {
                 source: Ipv4Addr::LOCALHOST.into(),
                 destination: Ipv4Addr::LOCALHOST.into(),
                 port: 0,
-                seal: Seal::Plain,
+                encryption: Encryption::Plain,
                 bytes: vec![0; len].into(),
                 kind,
             };

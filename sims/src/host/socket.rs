@@ -1,4 +1,5 @@
-//! A daemon's socket: its binding, its peers, and the datagrams that it accepts.
+//! A simulated daemon's UDP socket: what it is bound to, whom it sends to, and which datagrams it accepts. The module `start` derives the
+//! sockets from a machine's corosync.conf, and the network uses them to route datagrams.
 
 use std::net::IpAddr;
 
@@ -15,12 +16,12 @@ pub enum Bound {
     Closed,
 }
 
-/// How datagrams are sealed.
+/// How a daemon protects its datagrams. Nothing is really encrypted: the network only compares the sender's key with the receiver's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Seal {
-    /// Not sealed, as with udpu since 3.0.
+pub enum Encryption {
+    /// No encryption, as with udpu since corosync 3.0.
     Plain,
-    /// Sealed with this key.
+    /// Encrypted with the key that this number identifies.
     Key(u32),
 }
 
@@ -41,8 +42,8 @@ pub struct Socket {
     pub group: Option<IpAddr>,
     /// True if datagrams from addresses other than the peers' are dropped.
     pub block_unlisted: bool,
-    /// The seal of datagrams that it sends and accepts.
-    pub seal: Seal,
+    /// The encryption of the datagrams that the socket sends and accepts.
+    pub encryption: Encryption,
     /// The current binding.
     pub bound: Bound,
 }
@@ -65,6 +66,7 @@ impl Socket {
         self.bound == Bound::Address && self.port == port && is_for_us
     }
 
+    /// Returns true if the socket accepts datagrams from this source address.
     pub(super) fn is_listed(&self, source: IpAddr) -> bool {
         !self.block_unlisted || self.peers.iter().any(|&(_, address)| address == source)
     }

@@ -1,4 +1,5 @@
-//! Counts sent datagrams by type.
+//! Counts the datagrams and bytes that the daemons send, by type of Totem frame. Tests and benchmarks use the counts to bound the cost of
+//! the protocol.
 
 use std::ops::Sub;
 

@@ -1,28 +1,30 @@
-//! The interface poll of corosync 2.x up to 2.4.4, and its effect on the daemon.
+//! Models how corosync 2.x (up to 2.4.4) polls its network interface, and what happens to the daemon when the interface is gone. Both
+//! engines use it for machines that run those versions.
 //!
-//! While a node is alone or has lost its token, it checks its interface once a second (`totem.downcheck`). If the interface is
-//! gone, it closes its socket and listens on 127.0.0.1 under the same node id, while it still sends to the members' real
-//! addresses: it doesn't even receive its own messages, and its view is frozen. The check that finds the address again restores
-//! the socket. If only one check found the interface gone, the daemon continues. After more than one, it has itself on its failed
-//! list when consensus expires next, and aborts. Only this measured behaviour is modelled: a frozen node handles
-//! neither datagrams nor deadlines.
+//! While a node is alone or has lost its token, it checks its interface once a second (`totem.downcheck`). If the interface is gone, the
+//! node closes its socket and listens on 127.0.0.1 under the same node id, but still sends to the members' real addresses. It is then
+//! send-only: it doesn't even receive its own messages, and its view of the membership is frozen. The check that finds the address again
+//! restores the socket. If only one check found the interface gone, the daemon continues. After more than one, the node finds itself on its
+//! own failed list when the consensus timeout next expires, and aborts.
+//!
+//! Only this measured behaviour is modelled: a send-only node handles neither datagrams nor timers.
 
 use std::time::Duration;
 
 use ringwright_node::Instant;
 
-/// The number of consensus timeouts that a daemon started without a usable interface needs to form a ring after the check that
-/// finds the interface: 4.0 to 4.7 s measured with a token of 1 s, 6.3 to 7.1 s with 1.65 s, each including up to a second until
-/// that check.
+/// How many consensus timeouts a daemon that started without a usable interface needs to form a ring, after the check that finds the
+/// interface. Measured: 4.0 to 4.7 s with a token timeout of 1 s, and 6.3 to 7.1 s with 1.65 s, each including up to a second until that
+/// check.
 const START_CONSENSUSES: u32 = 3;
 
-/// The result of a check, or of the time after it.
+/// What happens to the daemon when the poll's deadline is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PollOutcome {
     /// Nothing has changed.
     Unchanged,
     /// The interface is gone, and the daemon stops receiving.
-    GoesDeaf,
+    BecomesSendOnly,
     /// The interface is back, and the daemon receives again.
     Receives,
     /// The interface is back and the socket is bound to it again, but the daemon needs time to recover.
@@ -31,23 +33,29 @@ pub(crate) enum PollOutcome {
     Aborts,
 }
 
+/// Whether the daemon can receive, and if not, what happens next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    Hears,
-    /// Deaf, with the number of checks that found the interface gone; `None` if it was gone from the start.
-    Deaf(Option<u32>),
-    /// Bound to the real address again; receives from this time on.
-    Hearing(Instant),
-    /// Bound to the real address again; aborts at this time.
-    Aborting(Instant),
+    /// The daemon receives normally.
+    Receiving,
+    /// The daemon is bound to 127.0.0.1. The number counts the checks that found the interface gone; `None` if it was gone from the start.
+    SendOnly(Option<u32>),
+    /// The daemon is bound to its real address again, and receives from this time on.
+    ReceivesAt(Instant),
+    /// The daemon is bound to its real address again, and aborts at this time.
+    AbortsAt(Instant),
 }
 
 /// The interface poll of one daemon.
 #[derive(Clone, Debug)]
 pub(crate) struct InterfacePoll {
+    /// The interval between checks, `totem.downcheck`.
     period: Duration,
+    /// The daemon's consensus timeout.
     consensus: Duration,
+    /// The time of the next check.
     next: Instant,
+    /// Whether the daemon can receive.
     state: State,
 }
 
@@ -60,9 +68,9 @@ impl InterfacePoll {
         consensus: Duration,
     ) -> Self {
         let state = if is_usable {
-            State::Hears
+            State::Receiving
         } else {
-            State::Deaf(None)
+            State::SendOnly(None)
         };
         let next = now + period;
         Self {
@@ -74,61 +82,61 @@ impl InterfacePoll {
     }
 
     /// Returns true if the daemon handles neither datagrams nor deadlines.
-    pub(crate) fn is_deaf(&self) -> bool {
-        self.state != State::Hears
+    pub(crate) fn is_send_only(&self) -> bool {
+        self.state != State::Receiving
     }
 
-    /// Returns the next deadline. `is_searching` means that the node is alone or has lost its token; otherwise it doesn't check, but
-    /// the rhythm of the checks stays the same.
+    /// Returns the next deadline. `is_searching` means that the node is alone or has lost its token. Otherwise it skips its checks, but
+    /// later checks stay on the same one-second grid.
     pub(crate) fn deadline(&self, now: Instant, is_searching: bool) -> Option<Instant> {
         match self.state {
-            State::Hears if !is_searching => None,
-            State::Hears | State::Deaf(_) => {
+            State::Receiving if !is_searching => None,
+            State::Receiving | State::SendOnly(_) => {
                 let (late, period) = (now.since(self.next).as_nanos(), self.period.as_nanos());
                 let missed = u32::try_from(late.div_ceil(period)).unwrap_or(u32::MAX);
                 Some(self.next + self.period * missed)
             }
-            State::Hearing(at) | State::Aborting(at) => Some(at),
+            State::ReceivesAt(at) | State::AbortsAt(at) => Some(at),
         }
     }
 
     /// Handles the loss of the token: the daemon checks at once, and every second from then on.
     pub(crate) fn on_token_loss(&mut self, now: Instant) {
-        if self.state == State::Hears {
+        if self.state == State::Receiving {
             self.next = now;
         }
     }
 
-    /// Handles the deadline.
+    /// Handles the deadline. `is_usable` tells whether the interface is up and has the daemon's address.
     pub(crate) fn check(&mut self, now: Instant, is_usable: bool) -> PollOutcome {
         match self.state {
-            State::Hearing(_) => {
-                self.state = State::Hears;
+            State::ReceivesAt(_) => {
+                self.state = State::Receiving;
                 self.next = now + self.period;
                 return PollOutcome::Receives;
             }
-            State::Aborting(_) => return PollOutcome::Aborts,
-            State::Hears | State::Deaf(_) => self.next = now + self.period,
+            State::AbortsAt(_) => return PollOutcome::Aborts,
+            State::Receiving | State::SendOnly(_) => self.next = now + self.period,
         }
         match (self.state, is_usable) {
-            (State::Hears, false) => {
-                self.state = State::Deaf(Some(1));
-                PollOutcome::GoesDeaf
+            (State::Receiving, false) => {
+                self.state = State::SendOnly(Some(1));
+                PollOutcome::BecomesSendOnly
             }
-            (State::Deaf(checks), false) => {
-                self.state = State::Deaf(checks.map(|checks| checks + 1));
+            (State::SendOnly(checks), false) => {
+                self.state = State::SendOnly(checks.map(|checks| checks + 1));
                 PollOutcome::Unchanged
             }
-            (State::Deaf(Some(1)), true) => {
-                self.state = State::Hears;
+            (State::SendOnly(Some(1)), true) => {
+                self.state = State::Receiving;
                 PollOutcome::Receives
             }
-            (State::Deaf(Some(_)), true) => {
-                self.state = State::Aborting(now + self.consensus);
+            (State::SendOnly(Some(_)), true) => {
+                self.state = State::AbortsAt(now + self.consensus);
                 PollOutcome::Rebinds
             }
-            (State::Deaf(None), true) => {
-                self.state = State::Hearing(now + self.consensus * START_CONSENSUSES);
+            (State::SendOnly(None), true) => {
+                self.state = State::ReceivesAt(now + self.consensus * START_CONSENSUSES);
                 PollOutcome::Rebinds
             }
             _ => PollOutcome::Unchanged,
@@ -170,14 +178,17 @@ mod tests {
     fn one_failed_check_is_survived() {
         assert_eq!(
             checks(1900..2900),
-            [(2000, PollOutcome::GoesDeaf), (3000, PollOutcome::Receives)]
+            [
+                (2000, PollOutcome::BecomesSendOnly),
+                (3000, PollOutcome::Receives)
+            ]
         );
     }
 
     #[test]
     fn two_failed_checks_cause_an_abort() {
         let expected = [
-            (2000, PollOutcome::GoesDeaf),
+            (2000, PollOutcome::BecomesSendOnly),
             (4000, PollOutcome::Rebinds),
             (5200, PollOutcome::Aborts),
         ];

@@ -1,6 +1,7 @@
-//! Models libknet 1.25 as corosync 3.1.7 uses it: pings determine which links are up, and probes the maximum packet size.
+//! Models libknet 1.25 as corosync 3.1.7 uses it: pings determine which links are up, and probes find the maximum packet size.
 //!
-//! Source: measured on real nodes. Encryption is not modelled: the simulated network compares keys.
+//! The `Step` engine uses this model on machines that run corosync, in place of ringwright's own knet. Its behaviour was measured on real
+//! nodes. Encryption is not modelled: the simulated network compares keys instead.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
@@ -31,55 +32,74 @@ const MESSAGES_MAX: usize = 256;
 /// All links of a daemon.
 #[derive(Debug)]
 pub(crate) struct Libknet {
+    /// This node's id, as it appears in packet headers.
     me: u16,
+    /// The time at which the daemon started, from which the ticks are counted.
     started: Instant,
+    /// How the links for a message are chosen: `link_mode`.
     mode: LinkMode,
-    /// `knet_mtu`: paths are not measured.
+    /// The fixed packet size in bytes from `knet_mtu`. If it is set, paths aren't measured.
     size: Option<u16>,
+    /// The interval between measurements of a path's MTU.
     measured_every: Duration,
+    /// One entry for each link to each other node.
     links: Vec<Link>,
-    /// The number of the last message.
+    /// The sequence number of the last message that was sent.
     seq: u16,
-    /// Payload bytes per packet.
+    /// The number of payload bytes per packet, at which messages are fragmented.
     payload: u16,
-    /// Messages that lack fragments, by sender and number.
+    /// The fragments of incomplete messages, by sender and sequence number.
     parts: BTreeMap<(NodeId, u16), Vec<Option<Bytes>>>,
+    /// The outputs that the engine hasn't taken yet.
     outputs: VecDeque<Output>,
 }
 
 /// One link to one node.
 #[derive(Debug)]
 struct Link {
+    /// The node at the other end.
     node: NodeId,
+    /// The link's number, priority and ping timers.
     settings: conf::Link,
+    /// The other node's address on this link.
     address: SocketAddr,
+    /// True while the link carries data.
     is_up: bool,
+    /// The pongs received since the link went down. It comes up after `pong_count` of them.
     pongs: u8,
+    /// The time of the last ping that was sent.
     pinged: Option<Instant>,
+    /// The time of the last pong that was received.
     ponged: Option<Instant>,
     /// The network has refused a datagram: the link goes down at the next check, and answers no pings until then.
     is_refused: bool,
-    /// The time at which its timeout was longest.
+    /// The time at which the link was created or last went down. Its timeout shrinks from then on; see [`BACKOFF`].
     since: Instant,
+    /// The state of path MTU discovery.
     path: Path,
 }
 
-/// The longest packets that a link carries.
+/// The state of path MTU discovery on one link.
 #[derive(Debug, Default)]
 struct Path {
     /// The longest IP packet that arrived in the last complete search.
     size: Option<u16>,
-    /// The search, if there is one.
+    /// The search in progress, if any.
     search: Option<Search>,
     /// The time of the next search.
     next: Option<Instant>,
 }
 
+/// A binary search for the longest IP packet that arrives.
 #[derive(Clone, Copy, Debug)]
 struct Search {
+    /// The largest size in bytes that is known to arrive.
     good: u16,
+    /// The smallest size in bytes that is known to be lost.
     bad: u16,
+    /// The size in bytes of the probe that is awaiting its reply.
     tried: u16,
+    /// The time at which that probe counts as lost.
     until: Instant,
 }
 
@@ -131,7 +151,7 @@ impl Link {
         };
     }
 
-    /// Returns true if this pong brings the link up.
+    /// Handles the pong for a ping that was `sent` at that time. Returns true if it brings the link up.
     fn pong(&mut self, now: Instant, sent: Instant) -> bool {
         self.ponged = Some(now);
         if self.is_up || now.since(sent) > self.settings.ping_timeout {
@@ -229,6 +249,7 @@ impl Libknet {
             .any(|link| link.node == node && link.is_up)
     }
 
+    /// Takes down silent or refused links, and sends the pings and MTU probes that are due.
     fn on_tick(&mut self, now: Instant) {
         for index in 0..self.links.len() {
             let link = &mut self.links[index];
@@ -314,6 +335,7 @@ impl Libknet {
         self.transmit(index, Body::Probe(probe));
     }
 
+    /// Handles the reply to an MTU probe of this size, and continues the search with a larger probe.
     fn reply(&mut self, now: Instant, index: usize, size: u16) {
         let link = &mut self.links[index];
         let until = now + link.timeout(now);
@@ -403,7 +425,7 @@ impl Libknet {
         match self.mode {
             LinkMode::Active => {}
             LinkMode::Passive => {
-                // The first of those with the highest priority.
+                // Only the first link among those with the highest priority is used.
                 up.sort_by_key(|&(_, priority)| std::cmp::Reverse(priority));
                 up.truncate(1);
             }

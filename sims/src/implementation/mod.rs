@@ -1,7 +1,8 @@
-//! Models the behaviour of corosync where it matters for a split, and that of ringwright.
+//! The cluster software that a simulated machine runs: ringwright, or a model of one version of corosync.
 //!
-//! Source: corosync 2.3.3, 2.4.3 and 3.1.7 as measured on hosts in network namespaces. This is for comparison only: none of it is
-//! in the shipped crates.
+//! All of them use ringwright's protocol code. The models add corosync's defaults and those of its behaviours that can split a cluster, as
+//! measured with corosync 2.3.3, 2.4.3 and 3.1.7 on hosts in network namespaces. They exist for comparison only, and aren't part of the
+//! daemon.
 
 mod interface_poll;
 mod libknet;
@@ -100,7 +101,7 @@ impl Implementation {
         self == Self::Ringwright
     }
 
-    /// Returns the condition under which one vote is enough with `two_node: 1`, given the one in the file.
+    /// Returns the meaning that this implementation gives to `two_node: 1`. Only ringwright honours the variant `written` in the file.
     #[must_use]
     pub fn two_node(self, written: TwoNode) -> TwoNode {
         match self {
@@ -123,8 +124,8 @@ impl Implementation {
         keys
     }
 
-    /// Returns the delay between the start of a daemon and the search for its own address, as corosync loads its services first.
-    /// An address that came 0.1 s late was found in 12 of 12 trials, one that came 0.3 s late in none of 8.
+    /// Returns the delay between the start of a daemon and its search for its own address. corosync loads its services first: in
+    /// measurements, it found an address that appeared 0.1 s late in 12 of 12 trials, and one that appeared 0.3 s late in none of 8.
     #[must_use]
     pub fn startup_delay(self, rng: &mut Rng) -> Duration {
         match self {
@@ -141,21 +142,9 @@ impl fmt::Display for Implementation {
 }
 
 /// The name is not one of [`Implementation::ALL`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("unknown implementation `{0}`: must be one of {known}", known = Implementation::ALL.map(Implementation::name).join(", "))]
 pub struct UnknownImplementation(pub String);
-
-impl fmt::Display for UnknownImplementation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let known = Implementation::ALL.map(Implementation::name).join(", ");
-        write!(
-            f,
-            "unknown implementation `{}`: must be one of {known}",
-            self.0
-        )
-    }
-}
-
-impl std::error::Error for UnknownImplementation {}
 
 impl FromStr for Implementation {
     type Err = UnknownImplementation;

@@ -1,4 +1,5 @@
-//! One scenario with parameters drawn from a seed, and its run.
+//! A [`Case`] is a scenario with concrete parameters, drawn from a seed. Running it on an engine gives a [`Run`]: the timeline, the final
+//! outcome, and any unmet expectations.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,7 +10,7 @@ use ringwright_node::Instant;
 use serde::{Deserialize, Serialize};
 
 use super::expect::Expectation;
-use super::{Draft, Options, REPORT, Scenario};
+use super::{CaseBuilder, Options, REPORT, Scenario};
 use crate::Rng;
 use crate::check::{self, Violation};
 use crate::digest::Digest;
@@ -23,7 +24,7 @@ use crate::timeline::{Outcome, Timeline};
 use crate::turmoil::Turmoil;
 use crate::world::{Unsupported, World};
 
-/// An engine, by name.
+/// The choice of a simulation engine at run time, as with the option `--engine`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Engine {
@@ -61,22 +62,22 @@ pub struct Case {
     pub settings: Settings,
     /// The script.
     pub script: Script,
-    /// The time of the repair, if the state after it only shows that the repair works.
+    /// The time at which the script undoes the fault, if it does; see [`Case::observation_time`].
     pub repair: Option<Instant>,
     /// The end of the run.
     pub until: Instant,
     /// The expectations.
     pub expectations: Vec<Expectation>,
-    /// The parameters drawn from the seed, for the reader.
+    /// The names and values of the parameters that were drawn from the seed. They are only for display.
     pub parameters: Vec<(&'static str, Duration)>,
 }
 
 /// The result of a run.
 #[derive(Clone, Debug)]
 pub struct Run {
-    /// The output of the tools on all nodes at the end.
+    /// The membership and quorum that each node reports at the end.
     pub outcome: Outcome,
-    /// The output of the tools at [`Case::observation_time`], counted by sweeps.
+    /// The membership and quorum that each node reports at [`Case::observation_time`]. Sweeps count these.
     pub seen: Outcome,
     /// Everything needed to draw the run.
     pub timeline: Timeline,
@@ -103,7 +104,7 @@ impl Scenario {
         let setup = Setup::from_conf(&conf, options.implementation, &BTreeMap::new());
         let setup = setup.expect("the report's file describes machines");
         let token = Settings::from_setup(setup.clone(), 0).timing.token();
-        let mut draft = Draft {
+        let mut draft = CaseBuilder {
             implementation: options.implementation,
             two_node: options.two_node,
             rng: Rng::new(seed ^ 0x5CE9_A210),
@@ -162,9 +163,9 @@ impl Case {
     pub fn run<W: World>(&self) -> Result<Run, Unsupported> {
         W::supports(&self.settings, &self.script)?;
         let mut world = W::new(&self.settings);
-        for (at, verb) in &self.script {
+        for (at, command) in &self.script {
             run_until(&mut world, *at);
-            world.apply(verb);
+            world.apply(command);
         }
         run_until(&mut world, self.until);
         let (history, losses) = (world.history(), world.losses());

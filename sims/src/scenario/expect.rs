@@ -1,52 +1,70 @@
-//! Expectations of a run, written as lines of text.
+//! A small text language for what a scenario expects of its run. Each line is one [`Expectation`], which is checked against the run's
+//! [`Timeline`].
 //!
 //! | Line | What must hold |
 //! |---|---|
-//! | `by 11: VIEWS` | the tools show that at 11 s |
-//! | `at 10+2.2T: VIEWS` | they start to show it at that time, within half a second; see below |
-//! | `during 10+2.5T..20: VIEWS` | they show it the whole time |
-//! | `end: VIEWS \| VIEWS` | they show one of these at the end |
-//! | `never: VIEWS` | they never show all of it at once |
-//! | `rings 2 during 20..32: every 1.3T` | the node installs a ring at this interval, within a quarter |
-//! | `rings 1 during 20..32: 1` | the node installs this number of rings |
+//! | `by 11: VIEWS` | the nodes report these views at 11 s |
+//! | `at 10+2.2T: VIEWS` | they start to report them at that time, within half a second; see below |
+//! | `during 10+2.5T..20: VIEWS` | they report them the whole time |
+//! | `end: VIEWS \| VIEWS` | they report one of these at the end |
+//! | `never: VIEWS` | they never report all of these views at once |
+//! | `rings 2 during 20..32: every 1.3T` | node 2 installs a ring at this interval, within 25 % |
+//! | `rings 1 during 20..32: 1` | node 1 installs this number of rings |
 //!
-//! Times are sums of seconds and multiples of the token timeout. `VIEWS` is an [`Outcome`] and may leave nodes out. With `at`, the
-//! effects of a lost token may also come earlier by up to a fifth of its timeout, for which an idle ring's token rests.
+//! Times are sums of seconds and multiples of the token timeout `T`. `VIEWS` is an [`Outcome`], and may leave nodes out. With `at`, the
+//! views may also appear up to `0.2T` earlier. An idle ring holds its token for that long, so the token timeout may already be running when
+//! a fault begins.
 
 use std::fmt;
 use std::time::Duration;
 
 use crate::timeline::{Micros, Outcome, Timeline};
 
-/// The tolerance for times, unless specified otherwise.
+/// How many microseconds earlier or later than its time an `at` expectation may come true.
 const TOLERANCE: Micros = 500_000;
 
 /// One expectation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expectation {
-    /// What it says, in words.
+    /// The expectation in words, for messages.
     pub text: String,
+    /// The parsed condition.
     condition: Condition,
 }
 
+/// The parsed form of an expectation. Times are counted from the start of the run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Condition {
+    /// The nodes report these views at this time.
     By(Micros, Outcome),
-    /// The earliest and the latest.
+    /// The nodes begin to report these views between the first time and the second.
     At(Micros, Micros, Outcome),
+    /// The nodes report these views throughout, from the first time to the second.
     During(Micros, Micros, Outcome),
+    /// The nodes report one of these outcomes at the end.
     End(Vec<Outcome>),
+    /// The nodes never report these views.
     Never(Outcome),
+    /// A node installs new rings at a regular interval.
     Every {
+        /// The node's id.
         node: u32,
+        /// The start of the observation.
         from: Micros,
+        /// The end of the observation.
         to: Micros,
+        /// The expected time between two rings.
         period: Micros,
     },
+    /// A node installs a certain number of rings.
     Count {
+        /// The node's id.
         node: u32,
+        /// The start of the observation.
         from: Micros,
+        /// The end of the observation.
         to: Micros,
+        /// The allowed numbers of rings.
         rings: std::ops::RangeInclusive<usize>,
     },
 }
@@ -106,16 +124,9 @@ impl fmt::Display for Condition {
 }
 
 /// The line is not a valid expectation.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("`{0}` isn't a valid expectation")]
 pub struct ExpectationError(String);
-
-impl fmt::Display for ExpectationError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "`{}` isn't a valid expectation", self.0)
-    }
-}
-
-impl std::error::Error for ExpectationError {}
 
 impl Expectation {
     /// Parses several lines, skipping empty ones. `token` is the token timeout.
@@ -208,6 +219,7 @@ impl Expectation {
     }
 }
 
+/// Returns the number of rings that a node installed between two times.
 fn rings(timeline: &Timeline, node: u32, from: Micros, to: Micros) -> usize {
     let lane = timeline.lanes.iter().find(|lane| lane.node == node);
     let rings = lane.into_iter().flat_map(|lane| &lane.rings);

@@ -1,10 +1,11 @@
-//! Scenarios with cuts and pauses.
+//! Scenarios in which master1 is cut off from the network, or its process is paused. Each function returns the script and the expectations
+//! of one scenario.
 
 use std::fmt::Write;
 use std::time::Duration;
 
 use super::starts::START;
-use super::{Draft, Scenario, Story};
+use super::{CaseBuilder, Scenario, ScenarioText};
 use crate::implementation::Implementation;
 
 pub(super) const ALL: &[Scenario] = &[
@@ -28,10 +29,10 @@ pub(super) const ALL: &[Scenario] = &[
     },
 ];
 
-fn cut(draft: &mut Draft) -> Story {
+fn cut(draft: &mut CaseBuilder) -> ScenarioText {
     let alone = if draft.is_safe() { '-' } else { 'Q' };
     let apart = draft.apart();
-    Story {
+    ScenarioText {
         script: format!("{START}10s cut 1 <> 2,3; 20s heal"),
         expect: format!(
             "at 10+{apart}: 1:{{1}}{alone} 2,3:{{2,3}}Q
@@ -43,9 +44,9 @@ fn cut(draft: &mut Draft) -> Story {
     }
 }
 
-fn cut_at_start(draft: &mut Draft) -> Story {
+fn cut_at_start(draft: &mut CaseBuilder) -> ScenarioText {
     let pair = if draft.is_safe() { 'Q' } else { '-' };
-    Story {
+    ScenarioText {
         script: format!("0s cut 1 <> 2,3\n{START}10s heal"),
         expect: format!(
             "by 1: 1:{{1}}- 2,3:{{2,3}}{pair}
@@ -57,7 +58,7 @@ fn cut_at_start(draft: &mut Draft) -> Story {
     }
 }
 
-fn pause(draft: &mut Draft) -> Story {
+fn pause(draft: &mut CaseBuilder) -> ScenarioText {
     let token = draft.token();
     let pause = draft.time("p", 0.2, 4.0 * token);
     let formed = draft.formed();
@@ -66,8 +67,9 @@ fn pause(draft: &mut Draft) -> Story {
          by 10.5+{pause:.3}: 1,2,3:{{1,2,3}}Q
          end: 1,2,3:{{1,2,3}}Q"
     );
-    // The times at which the others declare the token lost and at which they continue without master1, and how much earlier or
-    // later that may be. An idle token rests for up to a fifth of its timeout, so it may already be that old when master1 stops.
+    // `lost` is when the others declare the token lost, and `apart` when they continue without master1. Both may be `early` or `late` by
+    // that many seconds. An idle ring holds its token for up to a fifth of the timeout, so the token may already be that old when master1
+    // stops.
     let (lost, apart, early, late) = match draft.implementation {
         Implementation::Ringwright => (2.1, 2.3, 0.4, 0.4),
         _ => (token, 2.2 * token, 0.3 * token, 0.1 * token),
@@ -84,7 +86,7 @@ fn pause(draft: &mut Draft) -> Story {
         );
     }
     let resume = 10.0 + pause;
-    Story {
+    ScenarioText {
         script: format!("{START}10s pause 1; {resume:.6}s resume 1"),
         expect,
         repair: Some(Duration::from_secs_f64(resume)),

@@ -1,10 +1,11 @@
-//! Scenarios with an interface that disappears and returns: down, addresses flushed, up again, as Vagrant does at every start.
+//! Scenarios in which master1's network interface disappears for a while (the *gap*): it goes down, loses its addresses, and comes up
+//! again. Vagrant does this at every start of a virtual machine. corosync 2.x may abort as a result; see `implementation::interface_poll`.
 
 use std::fmt::Write;
 use std::time::Duration;
 
 use super::starts::START;
-use super::{Draft, Scenario, Story};
+use super::{CaseBuilder, Scenario, ScenarioText};
 use crate::implementation::Implementation;
 
 pub(super) const ALL: &[Scenario] = &[
@@ -28,7 +29,7 @@ pub(super) const ALL: &[Scenario] = &[
     },
 ];
 
-fn alone(draft: &mut Draft) -> Story {
+fn alone(draft: &mut CaseBuilder) -> ScenarioText {
     let phase = draft.time("phi", 0.0, 1.0);
     let gap = draft.time("g", 0.1, 3.0);
     let pair = if draft.is_safe() { 'Q' } else { '-' };
@@ -49,7 +50,7 @@ fn alone(draft: &mut Draft) -> Story {
         }
         _ => format!("by {settled:.3}: 1,2,3:{{1,2,3}}Q\nend: 1,2,3:{{1,2,3}}Q"),
     };
-    Story {
+    ScenarioText {
         script: format!(
             "0s start 1; {gone:.6}s down 1; {gone:.6}s flush 1; {back:.6}s up 1
              {second:.6}s start 2; {third:.6}s start 3"
@@ -65,15 +66,16 @@ fn gap_of_a_member(gap: f64) -> String {
     format!("{START}10s down 1; 10s flush 1; {back:.6}s up 1")
 }
 
-/// The margin around a threshold, seconds, within which the result depends on the token's own rhythm.
+/// The margin in seconds around a threshold within which either result is accepted, because it depends on where the token is when the gap
+/// begins.
 const MARGIN: f64 = 0.5;
 
-/// The outcome shows which nodes survived the gap.
-fn member(draft: &mut Draft) -> Story {
+/// The scenario `gap-member`. It has no repair time, so sweeps count the final state, which shows whether master1 survived the gap.
+fn member(draft: &mut CaseBuilder) -> ScenarioText {
     let gap = draft.time("g", 0.1, 6.0);
-    Story {
+    ScenarioText {
         expect: if draft.implementation.falls_back_to_loopback() {
-            goes_deaf(gap, draft.token())
+            falls_back(gap, draft.token())
         } else {
             keeps_address(gap, draft)
         },
@@ -83,9 +85,9 @@ fn member(draft: &mut Draft) -> Story {
     }
 }
 
-fn longer(draft: &mut Draft) -> Story {
+fn longer(draft: &mut CaseBuilder) -> ScenarioText {
     let gap = draft.time("g", 0.1, 12.0);
-    Story {
+    ScenarioText {
         expect: keeps_address(gap, draft),
         script: gap_of_a_member(gap),
         repair: Some(Duration::from_secs_f64(10.0 + gap)),
@@ -93,8 +95,8 @@ fn longer(draft: &mut Draft) -> Story {
     }
 }
 
-/// Returns the expectations for a member that falls back to loopback.
-fn goes_deaf(gap: f64, token: f64) -> String {
+/// Returns the expectations for corosync 2.x, which falls back to 127.0.0.1 during the gap.
+fn falls_back(gap: f64, token: f64) -> String {
     if gap < token - MARGIN {
         "during 1+T..30: 1,2,3:{1,2,3}Q\nrings 1 during 10..30: 0\nrings 2 during 10..30: 0"
             .to_owned()
@@ -120,8 +122,8 @@ fn goes_deaf(gap: f64, token: f64) -> String {
     }
 }
 
-/// Returns the expectations for a member that the kernel notifies when its address is gone. Whatever the token timeout, it is
-/// alone after 0.4 s, twice the time that it allows the others for an answer, and rejoins them as soon as the address is back.
+/// Returns the expectations for ringwright, which the kernel notifies when its address is gone. Whatever the token timeout, the node is
+/// alone after 0.4 s, which is twice the time that it allows the others for an answer. It rejoins them as soon as the address is back.
 fn notices_at_once(gap: f64) -> String {
     let back = 10.0 + gap;
     let together = format!(
@@ -129,7 +131,7 @@ fn notices_at_once(gap: f64) -> String {
         back + 1.0
     );
     let alone = format!("\nat 10.4: 1:{{1}}-\nduring 10.9..{back:.3}: 1:{{1}}-");
-    // The others notice its silence after as long.
+    // The others need about as long to notice its silence, so a very short gap excludes nobody.
     if gap < 0.2 {
         // It contacts the others as soon as they can receive from it.
         together + "\nrings 1 during 10..30: 1\nrings 2 during 10..30: 1"
@@ -142,8 +144,8 @@ fn notices_at_once(gap: f64) -> String {
     }
 }
 
-/// Returns the expectations for a member that keeps its address.
-fn keeps_address(gap: f64, draft: &Draft) -> String {
+/// Returns the expectations for ringwright and corosync 3, which don't fall back to 127.0.0.1.
+fn keeps_address(gap: f64, draft: &CaseBuilder) -> String {
     if draft.implementation == Implementation::Ringwright {
         return notices_at_once(gap);
     }

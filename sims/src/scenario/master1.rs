@@ -1,14 +1,15 @@
-//! The report's split: on some days the cluster starts with only master2 and master3, and master1 forms a group of its own.
+//! Reproduces a user's bug report: on some days the cluster starts with only master2 and master3, and master1 forms a ring of its own.
 //!
-//! The most likely cause, though the report has no logs to prove it: another machine also has master1's address, and each of the others believes whichever answers its ARP request first. On real
-//! corosync 2.3.3, 2.4.3 and 3.1.7, all three met in 10 of 30 trials, and master1 was alone in 10.
+//! The report has no logs, but the most likely cause is that another machine also has master1's address. Each of the other nodes then sends
+//! to whichever machine answers its ARP request first. With that fault on real corosync 2.3.3, 2.4.3 and 3.1.7, all three nodes met in 10
+//! of 30 trials, and master1 was alone in 10.
 
 use std::time::Duration;
 
 use super::starts::START;
-use super::{Case, Draft, Options, Scenario, Story};
+use super::{Case, CaseBuilder, Options, Scenario, ScenarioText};
 use crate::implementation::Implementation;
-use crate::script::Verb;
+use crate::script::ScriptCommand;
 
 /// The scenario `master1`. Each seed is one day.
 pub const MASTER1: Scenario = Scenario {
@@ -21,19 +22,20 @@ pub const MASTER1: Scenario = Scenario {
 /// The version that the report's date suggests.
 pub const REPORTED: Implementation = Implementation::Corosync2_4_3;
 
-/// The seed of the day that was reported: the second owner is there from the start, and only master2 and master3 come together.
+/// A seed that reproduces the report: the duplicate address exists from the start, and only master2 and master3 come together.
 pub const REPORTED_DAY: u64 = 1;
 
-/// The seed of a worse day, which nobody reported: the second owner appears after all three have met, and `two_node` lets both sides act.
+/// A seed with a worse outcome than the report's: the duplicate address appears after all three have met, and `two_node` makes both sides
+/// quorate.
 pub const SPLIT_BRAIN_DAY: u64 = 0;
 
-fn day(draft: &mut Draft) -> Story {
+fn day(draft: &mut CaseBuilder) -> ScenarioText {
     let script = if draft.rng.chance(500) {
         format!("0s twin 1 on\n{START}")
     } else {
         format!("{START}6s twin 1 on; 6s forget 1,2,3")
     };
-    Story {
+    ScenarioText {
         script,
         expect: String::new(),
         repair: None,
@@ -41,12 +43,12 @@ fn day(draft: &mut Draft) -> Story {
     }
 }
 
-/// Returns the same day with each remedy, and its description.
+/// Returns the case of this seed with each of three remedies applied, together with the remedy's description.
 #[must_use]
 pub fn remedies(seed: u64, options: &Options) -> [(&'static str, Case); 3] {
     let mut sole_owner = MASTER1.case(seed, options);
     let script = &mut sole_owner.script;
-    script.retain(|(_, verb)| !matches!(verb, Verb::Twin { .. }));
+    script.retain(|(_, command)| !matches!(command, ScriptCommand::Twin { .. }));
     let without_two_node = Options {
         two_node: false,
         ..*options

@@ -1,5 +1,7 @@
-//! Named scenarios of splits and other problems of three nodes with the report's configuration. Each has a script and
-//! expectations, as measured on real corosync.
+//! Named scenarios that show how a cluster of three nodes can split, or otherwise go wrong. `ringwright sim` runs them.
+//!
+//! Each scenario has a script of faults, and expectations that were measured on real corosync. All use the corosync.conf of one user's bug
+//! report, "the report", in which the node master1 sometimes formed a cluster of its own; see [`master1`].
 //!
 //! ```
 //! use ringwright_sims::scenario::{self, Options};
@@ -29,11 +31,11 @@ use crate::setup::Setup;
 pub use case::{Case, Engine, Run};
 pub use expect::{Expectation, ExpectationError};
 
-/// The report's corosync.conf, verbatim; `bindnetaddr` is that of the first node.
+/// The corosync.conf from the bug report, verbatim; `bindnetaddr` is that of the first node.
 pub const REPORT: &str = include_str!("conf/report.conf");
-/// What the report calls nodes 1 to 3. Its corosync.conf has other names for them, which it took over from a tutorial.
+/// The names that the bug report's text gives to nodes 1 to 3. Its corosync.conf has other names, which were copied from a tutorial.
 pub const REPORT_NAMES: [&str; 3] = ["master1", "master2", "master3"];
-/// The report's corosync.conf for a node that only lists itself.
+/// A variant of [`REPORT`] whose nodelist only has the first node.
 pub const ALONE: &str = include_str!("conf/alone.conf");
 
 /// A named scenario.
@@ -45,7 +47,8 @@ pub struct Scenario {
     pub sentence: &'static str,
     /// The implementations for which it is relevant.
     pub implementations: &'static [Implementation],
-    story: fn(&mut Draft) -> Story,
+    /// Draws the scenario's parameters, and returns its script and expectations.
+    story: fn(&mut CaseBuilder) -> ScenarioText,
 }
 
 /// Options for running a scenario.
@@ -58,7 +61,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Uses the report's file with an implementation.
+    /// Returns the options for running an implementation with the unchanged [`REPORT`].
     #[must_use]
     pub const fn new(implementation: Implementation) -> Self {
         let two_node = true;
@@ -69,31 +72,37 @@ impl Options {
     }
 }
 
-/// The parameters of a case while it is being built.
-struct Draft {
+/// The state from which a scenario builds one [`Case`].
+struct CaseBuilder {
+    /// The software that the machines run.
     implementation: Implementation,
+    /// True if the file keeps the line `two_node: 1`.
     two_node: bool,
+    /// The generator for the scenario's parameters, derived from the seed.
     rng: Rng,
+    /// The machines, which the scenario may modify.
     setup: Setup,
     /// The token timeout.
     token: Duration,
+    /// The parameters drawn so far, each with its name.
     parameters: Vec<(&'static str, Duration)>,
 }
 
 /// A script and its expectations.
-struct Story {
+struct ScenarioText {
     /// The script, as parsed by [`crate::script::text`].
     script: String,
     /// The expectations, one per line, in the syntax of [`Expectation`].
     expect: String,
-    /// The time of the repair, if the state after it only shows that the repair works. Sweeps observe the state just before it.
+    /// The time at which the script undoes the fault, if it does. Sweeps count the state just before that time, because the final state
+    /// only shows that the repair works.
     repair: Option<Duration>,
     /// The end of the run.
     until: Duration,
 }
 
-impl Draft {
-    /// Draws a parameter and records it.
+impl CaseBuilder {
+    /// Draws a time between `from` and `to` seconds, records it under `name`, and returns it in seconds.
     fn time(&mut self, name: &'static str, from: f64, to: f64) -> f64 {
         let (from, to) = (Duration::from_secs_f64(from), Duration::from_secs_f64(to));
         let drawn = from + self.rng.duration(to.saturating_sub(from));
@@ -103,15 +112,17 @@ impl Draft {
         drawn.as_secs_f64()
     }
 
-    /// Returns true if exactly the majorities are quorate: for ringwright, and for any implementation without `two_node`.
+    /// Returns true if a partition is quorate exactly when it has a majority. That holds for ringwright, and for any implementation without
+    /// `two_node`.
     fn is_safe(&self) -> bool {
         !self.two_node || self.implementation == Implementation::Ringwright
     }
 
-    /// Returns the latest time at which three nodes that started together at zero are in one ring. corosync usually needs less
-    /// than a second. But if two nodes agree on a ring just as the third one sends its join, the node that received the join
-    /// doesn't forward the commit token, and the other ignores joins until the token timeout expires: about one start in a
-    /// thousand. ringwright listens (docs/internals/protocol.md, "Knowing deviations").
+    /// Returns the latest time at which three nodes that started together at zero are in one ring, in the syntax of expectations.
+    ///
+    /// corosync usually needs less than a second. But in about one start in a thousand, two nodes agree on a ring just as the third sends
+    /// its JOIN. The node that received the JOIN then doesn't forward the commit token, and the other ignores JOINs until the token timeout
+    /// expires. ringwright doesn't ignore them (docs/internals/protocol.md).
     fn formed(&self) -> &'static str {
         match self.implementation {
             Implementation::Ringwright => "1",
@@ -119,9 +130,8 @@ impl Draft {
         }
     }
 
-    /// Returns the time from when members stop hearing each other until they are in separate rings. corosync waits for the token
-    /// and for consensus. ringwright waits for the token as written (3 s; `T` has 0.65 s more for a third node), and then for the
-    /// suspected nodes.
+    /// Returns the time from a cut until both sides have separate rings, in the syntax of expectations. corosync waits for the token
+    /// timeout `T` and then for consensus. ringwright's fast failure detection takes 2.3 s here.
     fn apart(&self) -> &'static str {
         match self.implementation {
             Implementation::Ringwright => "2.3",

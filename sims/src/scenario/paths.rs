@@ -1,23 +1,24 @@
-//! Scenarios with paths that only work in one direction, or only between some nodes.
+//! Scenarios with asymmetric network faults: paths that only work in one direction, or only between some nodes. Totem assumes symmetric
+//! connectivity, so these scenarios show how often the nodes re-form their ring.
 
 use std::time::Duration;
 
 use super::starts::START;
-use super::{Draft, Scenario, Story};
+use super::{CaseBuilder, Scenario, ScenarioText};
 use crate::implementation::Implementation;
 
 pub(super) const ALL: &[Scenario] = &[
     Scenario {
-        name: "deaf",
+        name: "send-only",
         sentence: "master1 receives nothing for 22 seconds",
         implementations: &Implementation::ALL,
-        story: deaf,
+        story: send_only,
     },
     Scenario {
-        name: "mute",
+        name: "receive-only",
         sentence: "nothing that master1 sends arrives for a while",
         implementations: &Implementation::ALL,
-        story: mute,
+        story: receive_only,
     },
     Scenario {
         name: "one-path",
@@ -33,18 +34,18 @@ pub(super) const ALL: &[Scenario] = &[
     },
 ];
 
-/// From then on, rings form at equal intervals after a fault at 10 s. Ringwright's pauses between them grow at first.
-fn steady_from(draft: &mut Draft) -> String {
+/// Returns the time from which rings form at equal intervals after a fault at 10 s. ringwright's intervals grow at first.
+fn steady_from(draft: &mut CaseBuilder) -> String {
     match draft.implementation {
         Implementation::Ringwright => "16".to_owned(),
         _ => format!("10+{}", draft.apart()),
     }
 }
 
-fn deaf(draft: &mut Draft) -> Story {
+fn send_only(draft: &mut CaseBuilder) -> ScenarioText {
     let alone = if draft.is_safe() { '-' } else { 'Q' };
-    // Each time, the others wait for consensus with a node that can't receive from them. Ringwright answers it again at once, then with
-    // delays.
+    // In each round, the others wait for consensus with a node that can't receive from them. ringwright retries at once the first time, and
+    // then backs off.
     let (period, together) = match draft.implementation {
         Implementation::Corosync2_3_3 => ("1.4T", "33.2"),
         Implementation::Ringwright => ("2.4T", "33.2+2.2T"),
@@ -52,7 +53,7 @@ fn deaf(draft: &mut Draft) -> Story {
     };
     let apart = draft.apart();
     let from = steady_from(draft);
-    Story {
+    ScenarioText {
         script: format!("{START}10s cut 2,3 > 1; 32s heal"),
         expect: format!(
             "at 10+{apart}: 1:{{1}}{alone} 2,3:{{2,3}}Q
@@ -66,7 +67,7 @@ fn deaf(draft: &mut Draft) -> Story {
     }
 }
 
-fn mute(draft: &mut Draft) -> Story {
+fn receive_only(draft: &mut CaseBuilder) -> ScenarioText {
     let alone = if draft.is_safe() { '-' } else { 'Q' };
     let apart = draft.apart();
     let (separation, given_up, period) = if draft.implementation == Implementation::Ringwright {
@@ -81,7 +82,7 @@ fn mute(draft: &mut Draft) -> Story {
         );
         (separation, "4.2T", "1.3T")
     };
-    Story {
+    ScenarioText {
         script: format!("{START}10s cut 1 > 2,3; 40s heal"),
         expect: format!(
             "{separation}
@@ -96,7 +97,7 @@ fn mute(draft: &mut Draft) -> Story {
 
 /// In each round, master1 sends a commit token that master2 never receives, and resends it every quarter of the token timeout. If
 /// the path is restored after the last of these, the round fails again, and all nodes are together in the next one.
-fn one_path(draft: &mut Draft) -> Story {
+fn one_path(draft: &mut CaseBuilder) -> ScenarioText {
     let apart = draft.apart();
     // A round is the wait for the commit token, plus the pause until master1 sends or gets an answer again.
     let (period, together, left) = if draft.implementation == Implementation::Ringwright {
@@ -111,7 +112,7 @@ fn one_path(draft: &mut Draft) -> Story {
         ("2.0T", "33.2+T", left)
     };
     let from = steady_from(draft);
-    Story {
+    ScenarioText {
         script: format!("{START}10s cut 1 > 2; 32s heal"),
         expect: format!(
             "{left}
@@ -123,9 +124,9 @@ fn one_path(draft: &mut Draft) -> Story {
     }
 }
 
-fn one_pair(draft: &mut Draft) -> Story {
+fn one_pair(draft: &mut CaseBuilder) -> ScenarioText {
     let alone = if draft.is_safe() { '-' } else { 'Q' };
-    Story {
+    ScenarioText {
         script: format!("{START}10s cut 1 <> 2"),
         expect: format!("end: 1:{{1}}{alone} 2,3:{{2,3}}Q | 1,3:{{1,3}}Q 2:{{2}}{alone}"),
         repair: None,

@@ -1,8 +1,9 @@
-//! Scenarios with starts: together, one after the other, too early, with a different key or file.
+//! Scenarios about starting a cluster: all nodes together, one after the other, before the address exists, or with a different key or
+//! corosync.conf on master1.
 
 use std::time::Duration;
 
-use super::{ALONE, Draft, Scenario, Story};
+use super::{ALONE, CaseBuilder, Scenario, ScenarioText};
 use crate::implementation::Implementation;
 use ringwright_node::NodeId;
 
@@ -42,9 +43,9 @@ pub(super) const ALL: &[Scenario] = &[
 /// Starts all three at once, at time zero.
 pub(super) const START: &str = "0s start 1; 0s start 2; 0s start 3\n";
 
-fn base(draft: &mut Draft) -> Story {
+fn base(draft: &mut CaseBuilder) -> ScenarioText {
     let formed = draft.formed();
-    Story {
+    ScenarioText {
         script: START.into(),
         expect: format!("during {formed}..10: 1,2,3:{{1,2,3}}Q"),
         repair: None,
@@ -52,9 +53,9 @@ fn base(draft: &mut Draft) -> Story {
     }
 }
 
-fn staggered(draft: &mut Draft) -> Story {
+fn staggered(draft: &mut CaseBuilder) -> ScenarioText {
     let pair = if draft.is_safe() { 'Q' } else { '-' };
-    Story {
+    ScenarioText {
         script: "0s start 1; 5s start 2; 10s start 3".into(),
         expect: format!(
             "during 1..5: 1:{{1}}- 2,3:off
@@ -67,7 +68,7 @@ fn staggered(draft: &mut Draft) -> Story {
     }
 }
 
-fn late_address(draft: &mut Draft) -> Story {
+fn late_address(draft: &mut CaseBuilder) -> ScenarioText {
     let late = draft.time("d", 0.0, 0.5);
     let pair = if draft.is_safe() { 'Q' } else { '-' };
     let assigned_at = 0.5 + late;
@@ -82,7 +83,7 @@ fn late_address(draft: &mut Draft) -> Story {
         }
         _ => "end: 1,2,3:{1,2,3}Q".to_owned(),
     };
-    Story {
+    ScenarioText {
         script: format!(
             "0s flush 1; 0s start 2; 0s start 3; 0.5s start 1; {assigned_at}s up 1; 20s start 1"
         ),
@@ -92,7 +93,7 @@ fn late_address(draft: &mut Draft) -> Story {
     }
 }
 
-fn key(draft: &mut Draft) -> Story {
+fn key(draft: &mut CaseBuilder) -> ScenarioText {
     let pair = if draft.is_safe() { 'Q' } else { '-' };
     draft.setup.machine(NodeId(1)).key = Some(1);
     let expect = match draft.implementation {
@@ -102,13 +103,13 @@ fn key(draft: &mut Draft) -> Story {
              rings 2 during 4T..20: 0
              by 21.6: 1,2,3:{{1,2,3}}Q"
         ),
-        // With udpu nothing is sealed, so the key isn't read.
+        // These versions don't encrypt udpu, so the key isn't read.
         Implementation::Corosync3_1_7 | Implementation::Ringwright => {
             let formed = draft.formed();
             format!("during {formed}..20: 1,2,3:{{1,2,3}}Q\nby 21.6: 1,2,3:{{1,2,3}}Q")
         }
     };
-    Story {
+    ScenarioText {
         script: format!("{START}20s key 1 0; 20s restart 1"),
         expect,
         repair: Some(Duration::from_secs(20)),
@@ -116,7 +117,7 @@ fn key(draft: &mut Draft) -> Story {
     }
 }
 
-fn self_list(draft: &mut Draft) -> Story {
+fn self_list(draft: &mut CaseBuilder) -> ScenarioText {
     let pair = if draft.is_safe() { 'Q' } else { '-' };
     let alone = if draft.two_node {
         ALONE.to_owned()
@@ -126,7 +127,7 @@ fn self_list(draft: &mut Draft) -> Story {
     let whole = draft.setup.machine(NodeId(1)).conf.clone();
     draft.setup.files.insert("whole".into(), whole);
     draft.setup.machine(NodeId(1)).conf = alone.into();
-    Story {
+    ScenarioText {
         script: format!("{START}20s file 1 whole; 20s restart 1"),
         expect: format!(
             "by 4T: 1:{{1}}Q 2,3:{{2,3}}{pair}

@@ -1,4 +1,4 @@
-//! Writes the corosync.conf of a drawn cluster.
+//! Writes the corosync.conf for a generated cluster. Schedules need a real file when the cluster uses knet or reloads its configuration.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

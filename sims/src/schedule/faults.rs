@@ -1,4 +1,6 @@
-//! Causes the faults of the catalogue in a simulation: turns them into the verbs of a script.
+//! Translates faults from the shared catalogue (`ringwright-faults`) into script commands.
+//!
+//! Both kinds of schedule use it. The testbed injects the same catalogue into real hosts.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -10,7 +12,7 @@ use ringwright_node::{Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
 use crate::implementation::Implementation;
-use crate::script::{End, Link, Script, Store, Verb};
+use crate::script::{End, Link, Script, ScriptCommand, Store};
 use crate::settings::Settings;
 
 /// A key that the cluster doesn't have.
@@ -26,12 +28,12 @@ pub fn link_under<'a>(
     for fault in faults.into_iter().filter(|it| it.hits(from, to)) {
         match fault.kind {
             K::FilteredPings => link.ping_loss = 1000,
-            K::Loss => link.loss = link.loss.max(fault.share),
+            K::Loss => link.loss = link.loss.max(fault.permille),
             K::LossyPath => link.loss = 700,
             K::SmallMtu => link.len_max = 600,
             K::Unreliable | K::UnreliableNetwork => {
-                link.loss = link.loss.max(fault.share);
-                (link.duplicate, link.reorder) = (fault.share / 2, fault.share);
+                link.loss = link.loss.max(fault.permille);
+                (link.duplicate, link.reorder) = (fault.permille / 2, fault.permille);
                 link.late = link.late.max(fault.delay);
             }
             K::Queue | K::Delay => link.delay += fault.delay,
@@ -57,10 +59,11 @@ pub fn link_under<'a>(
     link
 }
 
-/// Returns the script of these faults, for a cluster whose paths all have the properties `link` while they have no fault.
+/// Returns the script that injects these faults, for a cluster whose paths have the properties `link` while they have no fault.
 ///
 /// # Panics
-/// Panics if a fault needs more than verbs, as the faults of programs and of replicas' disks do.
+///
+/// Panics if a fault can't be expressed in script commands, like the faults of applications and of replicas' disks.
 #[must_use]
 pub fn script_of(faults: &[Fault], settings: &Settings, link: &Link) -> Script {
     let network = Network {
@@ -72,13 +75,13 @@ pub fn script_of(faults: &[Fault], settings: &Settings, link: &Link) -> Script {
     network.script(faults)
 }
 
-/// A cluster and its paths without faults.
+/// A cluster and the normal properties of its paths, into which faults are injected.
 pub(super) struct Network<'a> {
     /// The cluster.
     pub(super) settings: &'a Settings,
     /// The number of links of knet; 0 without knet.
     pub(super) links: u64,
-    /// The faults of paths, per thousand, that only hit one of several links.
+    /// The chance per thousand that a fault of a path only affects one of several knet links.
     pub(super) one_link: u32,
     /// Returns the properties of a path without faults.
     pub(super) usual: &'a dyn Fn(NodeId, NodeId) -> Link,
@@ -87,38 +90,42 @@ pub(super) struct Network<'a> {
 impl Network<'_> {
     /// Returns the script of these faults, in chronological order.
     pub(super) fn script(&self, faults: &[Fault]) -> Script {
-        let spells = faults
-            .iter()
-            .flat_map(|fault| fault.spells().into_iter().map(move |time| (fault, time)));
+        let spells = faults.iter().flat_map(|fault| {
+            fault
+                .active_periods()
+                .into_iter()
+                .map(move |time| (fault, time))
+        });
         let spells: Vec<_> = spells.collect();
-        let mut verbs = Vec::new();
+        let mut commands = Vec::new();
         for (fault, time) in &spells {
-            verbs.extend(self.on_host(fault, time));
+            commands.extend(self.on_host(fault, time));
             let mut paths = fault.paths(self.settings.nodes);
             if fault.kind == FaultKind::DuringChange {
-                // Its verb may have cut these paths by the end.
+                // The fault's `when` command may have cut these paths, so they must be restored at its end.
                 paths.extend((1..=self.settings.nodes).map(|from| (from, fault.other)));
             }
-            // Faults of one path add up, so the end of a fault doesn't end the others.
+            // Faults of one path add up. So at each start and end, the path's properties are computed again from all faults that are active
+            // then.
             for at in [time.start, time.end] {
                 let present = spells.iter().filter(|(_, time)| time.contains(&at));
                 let present: Vec<_> = present.map(|(fault, _)| *fault).collect();
-                verbs.extend(
+                commands.extend(
                     self.set_paths(&paths, &present)
                         .into_iter()
-                        .map(|verb| (at, verb)),
+                        .map(|command| (at, command)),
                 );
             }
         }
-        verbs.sort_by_key(|(at, _)| *at);
-        verbs
+        commands.sort_by_key(|(at, _)| *at);
+        commands
             .into_iter()
-            .map(|(at, verb)| (Instant::ZERO + at, verb))
+            .map(|(at, command)| (Instant::ZERO + at, command))
             .collect()
     }
 
-    /// Returns the verbs that give all paths their properties without faults.
-    pub(super) fn reset_paths(&self) -> Vec<Verb> {
+    /// Returns the commands that give all paths their properties without faults.
+    pub(super) fn reset_paths(&self) -> Vec<ScriptCommand> {
         let nodes = 1..=self.settings.nodes;
         let paths = nodes
             .clone()
@@ -133,14 +140,14 @@ impl Network<'_> {
         (is_one && self.links > 1).then(|| u8::try_from(rng.below(self.links)).expect("few links"))
     }
 
-    /// Returns the verbs that give these paths their properties under the `present` faults.
-    fn set_paths(&self, paths: &[(u32, u32)], present: &[&Fault]) -> Vec<Verb> {
-        // A verb for all links resets the single links, so `None` has to come first.
+    /// Returns the commands that give these paths their properties under the `present` faults.
+    fn set_paths(&self, paths: &[(u32, u32)], present: &[&Fault]) -> Vec<ScriptCommand> {
+        // A command for all links resets the single links, so `None` has to come first.
         let links = present
             .iter()
             .map(|fault| self.link_of(fault))
             .chain([None]);
-        let mut verbs = Vec::new();
+        let mut commands = Vec::new();
         for only in links.collect::<BTreeSet<_>>() {
             for &(from, to) in paths {
                 let applies = |fault: &&Fault| [None, only].contains(&self.link_of(fault));
@@ -150,11 +157,13 @@ impl Network<'_> {
                     ..(self.usual)(sender, receiver)
                 };
                 let new = link_under(present.iter().copied().filter(applies), (from, to), usual);
-                match verbs.last_mut() {
-                    Some(Verb::Link { from, to, link }) if *from == [sender] && *link == new => {
+                match commands.last_mut() {
+                    Some(ScriptCommand::Link { from, to, link })
+                        if *from == [sender] && *link == new =>
+                    {
                         to.push(receiver);
                     }
-                    _ => verbs.push(Verb::Link {
+                    _ => commands.push(ScriptCommand::Link {
                         from: vec![sender],
                         to: vec![receiver],
                         link: new,
@@ -162,11 +171,11 @@ impl Network<'_> {
                 }
             }
         }
-        verbs
+        commands
     }
 
-    /// Returns what one spell of a fault does to its host, with the times.
-    fn on_host(&self, fault: &Fault, time: &Range<Duration>) -> Vec<(Duration, Verb)> {
+    /// Returns the timed commands that apply a fault to its host during one interval in which the fault is active.
+    fn on_host(&self, fault: &Fault, time: &Range<Duration>) -> Vec<(Duration, ScriptCommand)> {
         let (node, mut rng) = (NodeId(fault.host), Rng::new(fault.seed));
         let end = match fault.kind {
             FaultKind::Busy => {
@@ -182,23 +191,24 @@ impl Network<'_> {
                 .min(time.start + rng.duration(Duration::from_millis(50))),
             _ => time.end,
         };
-        let timed =
-            |(at, verbs): (Duration, Vec<Verb>)| verbs.into_iter().map(move |verb| (at, verb));
+        let timed = |(at, commands): (Duration, Vec<ScriptCommand>)| {
+            commands.into_iter().map(move |command| (at, command))
+        };
         [time.start, end]
             .into_iter()
-            .zip(self.verbs(fault, &mut rng))
+            .zip(self.commands(fault, &mut rng))
             .flat_map(timed)
             .collect()
     }
 
-    /// Returns the verbs that begin a fault on its host, and the verbs that end it.
-    fn verbs(&self, fault: &Fault, rng: &mut Rng) -> [Vec<Verb>; 2] {
+    /// Returns the commands that begin a fault on its host, and the commands that end it.
+    fn commands(&self, fault: &Fault, rng: &mut Rng) -> [Vec<ScriptCommand>; 2] {
         use FaultKind as K;
-        use Verb::{Crash, Down, Flush, Restart, Resume, Up};
+        use ScriptCommand::{Crash, Down, Flush, Restart, Resume, Up};
         let (node, other) = (NodeId(fault.host), NodeId(fault.other));
-        let start = |node, store| Verb::Start { node, store };
+        let start = |node, store| ScriptCommand::Start { node, store };
         let kept = start(node, Store::Kept);
-        // An operator changes something on a machine, and restarts its daemon in one way or the other.
+        // An operator changes something on a machine, and then restarts its daemon, either gracefully or after killing it.
         let replace = |change| {
             let crash = rng.chance(500).then_some(Crash(node));
             crash.into_iter().chain([change, Restart(node)]).collect()
@@ -207,34 +217,40 @@ impl Network<'_> {
             K::Crash => [vec![Down(node), Crash(node)], vec![Up(node), kept]],
             K::Kill | K::QuickRestart => [vec![Crash(node)], vec![kept]],
             K::Wiped => [vec![Crash(node)], vec![start(node, Store::Lost)]],
-            K::Stop => [vec![Verb::Leave(node)], vec![Restart(node)]],
-            K::Pause => [vec![Verb::Pause(node)], vec![Resume(node)]],
-            K::Stall => [vec![Verb::Stall(node)], vec![Resume(node)]],
+            K::Stop => [vec![ScriptCommand::Leave(node)], vec![Restart(node)]],
+            K::Pause => [vec![ScriptCommand::Pause(node)], vec![Resume(node)]],
+            K::Stall => [vec![ScriptCommand::Stall(node)], vec![Resume(node)]],
             K::Unplug => [vec![Down(node)], vec![Up(node)]],
             K::LostAddress => [vec![Down(node), Flush(node)], vec![Up(node)]],
             K::EarlyStart => [vec![Flush(node), Restart(node)], vec![Up(node)]],
             K::DuplicateAddress => {
-                let forget = Verb::Forget(self.settings.ids());
-                [true, false].map(|on| vec![Verb::Twin { of: node, on }, forget.clone()])
+                let forget = ScriptCommand::Forget(self.settings.ids());
+                [true, false].map(|on| vec![ScriptCommand::Twin { of: node, on }, forget.clone()])
             }
             K::SlowDisk => [SLOW_SYNC, self.settings.sync_time]
-                .map(|sync_time| vec![Verb::Disk { node, sync_time }]),
+                .map(|sync_time| vec![ScriptCommand::Disk { node, sync_time }]),
             K::Corosync => [Implementation::Corosync3_1_7, Implementation::Ringwright]
-                .map(|implementation| Verb::Install {
+                .map(|implementation| ScriptCommand::Install {
                     node,
                     implementation,
                 })
                 .map(replace),
-            K::Stranger => [OTHER_KEY, 0]
-                .map(|key| Verb::Key { node, key })
+            K::WrongKey => [OTHER_KEY, 0]
+                .map(|key| ScriptCommand::Key { node, key })
                 .map(replace),
             K::KillAtStore => {
                 let durable = rng.chance(500);
-                [vec![Verb::CrashAtStore { node, durable }], vec![kept]]
+                [
+                    vec![ScriptCommand::CrashAtStore { node, durable }],
+                    vec![kept],
+                ]
             }
             K::LostFrames => {
                 let (to, kind, count) = (node, *rng.pick(&Kind::ALL), *rng.pick(&[1, 2, 3, 4]));
-                [vec![Verb::DropNext { to, kind, count }], Vec::new()]
+                [
+                    vec![ScriptCommand::DropNext { to, kind, count }],
+                    Vec::new(),
+                ]
             }
             K::DuringChange => [
                 vec![self.during_change(fault, rng)],
@@ -244,26 +260,26 @@ impl Network<'_> {
             kind if kind.cuts() || !fault.paths(self.settings.nodes).is_empty() => {
                 Default::default()
             }
-            kind => panic!("no verb causes the fault `{}`", kind.name()),
+            kind => panic!("no command causes the fault `{}`", kind.name()),
         }
     }
 
-    /// Returns the verb that lets the other host fail when the fault's host next enters a phase.
-    fn during_change(&self, fault: &Fault, rng: &mut Rng) -> Verb {
+    /// Returns a command that makes `fault.other` fail when `fault.host` next enters a randomly chosen phase of the protocol.
+    fn during_change(&self, fault: &Fault, rng: &mut Rng) -> ScriptCommand {
         use PhaseName::{Commit, Gather, Operational, Recovery};
         let (node, other) = (NodeId(fault.host), NodeId(fault.other));
-        let cut = |from| Verb::Link {
+        let cut = |from| ScriptCommand::Link {
             from,
             to: vec![other],
             link: Link::cut(),
         };
         let failures = [
-            Verb::Crash(other),
-            Verb::Pause(other),
+            ScriptCommand::Crash(other),
+            ScriptCommand::Pause(other),
             cut(vec![node]),
             cut(self.settings.ids()),
         ];
-        Verb::When {
+        ScriptCommand::When {
             node,
             phase: *rng.pick(&[Gather, Commit, Recovery, Operational]),
             then: Box::new(rng.pick(&failures).clone()),
@@ -271,21 +287,24 @@ impl Network<'_> {
     }
 }
 
-/// Returns the verbs that let a process wait for the processor again and again, each time for up to `longest`.
+/// Returns the commands that simulate a busy processor: they pause a process again and again, each time for up to `longest`.
 pub(super) fn starve(
     rng: &mut Rng,
     node: NodeId,
     time: &Range<Duration>,
     longest: Duration,
-) -> Vec<(Duration, Verb)> {
-    let (mut verbs, mut at) = (Vec::new(), time.start);
+) -> Vec<(Duration, ScriptCommand)> {
+    let (mut commands, mut at) = (Vec::new(), time.start);
     loop {
         at += Duration::from_millis(2) + rng.duration(longest.max(Duration::from_millis(100)));
         let until = at + rng.duration(longest);
         if until >= time.end {
-            return verbs;
+            return commands;
         }
-        verbs.extend([(at, Verb::Pause(node)), (until, Verb::Resume(node))]);
+        commands.extend([
+            (at, ScriptCommand::Pause(node)),
+            (until, ScriptCommand::Resume(node)),
+        ]);
         at = until;
     }
 }
@@ -299,8 +318,8 @@ mod tests {
     fn the_end_of_a_fault_leaves_another_fault_on_the_same_path() {
         let seconds = |from, to| Duration::from_secs(from)..Duration::from_secs(to);
         let faults = [
-            Fault::new(FaultKind::Deaf, 1, seconds(1, 3)),
-            Fault::new(FaultKind::Mute, 2, seconds(2, 4)),
+            Fault::new(FaultKind::SendOnly, 1, seconds(1, 3)),
+            Fault::new(FaultKind::ReceiveOnly, 2, seconds(2, 4)),
         ];
         let script = script_of(&faults, &Settings::new(2, 0), &Link::default());
         let expected = text::parse("1s cut 2 > 1; 2s cut 2 > 1; 3s cut 2 > 1; 4s mend 2 > 1");

@@ -1,9 +1,12 @@
-//! Draws schedules from a seed: work and faults, followed by a period without faults.
+//! Generates a test run from a seed: a cluster, and a script of messages and faults, after which the cluster must recover.
+//!
+//! [`Schedule::draw`] returns a [`Plan`], which [`run`](crate::run) executes and checks. The kinds of fault come from the catalogue in
+//! `ringwright-faults`.
 
 mod conf;
 mod faults;
-mod harsh;
 mod random;
+mod swarm;
 
 use std::fmt;
 use std::str::FromStr;
@@ -21,21 +24,22 @@ pub use faults::{link_under, script_of};
 pub enum Schedule {
     /// Many messages and many faults at once, among 2 to 7 nodes on a fast network.
     Random,
-    /// A cluster with a floating address in a world that the seed draws first: 2 to 64 nodes, round trips of up to 300 ms, narrow
-    /// links, slow disks, busy processors and operators. Most seeds spare a majority, which has to go on serving.
-    Harsh,
+    /// Swarm testing: each seed first picks its own environment (2 to 64 nodes, round trips of up to 300 ms, narrow links, slow disks, busy
+    /// processors) and a few kinds of fault. The cluster runs a floating address. In most seeds the faults spare a majority, which has to
+    /// keep serving.
+    Swarm,
 }
 
 impl Schedule {
     /// Both kinds.
-    pub const ALL: [Self; 2] = [Self::Random, Self::Harsh];
+    pub const ALL: [Self; 2] = [Self::Random, Self::Swarm];
 
     /// Returns its name on command lines.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Random => "random",
-            Self::Harsh => "harsh",
+            Self::Swarm => "swarm",
         }
     }
 
@@ -47,7 +51,7 @@ impl Schedule {
     pub fn draw(self, seed: u64, nodes: Option<u32>) -> Plan {
         match self {
             Self::Random => random::draw(seed, nodes),
-            Self::Harsh => harsh::draw(seed, nodes),
+            Self::Swarm => swarm::draw(seed, nodes),
         }
     }
 }
@@ -63,7 +67,7 @@ impl FromStr for Schedule {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let found = Self::ALL.into_iter().find(|it| it.name() == text);
-        found.ok_or_else(|| format!("unknown schedule `{text}`: must be random or harsh"))
+        found.ok_or_else(|| format!("unknown schedule `{text}`: must be random or swarm"))
     }
 }
 
@@ -76,14 +80,14 @@ pub struct Plan {
     pub script: Script,
     /// The end of all faults, after which the cluster has to settle.
     pub faults_end: Instant,
-    /// What the cluster provides. If set, the times above count from the moment at which it first does.
+    /// The resources that the cluster runs. If set, the times above count from the moment at which the resources first run.
     pub service: Option<Service>,
 }
 
 /// The resources of a cluster, and the nodes that have to go on serving during the faults.
 #[derive(Clone, Debug)]
 pub struct Service {
-    /// The world and the kinds of its faults, in words.
+    /// A description of the environment and of the kinds of fault, which is printed with a failure.
     pub world: String,
     /// The script that starts the cluster.
     pub boot: Script,

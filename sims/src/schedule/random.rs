@@ -1,9 +1,12 @@
-//! Draws a random schedule: many messages and many faults at once, on a fast network.
+//! Generates the schedule `random`: many messages and many overlapping faults, on a fast network.
+//!
+//! It stresses the safety properties of the ring and of process groups, and doesn't run resources. Any node may be hit, so nothing is
+//! demanded of the cluster until the faults end.
 
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use ringwright_faults::{FaultKind, Storm};
+use ringwright_faults::{FaultGenerator, FaultKind};
 use ringwright_node::ring::FailureDetection;
 use ringwright_node::ring::keys::{Field, TIMING_KEYS};
 use ringwright_node::ring::timing::{Timing, TimingKeys};
@@ -13,7 +16,7 @@ use super::faults::Network;
 use super::{Plan, conf};
 use crate::Rng;
 use crate::history::PAYLOAD_MIN;
-use crate::script::{Link, Script, Store, Verb};
+use crate::script::{Link, Script, ScriptCommand, Store};
 use crate::settings::Settings;
 
 /// The groups that processes join: process 1 the first, process 2 the second.
@@ -45,12 +48,13 @@ const KINDS: [(FaultKind, usize); 19] = [
 /// One in this many seeds uses knet.
 const KNET_ONE_IN: u64 = 4;
 
-/// Of the seeds with short timers, one in this many is patient.
+/// Of the seeds with short timeouts, one in this many keeps `patient` failure detection; the others use `fast`.
 const PATIENT_ONE_IN: u64 = 3;
 
 /// One in this many seeds has slow disks.
 const SLOW_DISK_ONE_IN: u64 = 5;
 
+/// Generates the plan of a seed. The order of the draws from `rng` determines what each seed means.
 pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
     let mut rng = Rng::new(seed ^ 0x5C4E_D01E);
     let drawn = u32::try_from(rng.range(2, 7)).expect("the number is small");
@@ -75,16 +79,16 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
     if settings.seed.is_multiple_of(SLOW_DISK_ONE_IN) {
         settings.sync_time = settings.timing.token() / 2;
     }
-    let pace = settings.timing.token() + settings.timing.consensus();
-    let length = pace * u32::try_from(rng.range(1, 8)).expect("the number is small");
-    let mut draft = Draft {
+    let round = settings.timing.token() + settings.timing.consensus();
+    let length = round * u32::try_from(rng.range(1, 8)).expect("the number is small");
+    let mut draft = ScriptBuilder {
         base: base_link(&mut rng, settings.timing.token()),
         nodes: settings.ids(),
         fault_rate: rng.range(1, 40),
         burst_rate: rng.range(0, 60),
         large: rng.chance(400),
         links,
-        pace,
+        round,
         rng,
         script: Vec::new(),
     };
@@ -150,26 +154,32 @@ fn base_link(rng: &mut Rng, token: Duration) -> Link {
     }
 }
 
-struct Draft {
+/// A script under construction, and the parameters that the seed has chosen for it.
+struct ScriptBuilder {
+    /// The source of all choices.
     rng: Rng,
+    /// The ids of all nodes.
     nodes: Vec<NodeId>,
+    /// The properties of every path while it has no fault.
     base: Link,
-    /// The number of faults in eight paces.
+    /// The number of faults per eight rounds.
     fault_rate: u64,
-    /// The number of message bursts in a pace.
+    /// The number of message bursts per round.
     burst_rate: u64,
     /// True if messages of tens of kilobytes are sent.
     large: bool,
     /// The number of links of knet; 0 without knet.
     links: u64,
-    /// The duration of a membership change in which a node is declared failed.
-    pace: Duration,
+    /// The unit of time for the schedule: the token timeout plus the consensus timeout, which is how long it takes to declare a node
+    /// failed.
+    round: Duration,
+    /// The commands so far, in any order.
     script: Script,
 }
 
-impl Draft {
-    fn put(&mut self, at: Duration, verb: Verb) {
-        self.script.push((Instant::ZERO + at, verb));
+impl ScriptBuilder {
+    fn put(&mut self, at: Duration, command: ScriptCommand) {
+        self.script.push((Instant::ZERO + at, command));
     }
 
     fn node(&mut self) -> NodeId {
@@ -178,25 +188,27 @@ impl Draft {
 
     /// Starts a node and its processes.
     fn start(&mut self, at: Duration, node: NodeId, store: Store) {
-        self.put(at, Verb::Start { node, store });
+        self.put(at, ScriptCommand::Start { node, store });
         self.start_processes(at, node);
     }
 
+    /// Makes process 1, and half of the time process 2, join their groups shortly after `at`.
     fn start_processes(&mut self, at: Duration, node: NodeId) {
         for (pid, group) in (1..).zip(GROUPS.map(str::to_owned)) {
-            let late = self.rng.duration(self.pace / 50);
+            let late = self.rng.duration(self.round / 50);
             if pid == 1 || self.rng.chance(500) {
-                self.put(at + late, Verb::Join { node, pid, group });
+                self.put(at + late, ScriptCommand::Join { node, pid, group });
             }
         }
     }
 
+    /// Starts all nodes, either almost at once or spread over one round.
     fn boot(&mut self) {
         self.restore_links(Duration::ZERO);
         let spread = if self.rng.chance(500) {
-            self.pace / 1000
+            self.round / 1000
         } else {
-            self.pace
+            self.round
         };
         for node in self.nodes.clone() {
             let at = self.rng.duration(spread);
@@ -207,12 +219,13 @@ impl Draft {
     /// Resets all links to their properties without faults.
     fn restore_links(&mut self, at: Duration) {
         let (from, to, link) = (self.nodes.clone(), self.nodes.clone(), self.base.clone());
-        self.put(at, Verb::Link { from, to, link });
+        self.put(at, ScriptCommand::Link { from, to, link });
     }
 
+    /// Adds bursts of messages from random nodes, over a run of this length.
     fn work(&mut self, length: Duration) {
-        let paces = length.as_nanos() / self.pace.as_nanos();
-        let bursts = self.burst_rate * u64::try_from(paces).unwrap_or(1);
+        let rounds = length.as_nanos() / self.round.as_nanos();
+        let bursts = self.burst_rate * u64::try_from(rounds).unwrap_or(1);
         for _ in 0..bursts {
             let mut at = self.rng.duration(length);
             let node = self.node();
@@ -223,18 +236,19 @@ impl Draft {
                 let group = GROUPS[pid as usize - 1].to_owned();
                 self.put(
                     at,
-                    Verb::Send {
+                    ScriptCommand::Send {
                         node,
                         pid,
                         group,
                         len,
                     },
                 );
-                at += self.rng.duration(self.pace / 2000);
+                at += self.rng.duration(self.round / 2000);
             }
         }
     }
 
+    /// Draws the length of a message in bytes. Most are short, but some need fragmenting.
     fn length(&mut self) -> usize {
         let max = match self.rng.below(10) {
             0..=5 => 200,
@@ -245,16 +259,17 @@ impl Draft {
         usize::try_from(self.rng.range(PAYLOAD_MIN as u64, max)).expect("the number is small")
     }
 
+    /// Adds overlapping faults over a run of this length, and rejoins the groups after each restart.
     fn faults(&mut self, settings: &Settings, length: Duration) {
         let count = self.fault_rate * u64::try_from(length.as_millis()).unwrap_or(0)
-            / (8 * u64::try_from(self.pace.as_millis()).unwrap_or(1));
+            / (8 * u64::try_from(self.round.as_millis()).unwrap_or(1));
         let kinds = KINDS.map(|(kind, weight)| vec![kind; weight]).concat();
-        // From an instant to more than a change of membership.
-        let lengths = [self.pace / 50, self.pace / 3, self.pace * 3 / 2];
-        let storm = Storm {
-            bunching: (300, self.pace / 100),
+        // Faults last from a moment to longer than a change of membership.
+        let lengths = [self.round / 50, self.round / 3, self.round * 3 / 2];
+        let storm = FaultGenerator {
+            clustering: (300, self.round / 100),
             delay_max: self.base.jitter * 32,
-            ..Storm::new(settings.nodes, &kinds, Duration::ZERO..length, &lengths)
+            ..FaultGenerator::new(settings.nodes, &kinds, Duration::ZERO..length, &lengths)
         };
         let network = Network {
             settings,
@@ -262,13 +277,13 @@ impl Draft {
             one_link: 600,
             usual: &|_, _| self.base.clone(),
         };
-        for (at, verb) in network.script(&storm.overlapping(&mut self.rng, count.max(1))) {
+        for (at, command) in network.script(&storm.overlapping(&mut self.rng, count.max(1))) {
             let at = at.since(Instant::ZERO);
-            self.put(at, verb.clone());
-            match verb {
-                Verb::Start { node, .. } => self.start_processes(at, node),
+            self.put(at, command.clone());
+            match command {
+                ScriptCommand::Start { node, .. } => self.start_processes(at, node),
                 // The old daemon may have to leave first.
-                Verb::Restart(node) => self.start_processes(at + self.pace / 50, node),
+                ScriptCommand::Restart(node) => self.start_processes(at + self.round / 50, node),
                 _ => {}
             }
         }
@@ -278,16 +293,16 @@ impl Draft {
     fn end_faults(&mut self, faults_end: Instant) {
         self.script.retain(|(at, _)| *at < faults_end);
         let at = faults_end.since(Instant::ZERO);
-        self.put(at, Verb::Heal);
+        self.put(at, ScriptCommand::Heal);
         self.restore_links(at);
         for of in self.nodes.clone() {
-            self.put(at, Verb::Twin { of, on: false });
-            self.put(at, Verb::Up(of));
+            self.put(at, ScriptCommand::Twin { of, on: false });
+            self.put(at, ScriptCommand::Up(of));
         }
-        // Must come last, so that no node learns a wrong owner again.
-        self.put(at, Verb::Forget(self.nodes.clone()));
+        // The ARP tables are flushed after all duplicate addresses are gone, so that no node learns a wrong owner again.
+        self.put(at, ScriptCommand::Forget(self.nodes.clone()));
         for node in self.nodes.clone() {
-            self.put(at, Verb::Resume(node));
+            self.put(at, ScriptCommand::Resume(node));
             if self.rng.chance(800) {
                 self.start(at, node, Store::Kept);
             }
@@ -306,9 +321,8 @@ mod tests {
         let is_knet = |plan: &&Plan| plan.settings.setup.as_ref().is_some_and(Setup::is_knet);
         let on_knet: Vec<&Plan> = plans.iter().filter(is_knet).collect();
         assert_eq!(on_knet.len(), 10);
-        let verbs = on_knet.iter().flat_map(|plan| &plan.script);
-        let breaks_one =
-            |verb: &Verb| matches!(verb, Verb::Link { link, .. } if link.only.is_some());
-        assert!(verbs.filter(|(_, verb)| breaks_one(verb)).count() > 10);
+        let commands = on_knet.iter().flat_map(|plan| &plan.script);
+        let breaks_one = |command: &ScriptCommand| matches!(command, ScriptCommand::Link { link, .. } if link.only.is_some());
+        assert!(commands.filter(|(_, command)| breaks_one(command)).count() > 10);
     }
 }

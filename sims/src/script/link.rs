@@ -1,13 +1,14 @@
-//! The properties of a link in one direction between two nodes.
+//! The properties of the network path from one node to another: loss, delay, bandwidth and so on. The script command `link` sets them, and
+//! the simulated network applies them to each packet.
 
 use std::time::Duration;
 
 /// The properties of a link in one direction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
-    /// All datagrams are lost.
+    /// True if all datagrams are lost silently.
     pub cut: bool,
-    /// All datagrams are lost, and a packet filter refuses them on the receiver's behalf.
+    /// True if a packet filter rejects all datagrams, and sends an ICMP error on the receiver's behalf.
     pub refused: bool,
     /// Lost datagrams per thousand.
     pub loss: u32,
@@ -23,18 +24,19 @@ pub struct Link {
     pub late: Duration,
     /// The maximum UDP payload in bytes; longer datagrams are lost.
     pub len_max: usize,
-    /// Datagrams of at least this many bytes are always overtaken, by all of `late`, as behind a scanner.
+    /// Datagrams of at least this many bytes are always delayed by the whole of `late`, as by a firewall that inspects long packets.
     pub late_len: usize,
     /// The bandwidth in kbit/s; 0 is unlimited.
     pub rate: u32,
-    /// The longest time that a datagram waits for the bandwidth; any further one is dropped. Default: half a second.
+    /// The longest time that a datagram is queued for the bandwidth; one that would wait longer is dropped. Default: half a second.
     pub queue: Duration,
-    /// The end at which all such paths of a host share the bandwidth and the queue. With `None` each path has its own.
+    /// If set, all rate-limited paths with the same sender, or the same receiver, share one bandwidth and one queue. With `None`, each path
+    /// has its own.
     pub shared: Option<End>,
     /// Pings and their answers per thousand that a packet filter drops.
     pub ping_loss: u32,
-    /// Restricts the properties to the network of the receiver's address at this index: one link of knet, and those in the same
-    /// network. `None` means all networks.
+    /// If set, the properties only apply to the receiver's address with this index, which is one knet link, and to other addresses in the
+    /// same network. `None` means all networks.
     pub only: Option<u8>,
 }
 

@@ -1,8 +1,11 @@
-//! The verbs of a schedule of faults and work, in Rust or as [`text`].
+//! Scripts: lists of timed commands that start and kill nodes, break the network, and send messages.
+//!
+//! Schedules generate scripts, scenarios and users write them as [`text`], and both engines execute them through
+//! [`World::apply`](crate::World::apply).
 
+mod commands;
 mod link;
 pub mod text;
-mod verbs;
 mod words;
 
 use std::time::Duration;
@@ -13,21 +16,21 @@ use ringwright_node::{Event, GroupName, Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
 use crate::implementation::Implementation;
+pub use commands::{COMMANDS, CommandSyntax};
 pub use link::{End, Link};
-pub use verbs::{VERBS, VerbSyntax};
 
 /// The ring sequence that a node finds in its store when it starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Store {
-    /// The last one that it stored.
+    /// The node finds the last ring sequence that it stored.
     Kept,
-    /// None: the state directory was lost.
+    /// The node finds none, because its state directory was lost.
     Lost,
 }
 
 /// An action applied to the cluster at some time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verb {
+pub enum ScriptCommand {
     /// Starts a node that isn't running.
     Start {
         /// The node.
@@ -35,23 +38,23 @@ pub enum Verb {
         /// The store that remains of its last run.
         store: Store,
     },
-    /// Kills a node's process without a goodbye; its memory and its sockets are gone.
+    /// Kills a node's process, which doesn't announce that it leaves. Its memory and its sockets are gone.
     Crash(NodeId),
     /// The node crashes the next time it stores something.
     CrashAtStore {
         /// The node.
         node: NodeId,
-        /// True if the data still becomes durable.
+        /// True if the crash comes just after the data has become durable; false if just before.
         durable: bool,
     },
-    /// Applies a verb the next time a node enters a phase, in the middle of its processing.
+    /// Applies a command the next time a node enters a phase, in the middle of its processing.
     When {
         /// The node.
         node: NodeId,
         /// The phase.
         phase: PhaseName,
-        /// The verb to apply.
-        then: Box<Verb>,
+        /// The command to apply.
+        then: Box<ScriptCommand>,
     },
     /// A node leaves gracefully.
     Leave(NodeId),
@@ -59,7 +62,7 @@ pub enum Verb {
     Restart(NodeId),
     /// Pauses a node's process; its socket buffer fills up.
     Pause(NodeId),
-    /// A node's whole machine stands still, as in a live migration: it answers no ping, and its packets wait.
+    /// Stalls a node's whole machine, as a live migration does: it answers no ping, and packets for it are queued.
     Stall(NodeId),
     /// Resumes a node's process, or its machine.
     Resume(NodeId),
@@ -72,7 +75,7 @@ pub enum Verb {
         /// The new link properties.
         link: Link,
     },
-    /// Makes all links perfect again, and cancels actions that are pending.
+    /// Makes all links perfect again, and cancels pending `When`, `DropNext` and `CrashAtStore` commands.
     Heal,
     /// Drops the next `count` datagrams of this kind sent to a node.
     DropNext {
@@ -89,7 +92,7 @@ pub enum Verb {
     Flush(NodeId),
     /// Brings a machine's interface up with its addresses.
     Up(NodeId),
-    /// Another machine also has this machine's address and answers for it, but nothing listens there.
+    /// Adds or removes a machine outside the cluster that has the same IP address as a node. It answers ARP requests, but runs no daemon.
     Twin {
         /// The machine with the address.
         of: NodeId,
@@ -116,11 +119,11 @@ pub enum Verb {
     Key {
         /// The machine.
         node: NodeId,
-        /// The key's name.
+        /// Identifies the key: equal numbers are equal keys.
         key: u32,
     },
     /// Replaces a machine's corosync.conf with one of [`Setup::files`](crate::Setup). A running daemon keeps the old one until
-    /// [`Verb::Reload`].
+    /// [`ScriptCommand::Reload`].
     File {
         /// The machine.
         node: NodeId,
@@ -167,11 +170,11 @@ pub enum Verb {
     },
 }
 
-/// A schedule: verbs and their times, in chronological order.
-pub type Script = Vec<(Instant, Verb)>;
+/// Commands and the times at which they are applied, in chronological order.
+pub type Script = Vec<(Instant, ScriptCommand)>;
 
-impl Verb {
-    /// Returns the node that the verb applies to, unless it concerns links or several nodes.
+impl ScriptCommand {
+    /// Returns the node that the command applies to, unless it concerns links or several nodes.
     #[must_use]
     pub fn node(&self) -> Option<NodeId> {
         self.clone().node_mut().copied()
@@ -206,7 +209,7 @@ impl Verb {
         }
     }
 
-    /// Returns true if the verb has no effect, given which daemons are running or paused.
+    /// Returns true if the command has no effect, given which daemons are running or paused.
     pub(crate) fn has_no_effect(
         &self,
         runs: impl Fn(NodeId) -> bool,
@@ -229,7 +232,7 @@ impl Verb {
     }
 }
 
-/// Returns the phase that a node enters with this event, as [`Verb::When`] names it.
+/// Returns the phase that a node enters with this event, as [`ScriptCommand::When`] names it.
 pub(crate) fn phase_entered(event: &Event) -> Option<PhaseName> {
     match event {
         Event::Ring(ring::Event::Gather(_)) => Some(PhaseName::Gather),

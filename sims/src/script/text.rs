@@ -1,4 +1,4 @@
-//! Scripts as text, with one verb and its time per line, so that schedules can be stored, shown, shortened and run again.
+//! Scripts as text, with one command and its time per line, so that schedules can be stored, shown, shortened and run again.
 //!
 //! ```
 //! use ringwright_sims::script::text;
@@ -9,12 +9,12 @@
 //!     12s  link 2 > 3 loss=300    # permille, or 30%
 //!     20s  heal
 //! ").unwrap();
-//! assert_eq!(script.len(), 5); // a line with <> is two verbs
+//! assert_eq!(script.len(), 5); // a line with <> is two commands
 //! assert_eq!(text::parse(&text::print(&script)).unwrap(), script);
 //! assert_eq!(text::parse("0s start 1 lost; 1s crash 1").unwrap().len(), 2);
 //! ```
 //!
-//! [`VERBS`] lists every verb with its syntax and an example.
+//! [`COMMANDS`] lists every command with its syntax and an example.
 
 use std::fmt;
 use std::sync::LazyLock;
@@ -24,10 +24,11 @@ use ringwright_node::ring::PhaseName;
 use ringwright_totem::wire::Kind;
 
 use super::words::{Expected, Nodes, Time, Words, hex, instant, permille, time, unhex};
-use super::{End, Link, Script, Store, VERBS, Verb, VerbSyntax};
+use super::{COMMANDS, CommandSyntax, End, Link, Script, ScriptCommand, Store};
 
 /// A syntax error in a script.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{line}:{column}: expected {expected}{}", usage_hint(*.syntax))]
 pub struct Error {
     /// The line, from 1.
     pub line: usize,
@@ -35,25 +36,17 @@ pub struct Error {
     pub column: usize,
     /// The expected input.
     pub expected: Expected,
-    /// The verb being parsed, if known.
-    pub syntax: Option<&'static VerbSyntax>,
+    /// The command being parsed, if known.
+    pub syntax: Option<&'static CommandSyntax>,
 }
 
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { line, column, .. } = self;
-        write!(f, "{line}:{column}: expected {}", self.expected)?;
-        match self.syntax {
-            Some(syntax) => write!(f, "; the verb is `{}`", syntax.usage),
-            None => Ok(()),
-        }
-    }
+/// Returns the end of an error message, which quotes the usage of the command if it is known.
+fn usage_hint(syntax: Option<&CommandSyntax>) -> String {
+    syntax.map_or_else(String::new, |it| format!("; the command is `{}`", it.usage))
 }
 
-impl std::error::Error for Error {}
-
-/// The expected input and the verb; [`parse`] adds the position.
-struct UnplacedError(Expected, Option<&'static VerbSyntax>);
+/// A parse error without its position, which [`parse`] adds: what was expected, and the command being parsed.
+struct UnplacedError(Expected, Option<&'static CommandSyntax>);
 
 impl From<Expected> for UnplacedError {
     fn from(expected: Expected) -> Self {
@@ -61,7 +54,7 @@ impl From<Expected> for UnplacedError {
     }
 }
 
-/// Parses a script; `#` starts a comment, `;` separates verbs on one line. The result is sorted by time.
+/// Parses a script; `#` starts a comment, `;` separates commands on one line. The result is sorted by time.
 pub fn parse(text: &str) -> Result<Script, Error> {
     let mut script = Script::new();
     for (number, line) in text.lines().enumerate() {
@@ -83,12 +76,12 @@ pub fn parse(text: &str) -> Result<Script, Error> {
     Ok(script)
 }
 
-/// Formats a script for [`parse`], one verb per line.
+/// Formats a script for [`parse`], one command per line.
 #[must_use]
 pub fn print(script: &Script) -> String {
-    let lines = script.iter().map(|(at, verb)| {
+    let lines = script.iter().map(|(at, command)| {
         format!(
-            "{} {verb}\n",
+            "{} {command}\n",
             Time(at.since(ringwright_node::Instant::ZERO))
         )
     });
@@ -101,43 +94,47 @@ pub fn one_line(script: &Script) -> String {
     print(script).trim_end().replace('\n', "; ")
 }
 
+/// Parses a time and a command, and appends the result to `script`. An empty part is skipped.
 fn entry(words: &mut Words<'_>, script: &mut Script) -> Result<(), UnplacedError> {
     if words.is_empty() {
         return Ok(());
     }
     let at = words.read("a time, such as 10s or 250ms", instant)?;
-    let verbs = verb(words)?;
-    script.extend(verbs.into_iter().map(|verb| (at, verb)));
+    let commands = command(words)?;
+    script.extend(commands.into_iter().map(|command| (at, command)));
     Ok(())
 }
 
-/// Parses a verb and its arguments.
-fn verb(words: &mut Words<'_>) -> Result<Vec<Verb>, UnplacedError> {
-    let syntax = words.read(known(), VerbSyntax::find)?;
-    let verbs = arguments(syntax.name(), words).and_then(|verbs| {
+/// Parses a command and its arguments.
+fn command(words: &mut Words<'_>) -> Result<Vec<ScriptCommand>, UnplacedError> {
+    let syntax = words.read(known(), CommandSyntax::find)?;
+    let commands = arguments(syntax.name(), words).and_then(|commands| {
         let is_over = words.is_empty();
-        is_over.then_some(verbs).ok_or("the end of the verb".into())
+        is_over
+            .then_some(commands)
+            .ok_or("the end of the command".into())
     });
-    // A verb within `when` has already set a more specific form.
-    verbs
+    // If the error is in the nested command of a `when`, that command's syntax is the more helpful one to show.
+    commands
         .map_err(|UnplacedError(expected, within)| UnplacedError(expected, within.or(Some(syntax))))
 }
 
-/// Returns `a verb: start, stop …`, which is built only once.
+/// Returns `a command: start, stop …`, which is built only once.
 fn known() -> Expected {
     static KNOWN: LazyLock<String> = LazyLock::new(|| {
-        let names: Vec<&str> = VERBS.iter().map(VerbSyntax::name).collect();
-        format!("a verb: {}", names.join(", "))
+        let names: Vec<&str> = COMMANDS.iter().map(CommandSyntax::name).collect();
+        format!("a command: {}", names.join(", "))
     });
     &KNOWN
 }
 
-fn arguments(name: &str, words: &mut Words<'_>) -> Result<Vec<Verb>, UnplacedError> {
+/// Parses the arguments of the command `name`. A command with `<>` yields one command for each direction.
+fn arguments(name: &str, words: &mut Words<'_>) -> Result<Vec<ScriptCommand>, UnplacedError> {
     let one = match name {
         "cut" => return Ok(directions(words, |_| Ok(Link::cut()))?),
         "mend" => return Ok(directions(words, |_| Ok(Link::default()))?),
         "link" => return Ok(directions(words, link)?),
-        "start" => Verb::Start {
+        "start" => ScriptCommand::Start {
             node: words.node()?,
             store: if words.is_empty() {
                 Store::Kept
@@ -145,8 +142,8 @@ fn arguments(name: &str, words: &mut Words<'_>) -> Result<Vec<Verb>, UnplacedErr
                 words.read("kept or lost", store)?
             },
         },
-        "crash" => Verb::Crash(words.node()?),
-        "crash-at-store" => Verb::CrashAtStore {
+        "crash" => ScriptCommand::Crash(words.node()?),
+        "crash-at-store" => ScriptCommand::CrashAtStore {
             node: words.node()?,
             durable: words.read("durable or lost", |word| {
                 one_of(word, [("durable", true), ("lost", false)])
@@ -154,65 +151,66 @@ fn arguments(name: &str, words: &mut Words<'_>) -> Result<Vec<Verb>, UnplacedErr
         },
         "when" => {
             let (node, phase) = (words.node()?, words.read("a phase, such as gather", phase)?);
-            let [then] = <[Verb; 1]>::try_from(verb(words)?).map_err(|_| "one verb")?;
-            Verb::When {
+            let [then] =
+                <[ScriptCommand; 1]>::try_from(command(words)?).map_err(|_| "one command")?;
+            ScriptCommand::When {
                 node,
                 phase,
                 then: Box::new(then),
             }
         }
-        "stop" => Verb::Leave(words.node()?),
-        "restart" => Verb::Restart(words.node()?),
-        "reload" => Verb::Reload(words.node()?),
-        "pause" => Verb::Pause(words.node()?),
-        "stall" => Verb::Stall(words.node()?),
-        "resume" => Verb::Resume(words.node()?),
-        "heal" => Verb::Heal,
+        "stop" => ScriptCommand::Leave(words.node()?),
+        "restart" => ScriptCommand::Restart(words.node()?),
+        "reload" => ScriptCommand::Reload(words.node()?),
+        "pause" => ScriptCommand::Pause(words.node()?),
+        "stall" => ScriptCommand::Stall(words.node()?),
+        "resume" => ScriptCommand::Resume(words.node()?),
+        "heal" => ScriptCommand::Heal,
         "lose" => {
             let (count, kind) = (words.number()?, words.read("a kind of frame", kind)?);
             words.read("to", |word| (word == "to").then_some(()))?;
-            Verb::DropNext {
+            ScriptCommand::DropNext {
                 to: words.node()?,
                 kind,
                 count,
             }
         }
-        "down" => Verb::Down(words.node()?),
-        "flush" => Verb::Flush(words.node()?),
-        "up" => Verb::Up(words.node()?),
-        "twin" => Verb::Twin {
+        "down" => ScriptCommand::Down(words.node()?),
+        "flush" => ScriptCommand::Flush(words.node()?),
+        "up" => ScriptCommand::Up(words.node()?),
+        "twin" => ScriptCommand::Twin {
             of: words.node()?,
             on: words.read("on or off", |word| {
                 one_of(word, [("on", true), ("off", false)])
             })?,
         },
-        "forget" => Verb::Forget(words.nodes()?),
+        "forget" => ScriptCommand::Forget(words.nodes()?),
         _ => machine(name, words)?,
     };
     Ok(vec![one])
 }
 
-/// Parses the verbs that change what is on a machine, or those of its processes.
-fn machine(name: &str, words: &mut Words<'_>) -> Result<Verb, Expected> {
+/// Parses the commands that change a machine's disk, software or files. Any other name is passed on to [`process`].
+fn machine(name: &str, words: &mut Words<'_>) -> Result<ScriptCommand, Expected> {
     Ok(match name {
-        "disk" => Verb::Disk {
+        "disk" => ScriptCommand::Disk {
             node: words.node()?,
             sync_time: words.read("a time, such as 2s", time)?,
         },
-        "install" => Verb::Install {
+        "install" => ScriptCommand::Install {
             node: words.node()?,
             implementation: words
                 .read("a program, such as ringwright", |word| word.parse().ok())?,
         },
-        "key" => Verb::Key {
+        "key" => ScriptCommand::Key {
             node: words.node()?,
             key: words.number()?,
         },
-        "file" => Verb::File {
+        "file" => ScriptCommand::File {
             node: words.node()?,
             name: name_of("a file's name", words)?,
         },
-        "inject" => Verb::Inject {
+        "inject" => ScriptCommand::Inject {
             to: words.node()?,
             bytes: words.read("bytes in hexadecimal", unhex)?,
         },
@@ -220,16 +218,17 @@ fn machine(name: &str, words: &mut Words<'_>) -> Result<Verb, Expected> {
     })
 }
 
-fn process(name: &str, words: &mut Words<'_>) -> Result<Verb, Expected> {
+/// Parses the commands `join`, `quit` and `send`, which are actions of a client process.
+fn process(name: &str, words: &mut Words<'_>) -> Result<ScriptCommand, Expected> {
     let (node, pid) = words.read("a process, such as 1:1", |word| {
         let (node, pid) = word.split_once(':')?;
         Some((NodeId(node.parse().ok()?), pid.parse().ok()?))
     })?;
     let group = name_of("a group's name", words)?;
     Ok(match name {
-        "join" => Verb::Join { node, pid, group },
-        "quit" => Verb::Quit { node, pid, group },
-        _ => Verb::Send {
+        "join" => ScriptCommand::Join { node, pid, group },
+        "quit" => ScriptCommand::Quit { node, pid, group },
+        _ => ScriptCommand::Send {
             node,
             pid,
             group,
@@ -246,17 +245,17 @@ fn name_of(expected: Expected, words: &mut Words<'_>) -> Result<String, Expected
 fn directions(
     words: &mut Words<'_>,
     link: impl FnOnce(&mut Words<'_>) -> Result<Link, Expected>,
-) -> Result<Vec<Verb>, Expected> {
+) -> Result<Vec<ScriptCommand>, Expected> {
     let from = words.nodes()?;
     let both = words.read("> or <>", |word| one_of(word, [(">", false), ("<>", true)]))?;
     let to = words.nodes()?;
     let link = link(words)?;
-    let forward = Verb::Link {
+    let forward = ScriptCommand::Link {
         from: from.clone(),
         to: to.clone(),
         link: link.clone(),
     };
-    let back = both.then_some(Verb::Link {
+    let back = both.then_some(ScriptCommand::Link {
         from: to,
         to: from,
         link,
@@ -273,6 +272,7 @@ fn link(words: &mut Words<'_>) -> Result<Link, Expected> {
     Ok(link)
 }
 
+/// Sets the link property `key`. Returns `None` if the key is unknown or the value is invalid.
 fn set(link: &mut Link, key: &str, value: &str) -> Option<()> {
     match key {
         "cut" if value.is_empty() => link.cut = true,
@@ -382,7 +382,7 @@ impl fmt::Display for Link {
     }
 }
 
-impl fmt::Display for Verb {
+impl fmt::Display for ScriptCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Start { node, store } => match store {
@@ -447,7 +447,7 @@ mod tests {
     use crate::schedule::Schedule;
 
     #[test]
-    fn every_verb_round_trips() {
+    fn every_command_round_trips() {
         let text = "0s start 1\n0s start 2 lost\n50ms stop 1\n1.5s restart 2\n1.5s crash 1\n2s crash-at-store 1 durable\n\
             2s when 1 recovery pause 2\n3s resume 2\n3s cut 1 > 2,3\n3s mend 1 > 2,3\n\
             4s link 1,2 > 3 cut loss=1 duplicate=2 reorder=3 delay=4us jitter=5ms late=6ms len=600 only=1\n4s heal\n5s lose 2 mcast to 1\n\
@@ -489,12 +489,12 @@ mod tests {
     #[test]
     fn errors_show_the_expected_syntax() {
         for (text, expected) in [
-            ("0s flap 1", "expected a verb: start, stop, restart"),
+            ("0s flap 1", "expected a command: start, stop, restart"),
             (
                 "0s twin 1",
-                "expected on or off; the verb is `twin NODE on|off`",
+                "expected on or off; the command is `twin NODE on|off`",
             ),
-            ("0s when 1 gather pause x", "the verb is `pause NODE`"),
+            ("0s when 1 gather pause x", "the command is `pause NODE`"),
             ("0s link 1 > 2 loss=2000", "a share in permille"),
             ("0s link 1 > 2 loss=20.25%", "or in percent"),
         ] {

@@ -1,4 +1,5 @@
-//! Parses and formats the words of a script: node numbers, times, bytes.
+//! Parses and formats the individual words of a script, such as node numbers, times and hexadecimal bytes. The module `text` builds whole
+//! commands from them.
 
 use std::fmt::{self, Write};
 use std::time::Duration;
@@ -6,9 +7,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use ringwright_node::{Instant, NodeId};
 
-/// The unread words of a line.
+/// A cursor over the whitespace-separated words of a line.
 pub(super) struct Words<'a> {
+    /// The whole line, for computing columns.
     line: &'a str,
+    /// The part of the line that hasn't been read yet.
     rest: &'a str,
 }
 

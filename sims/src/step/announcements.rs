@@ -1,4 +1,7 @@
-//! Announcements of addresses, by which machines notice that another one has the same.
+//! Models the gratuitous ARP announcements that follow the start of a floating address.
+//!
+//! A machine that hears another's announcement while starting the same address finds it in use. An announcement by a machine that no longer
+//! holds the address is recorded as a conflict, which tests check for.
 
 use std::time::Duration;
 
@@ -8,8 +11,9 @@ use ringwright_node::{Instant, NodeId};
 use super::Step;
 use super::resources::Work;
 
-/// Interval between announcements of an address, and the number of announcements after the first.
+/// The interval between announcements of an address.
 const ANNOUNCEMENT_INTERVAL: Duration = Duration::from_millis(200);
+/// The number of announcements after the first.
 const ANNOUNCEMENTS: u32 = 4;
 
 impl Step {
@@ -27,7 +31,8 @@ impl Step {
         }
         let environment = &self.resources.environment;
         if environment.foreign_addresses.contains(&action.resource) {
-            // Such an address is announced first and checked afterwards.
+            // An address that is inherited from another holder is announced first and checked afterwards, so the announcement has already
+            // disturbed its real owner.
             if action.lease.is_some_and(|lease| lease.inherited) {
                 self.record_conflict(&format!(
                     "node {id} announces the address of a machine outside the cluster"

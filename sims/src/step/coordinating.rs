@@ -1,4 +1,5 @@
-//! Lets a caller play the programs that use the nodes' replicas, leaders and shards.
+//! Gives tests direct access to each node's coordinator, which provides replicas, leader election and shards. The test plays the
+//! application: it passes inputs in, and takes the outputs out after each step.
 
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ impl Step {
         !self.coordinated.is_empty()
     }
 
-    /// Converts a time on a machine's clock to the world's time.
+    /// Converts a time on a machine's clock to true time.
     #[must_use]
     pub fn global_time(&self, id: NodeId, local: Duration) -> Duration {
         self.hosts[&id]

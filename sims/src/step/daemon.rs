@@ -1,4 +1,6 @@
-//! The lifecycle of a daemon.
+//! The lifecycle of a simulated daemon on the `Step` engine: start, search for its address, pause, reload, graceful leave and crash.
+//!
+//! The script commands for a node's process end up here. The module `turmoil::daemon` does the same for the other engine.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -18,6 +20,7 @@ use crate::start::{Boot, Start};
 const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 impl Step {
+    /// Starts a daemon, unless it is already running. It looks for its address after its startup delay.
     pub(super) fn start(&mut self, id: NodeId, store: Store) {
         let now = self.now;
         if !self.host(id).is_off() {
@@ -29,26 +32,28 @@ impl Step {
         if store == Store::Lost {
             host.stable = Stable::default();
         }
-        let life = host.life;
+        let incarnation = host.incarnation;
         host.daemon = Daemon::Loads(now + late);
-        self.history.record(now, life, RecordKind::Started(store));
+        self.history
+            .record(now, incarnation, RecordKind::Started(store));
         if late.is_zero() {
             self.find_address(id);
         }
     }
 
+    /// Lets a starting daemon look for its own address, and then run, wait or exit.
     pub(super) fn find_address(&mut self, id: NodeId) {
         let interface = self.network.interface(id);
         let machine = self.hosts[&id].machine.as_ref();
         let start = settings::start(&self.settings, id, machine, interface);
         match start {
             Start::Runs(boot) => self.launch(id, *boot),
-            Start::Deaf(boot) => {
+            Start::RunsOnLoopback(boot) => {
                 self.network.set_sockets(id, boot.sockets.clone());
                 self.network.bind(id, Bound::Loopback);
                 let interface_poll = self.new_interface_poll(&boot, false);
-                self.host(id).daemon = Daemon::Deaf(boot, interface_poll);
-                self.record_event(id, RecordKind::Deaf(LOCALHOST));
+                self.host(id).daemon = Daemon::SendOnly(boot, interface_poll);
+                self.record_event(id, RecordKind::SendOnly(LOCALHOST));
             }
             Start::Waits => {
                 if !matches!(self.host(id).daemon, Daemon::Waits) {
@@ -65,6 +70,7 @@ impl Step {
         InterfacePoll::start(self.now, is_usable, timing.downcheck(), timing.consensus())
     }
 
+    /// Creates the node and its links, and binds its sockets. The daemon exits with status 8 if the configuration is rejected.
     fn launch(&mut self, id: NodeId, boot: Boot) {
         let (now, seed) = (self.now, self.rng.bits());
         let stable = self.host(id).stable;
@@ -81,7 +87,7 @@ impl Step {
         } = boot;
         let config = config
             .with_resources(self.manager_settings(id))
-            .with_reservation(implementation == Implementation::Ringwright);
+            .with_preallocation(implementation == Implementation::Ringwright);
         let now = self.host(id).clock.local(now);
         self.note_timers(&config, knet.as_ref());
         let links = match knet.map(|knet| Links::new(now, &config, &knet, implementation)) {
@@ -105,8 +111,8 @@ impl Step {
     }
 
     pub(super) fn record_event(&mut self, id: NodeId, kind: RecordKind) {
-        let life = self.host(id).life;
-        self.history.record(self.now, life, kind);
+        let incarnation = self.host(id).incarnation;
+        self.history.record(self.now, incarnation, kind);
     }
 
     /// Ends a daemon, if it is running.
@@ -138,11 +144,12 @@ impl Step {
         assert_eq!((node.poll_output(), node.poll_timeout()), (None, None));
     }
 
+    /// Makes a daemon shut down gracefully. A paused daemon ignores the request.
     pub(super) fn leave(&mut self, id: NodeId) {
         if self.host(id).awake().is_some() {
             self.input(id, Input::Leave);
         } else if !self.host(id).paused {
-            // The node has no socket to announce its leave.
+            // The daemon hasn't got a working socket, so it exits without announcing that it leaves.
             self.end(id, RecordKind::Left);
         }
     }
@@ -180,7 +187,7 @@ impl Step {
     }
 
     pub(crate) fn set_followed(&mut self, id: NodeId, is_followed: bool) {
-        self.input(id, Input::Followed(is_followed));
+        self.input(id, Input::ConservativeTimeouts(is_followed));
     }
 
     pub(crate) fn set_clock_back(&mut self, id: NodeId, time: Duration) {
@@ -201,8 +208,8 @@ impl Step {
         let host = self.host(node);
         if !host.is_off() && !host.paused {
             host.paused = true;
-            let life = host.life;
-            self.history.record(now, life, RecordKind::Paused);
+            let incarnation = host.incarnation;
+            self.history.record(now, incarnation, RecordKind::Paused);
         }
     }
 
@@ -222,13 +229,13 @@ impl Step {
             return;
         }
         host.paused = false;
-        let life = host.life;
-        self.history.record(now, life, RecordKind::Resumed);
+        let incarnation = host.incarnation;
+        self.history.record(now, incarnation, RecordKind::Resumed);
         for flight in self.network.resume(node) {
             self.flights.push(now, flight);
         }
         self.on_interface(node);
-        // Agents may be faster than the node, or slower.
+        // The results of agents that finished during the pause may be handled before or after the timers and datagrams.
         if self.resources.has_deferred() && self.rng.chance(500) {
             self.catch_up(node);
         }
@@ -244,7 +251,7 @@ impl Step {
         self.catch_up(node);
     }
 
-    /// Handles a change of the interface in ringwright; corosync has to poll.
+    /// Tells a ringwright daemon that its interface has changed, as the kernel would. corosync isn't told, and has to poll.
     pub(super) fn on_interface(&mut self, id: NodeId) {
         if self.host(id).paused {
             return;
@@ -283,8 +290,8 @@ impl Step {
         }
     }
 
-    /// Handles a deadline of the node, and draws how late the next one is noticed. Otherwise nodes whose timers started together
-    /// would stay in step for longer than real ones.
+    /// Handles a timer of the node, and draws how late the next timer will fire. Without that jitter, nodes whose timers started together
+    /// would stay in lockstep for longer than real ones do.
     pub(super) fn time_out(&mut self, id: NodeId) {
         let late = self.rng.duration(LATE_MAX);
         let host = self.host(id);
@@ -294,7 +301,7 @@ impl Step {
         self.input(id, Input::Timeout);
     }
 
-    /// Runs the interface poll of a 2.x daemon, or the end of a wait that it caused.
+    /// Handles the deadline of the interface poll of a corosync 2.x daemon.
     pub(super) fn poll(&mut self, id: NodeId) {
         let (now, interface) = (self.now, self.network.interface(id));
         let address = self.network.socket(id).map(|socket| socket.address);
@@ -305,16 +312,16 @@ impl Step {
         };
         match interface_poll.check(now, is_usable) {
             PollOutcome::Unchanged => {}
-            PollOutcome::GoesDeaf => {
+            PollOutcome::BecomesSendOnly => {
                 self.network.bind(id, Bound::Loopback);
-                self.record_event(id, RecordKind::Deaf(LOCALHOST));
+                self.record_event(id, RecordKind::SendOnly(LOCALHOST));
             }
             PollOutcome::Rebinds => {
                 self.network.bind(id, Bound::Address);
-                self.record_event(id, RecordKind::Deaf(address.unwrap_or(LOCALHOST)));
+                self.record_event(id, RecordKind::SendOnly(address.unwrap_or(LOCALHOST)));
             }
             PollOutcome::Receives => match std::mem::take(&mut self.host(id).daemon) {
-                Daemon::Deaf(boot, _) => self.launch(id, *boot),
+                Daemon::SendOnly(boot, _) => self.launch(id, *boot),
                 daemon => {
                     self.host(id).daemon = daemon;
                     self.rebind(id);

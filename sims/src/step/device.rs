@@ -13,7 +13,7 @@ use ringwright_node::{
 };
 
 use super::Step;
-use super::host::Host;
+use super::host::StepHost;
 use crate::implementation::Implementation;
 use crate::setup::Setup;
 
@@ -24,18 +24,21 @@ const ANSWER_DELAY: Duration = Duration::from_millis(50);
 /// The time after which the server disconnects a silent host.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// The server.
+/// The model of `corosync-qnetd`, which serves all hosts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Server {
+    /// How the server decides which side gets its vote.
     algorithm: Algorithm,
+    /// Which side wins among equals.
     tie_breaker: TieBreaker,
+    /// The latest report of each connected host.
     clients: VecMap<NodeId, Client>,
 }
 
 /// `quorum.device.net.algorithm`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Algorithm {
-    /// A side needs half of all nodes.
+    /// `ffsplit`: the largest side wins, but only if it has at least half of all nodes.
     HalfSplit,
     /// Last man standing: the largest side wins, even if it is a single node.
     LastMan,
@@ -44,16 +47,22 @@ enum Algorithm {
 /// `quorum.device.net.tie_breaker`: the node whose side wins among equals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TieBreaker {
+    /// The connected node with the lowest id.
     Lowest,
+    /// The connected node with the highest id.
     Highest,
+    /// This node.
     Node(NodeId),
 }
 
 /// A host's last message to the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Client {
+    /// The id of the host's ring.
     ring: RingId,
+    /// The members of that ring.
     members: Vec<NodeId>,
+    /// The time at which the message arrived.
     heard: Instant,
 }
 
@@ -136,7 +145,7 @@ impl Step {
     pub(super) fn poll_device_soon(&mut self, id: NodeId) {
         let at = self.now + ANSWER_DELAY;
         // corosync-qdevice doesn't support ringwright.
-        let has_device = |host: &Host| host.implementation() != Implementation::Ringwright;
+        let has_device = |host: &StepHost| host.implementation() != Implementation::Ringwright;
         if self.server.is_some() && has_device(self.host(id)) {
             self.host(id).device = Some(at);
         }

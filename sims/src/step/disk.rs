@@ -1,4 +1,7 @@
-//! The disks of the machines, on which nodes store their ring sequences.
+//! The simulated disk on which a node stores its ring sequence.
+//!
+//! A node either waits for the write, or preallocates a sequence in the background. The script can make the disk slow, or crash the node
+//! during a write.
 
 use ringwright_node::{Input, NodeId, Stable};
 
@@ -6,7 +9,8 @@ use super::Step;
 use crate::history::RecordKind;
 
 impl Step {
-    /// Stores a state at once, after a write that is in progress.
+    /// Stores a state synchronously. A background write in progress is updated too, so that it doesn't overwrite the newer state when it
+    /// ends.
     pub(super) fn store(&mut self, id: NodeId, stable: Stable) {
         if let Some((_, writing)) = &mut self.host(id).writing {
             writing.1 = stable;
@@ -14,7 +18,7 @@ impl Step {
         self.write(id, stable);
     }
 
-    /// Begins a write that takes up to the host's `sync_time`. A crash meanwhile loses it.
+    /// Begins a background write, which takes up to the host's `sync_time`. A crash in the meantime loses it.
     pub(super) fn reserve(&mut self, id: NodeId, stable: Stable) {
         let longest = self.host(id).sync_time;
         let done = self.now + longest / 2 + self.rng.duration(longest / 2);
@@ -25,10 +29,11 @@ impl Step {
     pub(super) fn finish_write(&mut self, id: NodeId) {
         if let Some((_, (seq, stable))) = self.host(id).writing.take() {
             self.write(id, stable);
-            self.input(id, Input::Reserved(seq));
+            self.input(id, Input::Preallocated(seq));
         }
     }
 
+    /// Makes a state durable, unless the script has requested a crash just before this write. A requested crash then ends the daemon.
     fn write(&mut self, id: NodeId, stable: Stable) {
         self.history.digest.number(stable.ring_seq);
         let host = self.host(id);

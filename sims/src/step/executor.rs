@@ -1,9 +1,10 @@
-//! A machine's executor: the agents, the disk and the kernel that a node's resource manager works with.
+//! The part of a simulated machine that carries out its resource manager's requests: agents, the stored configuration, the kernel and the
+//! watchdog. Tests use the public fields to inject wrong results and to see which actions ran.
 
 use std::collections::BTreeMap;
 
 use ringwright_node::Instant;
-use ringwright_node::manager::{ChangeError, CibVersion, StoredCib, Ticket};
+use ringwright_node::manager::{ChangeError, CibVersion, RevocationNonce, StoredCib};
 use ringwright_node::resource::{Action, ExitCode, Operation, WatchdogLease};
 
 use crate::host::Kernel;
@@ -11,17 +12,19 @@ use crate::host::Kernel;
 /// The agents, the disk and the kernel of a machine.
 #[derive(Debug, Default)]
 pub struct Executor {
-    /// The configuration on the disk.
+    /// The cluster configuration (CIB) that is stored on the disk.
     pub base: Option<StoredCib>,
-    /// The disk is full. A new configuration is stored when there is room again.
+    /// True while the disk is full. A new configuration is only stored once this is false again.
     pub full: bool,
-    /// False results of agents, each returned once: operation and exit code.
+    /// Wrong results for agents to report: the next action with the operation returns the exit code. Each entry is used once.
     pub false_results: Vec<(Operation, ExitCode)>,
-    /// Actions begun so far: `start ClusterIP`, or `inherit ClusterIP` if it succeeds another holder.
+    /// The actions begun so far: `start ClusterIP`, or `inherit ClusterIP` for a start that takes over from another holder.
     pub actions: Vec<String>,
+    /// The resources that really run on the machine.
     pub(super) kernel: Kernel,
+    /// The machine's hardware watchdog.
     pub(super) watchdog: Watchdog,
-    /// Answers to requested changes.
+    /// The answers to requested changes of the configuration, by the id of the request.
     pub(super) answers: BTreeMap<u64, Result<CibVersion, ChangeError>>,
 }
 
@@ -39,9 +42,9 @@ impl Executor {
         self.kernel.begin(action);
     }
 
-    /// The ticket that the machine's kernel obeys.
+    /// Returns the revocation nonce that the machine's kernel accepts.
     #[must_use]
-    pub fn ticket(&self) -> Option<Ticket> {
+    pub fn ticket(&self) -> Option<RevocationNonce> {
         self.kernel.ticket
     }
 
@@ -66,10 +69,11 @@ impl Executor {
 /// A machine's watchdog. Its times are by the machine's clock.
 #[derive(Debug, Default)]
 pub(super) struct Watchdog {
-    /// The last feeding; `None` while it is disarmed.
+    /// The time at which the watchdog was last fed; `None` while it is disarmed.
     pub(super) fed: Option<Instant>,
-    /// The lease outlasts a process, but not a reset.
+    /// The lease that limits how long the watchdog may be fed. It survives the daemon's process, but not a reset.
     pub(super) lease: Option<WatchdogLease>,
+    /// True once the periodic job that checks this watchdog is scheduled.
     pub(super) is_ticking: bool,
 }
 

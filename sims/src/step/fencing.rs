@@ -1,4 +1,5 @@
-//! Fence devices, which switch machines off.
+//! Simulated fence devices. They carry out a resource manager's request by crashing the target's daemon and clearing its kernel, and may
+//! reboot it later. The [`Environment`](super::Environment) can make them fail, or report late.
 
 use ringwright_node::manager::Input as Answer;
 use ringwright_node::resource::{AttemptId, ExitCode, FenceOperation, Fencing, Outcome};
@@ -18,14 +19,18 @@ impl Step {
         node.map(|node| node.id)
     }
 
-    /// Records a request to fence a healthy node: one that is connected, and whose agents stop their resources.
+    /// Records a fence request as unjustified if its target is healthy: it is connected, and none of its agents has failed to stop a
+    /// resource.
     pub(super) fn watch_fencing(&mut self, by: NodeId, request: &Fencing) {
         let target = request.target.as_deref().unwrap_or("");
         let manager = self.node(by).and_then(Node::manager);
         let (Some(id), Some(manager)) = (self.named(by, target), manager) else {
             return;
         };
-        if request.operation.stops_target() && manager.hears(id) && !manager.may_fence_online(id) {
+        if request.operation.stops_target()
+            && manager.is_online(id)
+            && !manager.may_fence_online(id)
+        {
             let fencing = format!("{}: {target} by {by}", self.now);
             self.resources
                 .environment
@@ -57,6 +62,8 @@ impl Step {
         self.input(by, Input::Resource(Answer::Done { attempt, outcome }));
     }
 
+    /// Cuts a machine's power, so that it loses its daemon and all resources. With `reboots`, it starts again after the environment's
+    /// reboot time.
     pub(super) fn switch_off(&mut self, id: NodeId, reboots: bool) {
         self.host(id).restarts = false;
         self.resources.executor(id).watchdog.on_reset();

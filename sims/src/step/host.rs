@@ -1,4 +1,5 @@
-//! A machine with one node's process, its socket buffer and its disk.
+//! The state of one machine on the `Step` engine: its daemon, clock, socket buffer and disk. The engine asks each host for its next
+//! deadline through [`StepHost::due`].
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -22,7 +23,7 @@ const DATAGRAM_OVERHEAD: usize = 768;
 /// The maximum delay with which real event loops notice a timer: both corosync's and ours wait for whole milliseconds.
 pub(super) const LATE_MAX: Duration = Duration::from_millis(1);
 
-/// The daemon.
+/// The state of a machine's daemon.
 #[derive(Debug, Default)]
 pub(super) enum Daemon {
     /// The daemon isn't running.
@@ -32,8 +33,8 @@ pub(super) enum Daemon {
     Loads(Instant),
     /// The daemon is waiting for its address.
     Waits,
-    /// The daemon was started without a usable interface, and receives nothing.
-    Deaf(Box<Boot>, InterfacePoll),
+    /// corosync 2.x was started without a usable interface. It is bound to 127.0.0.1, and receives nothing.
+    SendOnly(Box<Boot>, InterfacePoll),
     /// The daemon is running.
     Runs(Box<Running>),
 }
@@ -41,38 +42,51 @@ pub(super) enum Daemon {
 /// A daemon that has started its node.
 #[derive(Debug)]
 pub(super) struct Running {
+    /// The sans-IO node under test.
     pub(super) node: Node,
+    /// The software that the daemon was started as.
     pub(super) implementation: Implementation,
-    /// The delay with which its next deadline is noticed.
+    /// The delay with which the node's next timer fires, up to [`LATE_MAX`].
     pub(super) late: Duration,
     /// The interface poll of implementations that fall back to 127.0.0.1.
     pub(super) interface_poll: Option<InterfacePoll>,
-    /// The links below the node, with knet.
+    /// The knet links below the node; `None` without knet.
     pub(super) links: Option<Links>,
 }
 
-/// The next action of a host.
+/// The kinds of deadline that a host can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum HostAction {
+    /// The daemon has finished loading, and looks for its address.
     LookForAddress,
+    /// corosync 2.x checks its interface.
     Poll,
+    /// A timer of the node expires.
     Timeout,
+    /// A timer of knet expires.
     Links,
+    /// The quorum device contacts its server.
     Device,
+    /// A background write to the disk completes.
     Disk,
 }
 
+/// One simulated machine.
 #[derive(Debug)]
-pub(super) struct Host {
-    pub(super) life: Incarnation,
-    /// The machine, unless it is a default one.
+pub(super) struct StepHost {
+    /// The node's id and the number of its current run, or of its next run while it is off.
+    pub(super) incarnation: Incarnation,
+    /// The machine's files and addresses; `None` for a default machine.
     pub(super) machine: Option<Machine>,
+    /// The machine's clock.
     pub(super) clock: Clock,
+    /// The state of its daemon.
     pub(super) daemon: Daemon,
+    /// True while the daemon's process is paused.
     pub(super) paused: bool,
-    /// The daemon starts again once it has ended.
+    /// True if the daemon starts again as soon as it has ended.
     pub(super) restarts: bool,
-    /// The daemon crashes at its next store; true if the data still becomes durable.
+    /// If set, the daemon crashes at its next store; true if the data still becomes durable.
     pub(super) crash_at_store: Option<bool>,
     /// The contents of its disk.
     pub(super) stable: Stable,
@@ -80,33 +94,41 @@ pub(super) struct Host {
     pub(super) sync_time: Duration,
     /// A write in progress: when it ends, the ring sequence that was asked for, and what the disk then holds.
     pub(super) writing: Option<(Instant, (u64, Stable))>,
-    /// The next action, as recorded by the world.
+    /// The entry that this host currently has in the engine's queue of next actions.
     pub(super) queued_action: Option<(Instant, HostAction)>,
+    /// The datagrams that have arrived while the process was paused.
     socket: VecDeque<ReceivedDatagram>,
+    /// The bytes that those datagrams occupy in the socket buffer, including overhead.
     socket_bytes: usize,
     /// The time of its quorum device's next vote.
     pub(super) device: Option<Instant>,
-    /// Hints for this process while it is paused.
+    /// The link hints (ping replies, ICMP errors) that have arrived while the process was paused.
     pub(super) hints: BTreeSet<LinkHint>,
 }
 
 impl Running {
-    pub(super) fn deaf(&self) -> bool {
+    /// Returns true if the daemon has fallen back to 127.0.0.1, and handles no input.
+    pub(super) fn is_send_only(&self) -> bool {
         self.interface_poll
             .as_ref()
-            .is_some_and(InterfacePoll::is_deaf)
+            .is_some_and(InterfacePoll::is_send_only)
     }
 
+    /// Returns true if the node is alone or has no operational ring. Only then does corosync 2.x poll its interface.
     fn is_searching(&self) -> bool {
         let ring = self.node.engine().ring();
         ring.phase() != PhaseName::Operational || ring.members().len() <= 1
     }
 }
 
-impl Host {
-    pub(super) fn new(life: Incarnation, machine: Option<Machine>, sync_time: Duration) -> Self {
+impl StepHost {
+    pub(super) fn new(
+        incarnation: Incarnation,
+        machine: Option<Machine>,
+        sync_time: Duration,
+    ) -> Self {
         Self {
-            life,
+            incarnation,
             machine,
             clock: Clock::default(),
             daemon: Daemon::Off,
@@ -149,14 +171,16 @@ impl Host {
     /// Returns the node, if it handles inputs.
     pub(super) fn awake(&mut self) -> Option<&mut Node> {
         match &mut self.daemon {
-            Daemon::Runs(running) if !self.paused && !running.deaf() => Some(&mut running.node),
+            Daemon::Runs(running) if !self.paused && !running.is_send_only() => {
+                Some(&mut running.node)
+            }
             _ => None,
         }
     }
 
     pub(super) fn interface_poll(&mut self) -> Option<&mut InterfacePoll> {
         match &mut self.daemon {
-            Daemon::Deaf(_, interface_poll) => Some(interface_poll),
+            Daemon::SendOnly(_, interface_poll) => Some(interface_poll),
             Daemon::Runs(running) => running.interface_poll.as_mut(),
             _ => None,
         }
@@ -178,11 +202,14 @@ impl Host {
         match &self.daemon {
             Daemon::Off | Daemon::Waits => None,
             Daemon::Loads(at) => Some((*at, HostAction::LookForAddress)),
-            Daemon::Deaf(_, interface_poll) => {
+            Daemon::SendOnly(_, interface_poll) => {
                 Some((interface_poll.deadline(now, true)?, HostAction::Poll))
             }
             Daemon::Runs(running) => {
-                let timeout = running.node.poll_timeout().filter(|_| !running.deaf());
+                let timeout = running
+                    .node
+                    .poll_timeout()
+                    .filter(|_| !running.is_send_only());
                 let timeout = timeout.map(|at| {
                     let at = self.clock.global(at) + running.late;
                     (at.max(now), HostAction::Timeout)
@@ -232,6 +259,6 @@ impl Host {
         self.drain_socket();
         self.hints.clear();
         self.device = None;
-        self.life.number += 1;
+        self.incarnation.number += 1;
     }
 }

@@ -1,4 +1,7 @@
-//! Skips idle time.
+//! Fast-forwards over time in which the cluster is idle.
+//!
+//! An idle ring still passes its token, which would make long scripts slow. When nothing else can happen, the engine adds the time to the
+//! history's clock without simulating it, and the nodes don't notice.
 
 use std::time::Duration;
 
@@ -7,24 +10,25 @@ use ringwright_node::ring::PhaseName;
 use ringwright_node::{Config, Instant};
 
 use super::Step;
-use super::host::Host;
+use super::host::StepHost;
 
 /// Time without events after which idle time is skipped, if all running nodes are in one settled ring.
 const SETTLED_AFTER: Duration = Duration::from_secs(2);
-/// The same for other clusters, such as those on knet, whose links have their own timers. No built-in timer is longer; the files may
-/// set longer ones.
+/// Time without events after which idle time is skipped in other clusters, such as those on knet, whose links have their own timers. No
+/// built-in timer is longer than this, but a corosync.conf may set longer ones.
 const IDLE_AFTER: Duration = Duration::from_secs(20);
-/// Only multiples of this are skipped, so that the next event finds the token at any node, and a caller that polls every few
-/// milliseconds misses nothing.
+/// Only multiples of this are skipped. The remainder is simulated, so the next event may find the token at any node, and a caller that
+/// polls every few milliseconds misses nothing.
 const SKIP_UNIT: Duration = Duration::from_secs(3);
 /// Time until the next attempt if the cluster isn't idle.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// The last change of a cluster.
+/// The last time at which anything happened in a cluster.
 #[derive(Debug, Default)]
 pub(super) struct LastChange {
+    /// The engine's time at which the change was noticed.
     at: Instant,
-    /// The numbers of events, verbs and losses up to that time.
+    /// The numbers of events, commands and losses up to that time.
     counts: (usize, usize, usize),
     /// Before this time, nothing is skipped.
     next_check: Instant,
@@ -44,8 +48,7 @@ impl Step {
         self.longest_timer = self.longest_timer.max(longest);
     }
 
-    /// Skips most of the time until `limit` if only the position of an idle token would change by then. The nodes don't notice the
-    /// skipped time.
+    /// Skips most of the time until `limit`, if nothing but the position of an idle token would change by then.
     pub(super) fn skip_idle(&mut self, limit: Instant) {
         let counts = (
             self.history.records.len(),
@@ -83,13 +86,13 @@ impl Step {
             // A ring that has lost its token at a dead interface looks idle until its timeout.
             && self.hosts.iter().all(|(id, host)| host.is_off() || self.network.is_usable(*id) || is_alone(host))
             && (self.now.since(self.last_change.at) >= IDLE_AFTER.max(self.longest_timer) || self.is_in_settled_ring())
-            // With `last_man_standing`, members lower the expected votes after a configured time.
+            // With `last_man_standing`, the members lower the expected votes after a configured time, so the cluster may still change.
             && !self.settings.ids().iter().any(|node| self.settings.quorum_of(*node).last_man_standing != 0)
     }
 
     /// Returns true if all running nodes are in one ring without knet, and no timer depends on earlier events.
     fn is_in_settled_ring(&self) -> bool {
-        let running = || self.hosts.values().filter_map(Host::running);
+        let running = || self.hosts.values().filter_map(StepHost::running);
         let count = running().count();
         running().all(|running| {
             let ring = running.node.engine().ring();
@@ -98,22 +101,22 @@ impl Step {
     }
 }
 
-fn is_alone(host: &Host) -> bool {
+fn is_alone(host: &StepHost) -> bool {
     host.node()
         .is_some_and(|node| node.engine().ring().members().len() == 1)
 }
 
-fn is_host_idle(host: &Host) -> bool {
+fn is_host_idle(host: &StepHost) -> bool {
     match host.running() {
         Some(running) => {
             let phase = running.node.engine().ring().phase();
             !host.paused
-                && !running.deaf()
+                && !running.is_send_only()
                 && host.writing.is_none()
-                // Leases are renewed all the time.
+                // A coordinator renews its leases all the time, so it is never idle.
                 && running.node.coordinator().is_none()
                 && phase == PhaseName::Operational
-                // The node's clock would skip the time in which it forgets.
+                // The node forgets a stall after some time on its own clock, which doesn't advance during skipped time.
                 && !running.node.engine().ring().remembers_stall()
         }
         None => host.is_off(),

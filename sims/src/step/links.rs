@@ -1,4 +1,7 @@
-//! The links of daemons that use knet, between a node and the network.
+//! The knet layer between a simulated node and the network.
+//!
+//! If a daemon uses knet, its node's frames pass through [`Links`], and changes of link state come back to the node as hints. Daemons with
+//! udp or udpu bypass this module.
 
 use std::net::IpAddr;
 
@@ -19,13 +22,16 @@ const INTERFACE_MTU: u16 = 1500;
 pub(super) struct ReceivedDatagram {
     /// The link of knet, and the sender's address; `None` without knet.
     pub(super) path: Option<(u8, IpAddr)>,
+    /// The UDP payload.
     pub(super) bytes: Bytes,
 }
 
 /// All links of a daemon: ringwright's own code, or the model of libknet.
 #[derive(Debug)]
 pub(super) enum Links {
+    /// ringwright's production knet.
     Ringwright(Box<Knet>),
+    /// The model of libknet, for machines that run corosync.
     Corosync(Box<Libknet>),
 }
 
@@ -42,7 +48,7 @@ impl Links {
             return Some(Self::Corosync(Box::new(Libknet::new(now, me, knet))));
         }
         let (links, _) = ringwright::from_conf::links_of(knet, me, config.timing().token());
-        // Each process begins its numbers elsewhere.
+        // The start time seeds the packet numbers, so that each process of a node begins with different ones.
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&now.as_nanos().to_le_bytes());
         let knet = Knet::new(now, links, Slots::new(None, &seed)).ok()?;
@@ -121,7 +127,7 @@ impl Step {
                 }
                 Output::Deliver { message, .. } => inputs.push(node::Input::Datagram(message)),
                 Output::Relayed(peer) => inputs.push(hint(LinkHint::Relayed(peer))),
-                Output::Trickling(peer) => inputs.push(hint(LinkHint::Trickling(peer))),
+                Output::SlowReassembly(peer) => inputs.push(hint(LinkHint::SlowReassembly(peer))),
                 Output::Gone(peer) => inputs.push(hint(LinkHint::ProcessGone(peer))),
                 Output::Restarted(peer) => inputs.push(hint(LinkHint::Restarted(peer))),
                 Output::Event(ringwright_knet::Event::LinkUp { node, .. }) => {
@@ -145,7 +151,7 @@ impl Step {
         });
     }
 
-    /// A daemon reads a datagram from its socket.
+    /// Passes a datagram from a daemon's socket to its knet links, or straight to its node if it has none.
     pub(super) fn read(&mut self, id: NodeId, arrived: ReceivedDatagram) {
         let ReceivedDatagram { path, bytes } = arrived;
         let Some((link, from)) = path else {
@@ -165,7 +171,7 @@ impl Step {
         }
     }
 
-    /// Marks links as unreachable whose own address is gone.
+    /// Tells knet that the links whose local address is gone are unreachable.
     pub(super) fn lose_links(&mut self, id: NodeId) {
         let interface = self.network.interface(id);
         let sockets = self.network.sockets(id).iter();

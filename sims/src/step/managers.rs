@@ -1,4 +1,4 @@
-//! The resource managers of the nodes, and the resources that the machines hold.
+//! The methods of [`Step`] with which tests inspect the resource managers, send them requests, and find out which machines hold a resource.
 
 use ringwright_node::manager::{self, ChangeError, CibVersion, Manager};
 use ringwright_node::{Input, Node, NodeId};
@@ -106,7 +106,7 @@ impl Step {
     /// Returns the events of a node's resource manager, across all its restarts.
     pub fn resource_events(&self, node: u32) -> impl Iterator<Item = &manager::Event> {
         let records = self.history.records.iter();
-        let own = records.filter(move |record| record.life.node.0 == node);
+        let own = records.filter(move |record| record.incarnation.node.0 == node);
         own.filter_map(|record| match &record.kind {
             RecordKind::Resource(event) => Some(event),
             _ => None,

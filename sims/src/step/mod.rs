@@ -1,4 +1,8 @@
-//! The fast engine: an event queue over [`Node`]s, without sockets, threads or a runtime.
+//! The fast simulation engine, [`Step`]: a discrete-event loop over sans-IO [`Node`]s, without sockets, threads or a runtime.
+//!
+//! Each step jumps to the earliest of three things: a packet's arrival, the end of a resource agent's job, or a host's timer. The engine
+//! passes that to the node as an input, and carries out the node's outputs. The submodules model the rest of a machine: the daemon's
+//! lifecycle, knet, the disk, resource agents, fence devices and watchdogs.
 
 mod announcements;
 mod coordinating;
@@ -27,14 +31,14 @@ use ringwright_node::{
 };
 
 use crate::Rng;
-use crate::history::{AppliedVerb, History, Incarnation, MessageId, RecordKind, Sent, payload};
+use crate::history::{AppliedCommand, History, Incarnation, MessageId, RecordKind, Sent, payload};
 use crate::host::{Arrival, Clock, Flight, FlightKind, Flights, Losses, Network, Traffic};
-use crate::script::{Script, Verb, group_name, phase_entered};
+use crate::script::{Script, ScriptCommand, group_name, phase_entered};
 use crate::settings::Settings;
 use crate::world::{Status, Unsupported, World};
 pub use environment::{Call, Environment};
 pub use executor::Executor;
-use host::{Host, HostAction};
+use host::{HostAction, StepHost};
 use idle::LastChange;
 use links::ReceivedDatagram;
 use resources::Resources;
@@ -42,28 +46,38 @@ use resources::Resources;
 /// The maximum number of steps at one instant; a node that exceeds it is considered stuck in a loop.
 const STEPS_AT_ONCE_MAX: u32 = 100_000;
 
-/// A cluster as an event queue.
+/// A simulated cluster on the fast engine.
 #[derive(Debug)]
 pub struct Step {
+    /// The settings from which the cluster was created.
     settings: Settings,
+    /// The engine's time. It excludes the idle time that was skipped, which [`World::now`] adds.
     now: Instant,
-    hosts: VecMap<NodeId, Host>,
+    /// The machines, by id.
+    hosts: VecMap<NodeId, StepHost>,
+    /// The network between the machines.
     network: Network,
+    /// The packets that are on their way.
     flights: Flights,
-    /// The next action of each host, as of when it was last touched.
+    /// The next action of each host, ordered by time. The entries of `touched` hosts may be out of date.
     next_actions: BTreeSet<(Instant, NodeId, HostAction)>,
     /// Hosts whose next action may have changed.
     touched: Vec<NodeId>,
+    /// Everything that has happened so far.
     history: History,
+    /// The machines' resources, and the pending jobs of their agents.
     resources: Resources,
     /// The server of the quorum devices, if the files have any.
     server: Option<device::Server>,
+    /// The generator for all random choices outside the network.
     rng: Rng,
-    /// Verbs to apply when a node enters a phase.
-    triggers: Vec<(NodeId, PhaseName, Verb)>,
+    /// Commands to apply when a node enters a phase.
+    triggers: Vec<(NodeId, PhaseName, ScriptCommand)>,
+    /// The number of consecutive steps at the current instant, to detect endless loops.
     steps_at_once: u32,
+    /// When something last happened, which decides whether idle time can be skipped.
     last_change: LastChange,
-    /// The longest time in which the timers of any file so far bring about a change.
+    /// The longest time after which a timer from any corosync.conf so far can still change something.
     longest_timer: Duration,
     /// The outputs of replicas, leaders and shards that the caller hasn't taken yet, each with its node.
     coordinated: Vec<(NodeId, coordination::Output)>,
@@ -79,8 +93,11 @@ impl World for Step {
                 .setup
                 .as_ref()
                 .map(|setup| setup.machines[&node].clone());
-            let life = Incarnation { node, number: 0 };
-            (node, Host::new(life, machine, settings.sync_time))
+            let incarnation = Incarnation { node, number: 0 };
+            (
+                node,
+                StepHost::new(incarnation, machine, settings.sync_time),
+            )
         };
         let network = settings.network(rng.bits());
         let mut hosts: VecMap<_, _> = settings.ids().into_iter().map(host).collect();
@@ -115,78 +132,83 @@ impl World for Step {
         self.now + self.history.skipped
     }
 
-    fn apply(&mut self, verb: &Verb) {
-        self.record_verb(verb);
-        match verb {
-            Verb::Start { node, store } => self.start(*node, *store),
-            Verb::Crash(node) => self.end(*node, RecordKind::Crashed),
-            Verb::CrashAtStore { node, durable } => {
-                if let Some(host) = self
-                    .hosts
-                    .get_mut(node)
-                    .filter(|host| host.node().is_some())
-                {
+    fn apply(&mut self, command: &ScriptCommand) {
+        self.record_command(command);
+        match command {
+            ScriptCommand::Start { node, store } => self.start(*node, *store),
+            ScriptCommand::Crash(node) => self.end(*node, RecordKind::Crashed),
+            ScriptCommand::CrashAtStore { node, durable } => {
+                let host = self.hosts.get_mut(node);
+                if let Some(host) = host.filter(|host| host.node().is_some()) {
                     host.crash_at_store = Some(*durable);
                 }
             }
-            Verb::When { node, phase, then } => {
+            ScriptCommand::When { node, phase, then } => {
                 self.triggers.push((*node, *phase, (**then).clone()));
             }
-            Verb::Leave(node) => self.leave(*node),
-            Verb::Restart(node) => self.restart(*node),
-            Verb::Reload(node) => self.input(*node, Input::Reload),
-            Verb::Pause(node) => self.pause(*node),
-            Verb::Stall(node) => self.stall(*node),
-            Verb::Resume(node) => self.resume(*node),
-            Verb::Disk { node, sync_time } => self.host(*node).sync_time = *sync_time,
-            Verb::Inject { to, bytes } => {
+            ScriptCommand::Leave(node) => self.leave(*node),
+            ScriptCommand::Restart(node) => self.restart(*node),
+            ScriptCommand::Reload(node) => self.input(*node, Input::Reload),
+            ScriptCommand::Pause(node) => self.pause(*node),
+            ScriptCommand::Stall(node) => self.stall(*node),
+            ScriptCommand::Resume(node) => self.resume(*node),
+            ScriptCommand::Disk { node, sync_time } => self.host(*node).sync_time = *sync_time,
+            ScriptCommand::Inject { to, bytes } => {
                 let (path, bytes) = (None, bytes.clone());
                 self.receive(*to, ReceivedDatagram { path, bytes });
             }
-            Verb::Join { node, pid, group } => {
+            ScriptCommand::Join { node, pid, group } => {
                 let (pid, group) = (*pid, group_name(group));
                 self.input(*node, Input::JoinGroup { pid, group });
             }
-            Verb::Quit { node, pid, group } => {
+            ScriptCommand::Quit { node, pid, group } => {
                 let (pid, group, died) = (*pid, group_name(group), false);
                 self.input(*node, Input::LeaveGroup { pid, group, died });
             }
-            Verb::Send {
+            ScriptCommand::Send {
                 node,
                 pid,
                 group,
                 len,
             } => self.send(*node, *pid, group_name(group), *len),
-            Verb::Heal => {
+            ScriptCommand::Heal => {
                 self.network.heal();
                 self.triggers.clear();
                 self.hosts
                     .values_mut()
                     .for_each(|host| host.crash_at_store = None);
             }
-            Verb::Install { node, .. } | Verb::Key { node, .. } | Verb::File { node, .. } => {
+            ScriptCommand::Install { node, .. }
+            | ScriptCommand::Key { node, .. }
+            | ScriptCommand::File { node, .. } => {
                 let setup = self.settings.setup.as_ref();
                 if let Some(machine) = &mut self
                     .hosts
                     .get_mut(node)
                     .and_then(|host| host.machine.as_mut())
                 {
-                    machine.change(verb, setup);
+                    machine.change(command, setup);
                 }
             }
-            Verb::Down(node) | Verb::Flush(node) | Verb::Up(node) => {
-                self.network.apply(verb);
+            ScriptCommand::Down(node) | ScriptCommand::Flush(node) | ScriptCommand::Up(node) => {
+                self.network.apply(command);
                 self.on_interface(*node);
             }
-            Verb::Link { .. } | Verb::DropNext { .. } | Verb::Twin { .. } | Verb::Forget(_) => {
-                self.network.apply(verb);
+            ScriptCommand::Link { .. }
+            | ScriptCommand::DropNext { .. }
+            | ScriptCommand::Twin { .. }
+            | ScriptCommand::Forget(_) => {
+                self.network.apply(command);
             }
         }
     }
 
     fn configure(&mut self, node: NodeId, cib: &str) {
         let (text, base) = (cib.into(), None);
-        let change = manager::Change::Replace { text, base };
+        let change = manager::Change::Replace {
+            text,
+            based_on: base,
+        };
         self.request(node, |id| manager::Input::Change { id, change });
     }
 
@@ -197,6 +219,7 @@ impl World for Step {
         let job = self.resources.next();
         let next = [arrival, job, due.map(|(at, _, _)| at)];
         let until = |skipped| Instant::ZERO + limit.since(Instant::ZERO + skipped);
+        // Skipping idle time moves the limit closer in the engine's time, so it is converted twice.
         self.skip_idle(until(self.history.skipped));
         let limit = until(self.history.skipped);
         let Some(next) = next.into_iter().flatten().min().filter(|&at| at <= limit) else {
@@ -265,7 +288,8 @@ impl Step {
         self.network.bytes_sent()
     }
 
-    fn host(&mut self, node: NodeId) -> &mut Host {
+    /// Returns a host for modification, and marks its next action as out of date.
+    fn host(&mut self, node: NodeId) -> &mut StepHost {
         if self.touched.last() != Some(&node) {
             self.touched.push(node);
         }
@@ -293,6 +317,7 @@ impl Step {
         }
     }
 
+    /// Counts a step at the time `next`, and panics if time has stopped advancing.
     fn count_step(&mut self, next: Instant) {
         self.steps_at_once = if next == self.now {
             self.steps_at_once + 1
@@ -306,19 +331,20 @@ impl Step {
         );
     }
 
-    fn record_verb(&mut self, verb: &Verb) {
+    fn record_command(&mut self, command: &ScriptCommand) {
         let host = |node| self.hosts.get(&node);
-        let no_effect = verb.has_no_effect(
+        let no_effect = command.has_no_effect(
             |node| host(node).is_some_and(|host| !host.is_off()),
             |node| host(node).is_some_and(|host| host.paused),
         );
-        self.history.applied.push(AppliedVerb {
+        self.history.applied.push(AppliedCommand {
             at: self.now(),
-            verb: verb.clone(),
+            command: command.clone(),
             no_effect,
         });
     }
 
+    /// Handles a packet that reaches its destination machine.
     fn arrive(&mut self, flight: Flight) {
         match self.network.arrive(self.now, &flight) {
             Arrival::Received if flight.kind != FlightKind::Datagram => self.deliver_hint(&flight),
@@ -365,7 +391,7 @@ impl Step {
         }
     }
 
-    /// Returns false if the socket buffer is full.
+    /// Gives a datagram to a node, or buffers it while the node is paused. Returns false if the socket buffer is full.
     fn receive(&mut self, node: NodeId, datagram: ReceivedDatagram) -> bool {
         let host = self.host(node);
         if host.paused {
@@ -375,7 +401,7 @@ impl Step {
         true
     }
 
-    /// Passes an input to a node if it is awake; clients don't retry if it is refused.
+    /// Passes an input to a node, unless it is off or paused. A rejected input is dropped: simulated clients don't retry.
     fn input(&mut self, id: NodeId, input: Input) {
         let now = self.now;
         let host = self.host(id);
@@ -386,12 +412,13 @@ impl Step {
         }
     }
 
+    /// Makes a client process multicast a message of `len` bytes, and records it if the node accepts it.
     fn send(&mut self, id: NodeId, pid: u32, group: GroupName, len: usize) {
         let now = self.now;
         let number = u32::try_from(self.history.sent.len()).expect("few messages");
         let message = MessageId(number);
         let host = self.host(id);
-        let (life, local) = (host.life, host.clock.local(now));
+        let (incarnation, local) = (host.incarnation, host.clock.local(now));
         let Some(node) = host.awake() else {
             return;
         };
@@ -402,12 +429,13 @@ impl Step {
         };
         if node.handle_input(local, multicast).is_ok() {
             self.history.sent.push(Sent {
-                life,
+                incarnation,
                 pid,
                 group,
                 len,
             });
-            self.history.record(now, life, RecordKind::Sent(message));
+            self.history
+                .record(now, incarnation, RecordKind::Sent(message));
         }
         self.carry_out(id);
     }
@@ -417,7 +445,7 @@ impl Step {
         while let Some(output) = self.host(id).awake().and_then(Node::poll_output) {
             match output {
                 Output::Store(stable) => self.store(id, stable),
-                Output::Reserve(stable) => self.reserve(id, stable),
+                Output::Preallocate(stable) => self.reserve(id, stable),
                 Output::Transmit { to, bytes } => self.transmit(id, to, &bytes),
                 Output::Group(event) => self.record_group_event(id, event),
                 Output::Drain => self.drain(id),
@@ -426,7 +454,7 @@ impl Step {
                     self.link_input(id, ringwright_knet::Input::Check(node));
                 }
                 Output::Event(event) => {
-                    let life = self.host(id).life;
+                    let incarnation = self.host(id).incarnation;
                     let phase = phase_entered(&event);
                     let reload = matches!(event, Event::Reload { .. });
                     if matches!(event, Event::Regular(_)) {
@@ -436,7 +464,7 @@ impl Step {
                         self.on_token_loss(id);
                     }
                     self.history
-                        .record(self.now, life, RecordKind::Event(event));
+                        .record(self.now, incarnation, RecordKind::Event(event));
                     if let Some(phase) = phase {
                         self.fire_triggers(id, phase);
                     }
@@ -459,16 +487,18 @@ impl Step {
         }
     }
 
+    /// Applies the `when` commands that wait for this node to enter this phase.
     fn fire_triggers(&mut self, id: NodeId, phase: PhaseName) {
         let (pulled, left) = std::mem::take(&mut self.triggers)
             .into_iter()
             .partition::<Vec<_>, _>(|(node, at, _)| (*node, *at) == (id, phase));
         self.triggers = left;
-        for (_, _, verb) in pulled {
-            self.apply(&verb);
+        for (_, _, command) in pulled {
+            self.apply(&command);
         }
     }
 
+    /// Sends a frame through the node's knet links if it has any, and otherwise directly.
     fn transmit(&mut self, from: NodeId, to: Target, bytes: &Bytes) {
         self.history.digest.bytes(bytes);
         let message = &bytes[..];
@@ -496,7 +526,7 @@ impl Step {
 
     fn record_group_event(&mut self, id: NodeId, event: group::Event) {
         let kind = self.history.group_record(event);
-        let life = self.host(id).life;
-        self.history.record(self.now, life, kind);
+        let incarnation = self.host(id).incarnation;
+        self.history.record(self.now, incarnation, kind);
     }
 }

@@ -1,9 +1,14 @@
-//! Carries out the requests of resource managers.
+//! Carries out the requests of the resource managers on the `Step` engine: agent actions, lease renewals and revocations, fencing, and
+//! writes of the configuration.
+//!
+//! Each request becomes a job that completes after a simulated delay. Its result is then passed back to the manager as an input.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ringwright_node::manager::{Change, Input as Answer, Output, Settings, StoredCib, Ticket};
+use ringwright_node::manager::{
+    Change, Input as Answer, Output, RevocationNonce, Settings, StoredCib,
+};
 use ringwright_node::resource::{Action, AttemptId, ExitCode, Fencing, Outcome};
 use ringwright_node::{Input, Instant, NodeId};
 
@@ -25,14 +30,19 @@ const REQUEST_INTERVAL: Duration = Duration::from_millis(50);
 /// The resources of all machines, and the pending jobs.
 #[derive(Debug, Default)]
 pub(super) struct Resources {
+    /// The executor of each machine.
     pub(super) executors: BTreeMap<NodeId, Executor>,
+    /// The behaviour of agents and devices, which tests may change.
     pub(super) environment: Environment,
+    /// The pending jobs, by completion time and serial number.
     jobs: BTreeMap<(Instant, u64), Job>,
-    /// Tickets whose requests a stranger has recorded, and those whose proofs it has.
-    requests: BTreeSet<Ticket>,
-    proofs: BTreeSet<Ticket>,
+    /// The revocation nonces of all requests so far, as an eavesdropper would have recorded them.
+    requests: BTreeSet<RevocationNonce>,
+    /// The revocation nonces for which the eavesdropper has also recorded the confirmation.
+    proofs: BTreeSet<RevocationNonce>,
+    /// The number of jobs queued so far, which gives each its serial number.
     queued: u64,
-    /// The number of requested changes.
+    /// The number of configuration changes requested so far, which gives each its id.
     changes: u64,
     /// Jobs that came due while their process was paused.
     deferred: Vec<Job>,
@@ -41,23 +51,30 @@ pub(super) struct Resources {
 /// A job that completes at some time, unless the process ends first.
 #[derive(Debug)]
 struct Job {
+    /// The process that requested the job.
     of: Incarnation,
+    /// What happens when the job completes.
     work: Work,
 }
 
+/// What a [`Job`] does when it completes.
 #[derive(Debug)]
 pub(super) enum Work {
     /// An agent's action that began at this time.
     Act(Instant, Action),
     /// An agent sets its node's attribute `changing` to a new value.
     SetAttribute,
+    /// The lease of this resource is extended until this time of the machine's clock.
     Renew(String, Instant),
     /// The machine checks whether it is connected, again and again until it is.
     AwaitNetwork(AttemptId),
-    /// A node's request to a host to release its leases, repeated until this time.
-    Revoke(AttemptId, NodeId, Ticket, Instant),
+    /// A request to this node's machine to release its leases, which is repeated until this time.
+    Revoke(AttemptId, NodeId, RevocationNonce, Instant),
+    /// The confirmation of a revocation arrives.
     Revoked(AttemptId),
+    /// The configuration is written to disk.
     Store(StoredCib),
+    /// A fence device carries out this request.
     Fence(AttemptId, Fencing),
     /// A fence device reports what it did earlier.
     FenceReport(AttemptId, ExitCode),
@@ -124,7 +141,7 @@ impl Step {
         }
         has_manager.then(|| {
             Settings::default()
-                .with_base(self.resources.executors[&id].base.clone())
+                .with_stored_config(self.resources.executors[&id].base.clone())
                 .with_unix_at_zero(1_700_000_000)
                 .with_exact_leases(true)
                 .with_watchdog(watchdog)
@@ -135,7 +152,7 @@ impl Step {
 
     /// Queues a job of a node's current process.
     pub(super) fn schedule_job(&mut self, at: Instant, node: NodeId, work: Work) {
-        let of = self.hosts[&node].life;
+        let of = self.hosts[&node].incarnation;
         self.resources.queued += 1;
         let key = (at, self.resources.queued);
         self.resources.jobs.insert(key, Job { of, work });
@@ -153,13 +170,13 @@ impl Step {
             Output::Revoke {
                 attempt,
                 node,
-                ticket,
+                nonce: ticket,
                 until,
             } => {
                 let revoke = Work::Revoke(attempt, node, ticket, clock.global(until));
                 return self.schedule_job(self.now, id, revoke);
             }
-            Output::Ticket(ticket) => {
+            Output::RevocationNonce(ticket) => {
                 executor.kernel.ticket = ticket;
                 return;
             }
@@ -206,6 +223,7 @@ impl Step {
             return;
         };
         let blocked = self.resources.environment.blocked.get(&job.of.node.0);
+        // A blocked call is tried again later, until the test unblocks it.
         if blocked.is_some_and(|call| job.work.call() == Some(*call)) {
             self.resources.queued += 1;
             let key = (self.now + REQUEST_INTERVAL, self.resources.queued);
@@ -227,9 +245,11 @@ impl Step {
         }
     }
 
+    /// Completes a job, and passes its result to the resource manager.
     fn finish(&mut self, Job { of, work }: Job) {
         let id = of.node;
-        if self.hosts[&id].life != of && !matches!(work, Work::Watchdog) {
+        // Jobs die with their process. Only the watchdog is hardware, and goes on.
+        if self.hosts[&id].incarnation != of && !matches!(work, Work::Watchdog) {
             return;
         }
         match work {
@@ -280,6 +300,7 @@ impl Step {
         self.input(id, Input::Resource(Answer::Done { attempt, outcome }));
     }
 
+    /// Reports success once the machine is connected, and otherwise checks again later.
     fn await_network(&mut self, id: NodeId, attempt: AttemptId) {
         if self.resources.environment.disconnected.contains(&id.0) {
             return self.schedule_job(self.now + REQUEST_INTERVAL, id, Work::AwaitNetwork(attempt));
@@ -310,14 +331,14 @@ impl Step {
         self.input(id, Input::Resource(Answer::Stored(mark)));
     }
 
-    /// Makes a kernel release its leases, whatever the state of the node's process. The request and its confirmation may get lost.
-    /// A stranger records both, and answers with the proof whenever it has seen that before.
+    /// Asks the kernel of `node` to release its leases, whatever the state of its daemon. The request and its confirmation may be lost. An
+    /// attacker records both, and replays the confirmation whenever the same nonce is used again.
     fn revoke(
         &mut self,
         by: NodeId,
         attempt: AttemptId,
         node: NodeId,
-        ticket: Ticket,
+        ticket: RevocationNonce,
         until: Instant,
     ) {
         self.resources.requests.insert(ticket);
@@ -336,8 +357,8 @@ impl Step {
         }
     }
 
-    /// Sends a ticket's request to a kernel. Returns true if that answers with the proof.
-    fn ask_kernel(&mut self, node: NodeId, ticket: Ticket) -> bool {
+    /// Sends a revocation request with this nonce to a kernel. Returns true if the kernel obeys and confirms it.
+    fn ask_kernel(&mut self, node: NodeId, ticket: RevocationNonce) -> bool {
         let obeys = self.on_kernel(node, |kernel, now| kernel.on_request(now, ticket));
         if obeys {
             self.resources.proofs.insert(ticket);
@@ -360,17 +381,17 @@ impl Step {
         act: impl FnOnce(&mut Kernel, Instant) -> T,
     ) -> T {
         let host = &self.hosts[&id];
-        let (clock, mut life) = (host.clock, host.life);
+        let (clock, mut incarnation) = (host.clock, host.incarnation);
         if host.is_off() {
             // Everything held was started by the last process.
-            life.number = life.number.saturating_sub(1);
+            incarnation.number = incarnation.number.saturating_sub(1);
         }
         let kernel = &mut self.resources.executor(id).kernel;
         let before = kernel.held().clone();
         let result = act(kernel, clock.local(self.now));
         let held = [&before, kernel.held()];
         self.history
-            .record_holdings(self.now, life, held, |at| clock.global(at));
+            .record_holdings(self.now, incarnation, held, |at| clock.global(at));
         result
     }
 }

@@ -1,4 +1,5 @@
-//! Watchdogs, which reset a machine that isn't fed.
+//! Simulated hardware watchdogs, which reset a machine when its daemon stops feeding them. A daemon only feeds its watchdog while its lease
+//! lasts, so a node that has lost quorum fences itself.
 
 use std::time::Duration;
 
@@ -7,11 +8,11 @@ use ringwright_node::NodeId;
 use super::Step;
 use super::resources::Work;
 
-/// The time between two looks of a daemon at its lease, and of the device at its timer.
+/// The interval at which a daemon checks its lease and feeds the watchdog, and at which the watchdog checks its timeout.
 const TICK: Duration = Duration::from_millis(250);
 
 impl Step {
-    /// A daemon has started, and opens the device.
+    /// Arms a machine's watchdog, as a daemon does by opening the device at its start.
     pub(super) fn arm_watchdog(&mut self, id: NodeId) {
         self.feed_watchdog(id);
         if !std::mem::replace(&mut self.resources.executor(id).watchdog.is_ticking, true) {
@@ -19,6 +20,7 @@ impl Step {
         }
     }
 
+    /// Feeds the watchdog, unless its lease has expired.
     fn feed_watchdog(&mut self, id: NodeId) {
         let now = self.hosts[&id].clock.local(self.now);
         let watchdog = &mut self.resources.executor(id).watchdog;

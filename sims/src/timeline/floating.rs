@@ -1,10 +1,11 @@
-//! Determines the holder of the floating address, as placed by Pacemaker without fencing.
+//! Estimates which machines would hold a floating address during a run, so that timelines can show the consequence of a split.
 //!
-//! This is a minimal model. Each group that considers itself quorate runs the address on one member: the one that already has it,
-//! otherwise the one with the lowest id. A member of a group without quorum stops it (`no-quorum-policy=stop`), and so does a
-//! member that leaves gracefully. It isn't stopped on a frozen or stopped node, and the kernel keeps it when a daemon is killed or
-//! aborts: in measurements, after SIGKILL of corosync on the owner, two hosts keep the address permanently. Ringwright's
-//! addresses are leases, which the kernel lets expire [`LEASE`] after their holder was last in a quorate ring. Until then, a
+//! This is a minimal model of Pacemaker without fencing. Each group that considers itself quorate runs the address on one member: the
+//! member that already has it, otherwise the member with the lowest id. A member of a group without quorum stops the address
+//! (`no-quorum-policy=stop`), and so does a member that leaves gracefully. A paused or send-only node doesn't stop it, and the kernel keeps
+//! it when a daemon is killed or aborts. In measurements, two hosts kept the address permanently after corosync on the owner got SIGKILL.
+//!
+//! ringwright's addresses are leases, which the kernel lets expire [`LEASE`] after their holder was last in a quorate ring. Until then, a
 //! group that has lost the holder doesn't take the address over.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,9 +19,9 @@ const LEASE: Micros = 8_000_000;
 /// A machine that has the address, or had it on a lease that may not have expired.
 #[derive(Clone, Copy, Debug, Default)]
 struct Holder {
-    /// The time of its last renewal.
+    /// The time since which the machine hasn't renewed its lease; `None` while it renews it.
     silent: Option<Micros>,
-    /// It has stopped the address itself, which disconnected nodes can't know.
+    /// True if the machine has stopped the address itself. Nodes that are cut off from it can't know that.
     stopped: bool,
 }
 
@@ -34,13 +35,13 @@ pub(super) fn place(lanes: &mut [Lane]) {
     let mut holders: BTreeMap<u32, Holder> = BTreeMap::new();
     let mut held: BTreeMap<u32, Vec<(Micros, bool)>> = BTreeMap::new();
     while let Some(now) = changes.pop_first() {
-        let stands: Vec<(&Lane, &Span)> = lanes
+        let states: Vec<(&Lane, &Span)> = lanes
             .iter()
             .map(|lane| (lane, span_at(lane, now)))
             .collect();
-        let lease_ends = step(now, &stands, &mut holders);
-        changes.extend(lease_ends.filter(|&end| stands.iter().any(|(_, span)| end < span.to)));
-        for (lane, _) in &stands {
+        let lease_ends = step(now, &states, &mut holders);
+        changes.extend(lease_ends.filter(|&end| states.iter().any(|(_, span)| end < span.to)));
+        for (lane, _) in &states {
             let holder = holders.get(&lane.node);
             let holds = holder.is_some_and(|holder| !holder.stopped);
             let marks = held.entry(lane.node).or_default();
@@ -65,11 +66,12 @@ fn span_at(lane: &Lane, now: Micros) -> &Span {
         .expect("a lane has a span")
 }
 
-/// Returns true if nothing on the machine handles the address.
+/// Returns true if the daemon can't act in this state, so that the address stays as it is.
 fn is_silent(state: &State) -> bool {
-    matches!(state, State::Paused | State::Deaf | State::Dead { .. })
+    matches!(state, State::Paused | State::SendOnly | State::Dead { .. })
 }
 
+/// Returns true if the daemon has shut down or is still starting, so that it has no address.
 fn is_idle(state: &State) -> bool {
     matches!(state, State::Off | State::Loading | State::Waiting)
 }
@@ -77,11 +79,11 @@ fn is_idle(state: &State) -> bool {
 /// Updates the holders as of `now`. Returns the times at which leases expire.
 fn step(
     now: Micros,
-    stands: &[(&Lane, &Span)],
+    states: &[(&Lane, &Span)],
     holders: &mut BTreeMap<u32, Holder>,
 ) -> impl Iterator<Item = Micros> + use<> {
     let mut ends = Vec::new();
-    for (lane, span) in stands {
+    for (lane, span) in states {
         let Some(holder) = holders.get_mut(&lane.node) else {
             continue;
         };
@@ -98,8 +100,8 @@ fn step(
             holders.remove(&lane.node);
         }
     }
-    for group in groups(stands) {
-        give(&group, stands[0].0.implementation, holders);
+    for group in groups(states) {
+        give(&group, states[0].0.implementation, holders);
     }
     ends.into_iter().filter(move |&end| end > now)
 }
@@ -149,23 +151,24 @@ fn mark(lane: &mut Lane, at: Micros, holds: bool) {
 /// A quorate group. It includes paused members while the others still list them.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Group {
+    /// The ids of all members, ascending.
     members: Vec<u32>,
     /// The members that can act, the lowest first.
     acting: Vec<u32>,
 }
 
 /// Returns the quorate groups whose members agree.
-fn groups(stands: &[(&Lane, &Span)]) -> BTreeSet<Group> {
+fn groups(states: &[(&Lane, &Span)]) -> BTreeSet<Group> {
     let acts = |span: &Span| span.quorate && span.settled && !is_silent(&span.state);
     let agrees = |member: u32, with: &Span| {
-        let mut lanes = stands.iter().filter(|(lane, _)| lane.node == member);
+        let mut lanes = states.iter().filter(|(lane, _)| lane.node == member);
         lanes.all(|(_, span)| is_silent(&span.state) || (acts(span) && span.ring == with.ring))
     };
-    let groups = stands
+    let groups = states
         .iter()
         .filter(|(_, span)| acts(span) && span.members.iter().all(|&member| agrees(member, span)));
     let here = |member: &u32| {
-        stands
+        states
             .iter()
             .any(|(lane, span)| lane.node == *member && acts(span))
     };

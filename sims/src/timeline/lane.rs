@@ -1,4 +1,4 @@
-//! Builds one machine's lane from its events.
+//! Builds one machine's [`Lane`] by replaying its records. A new span begins whenever its state, members or quorum change.
 
 use ringwright_node::ring;
 use ringwright_node::{Event, NodeId};
@@ -19,7 +19,7 @@ pub(super) fn build(history: &History, settings: &Settings, node: NodeId, until:
         rings: Vec::new(),
     };
     let records = history.records.iter();
-    let own = records.filter(|record| record.life.node == node);
+    let own = records.filter(|record| record.incarnation.node == node);
     let mut lane = filled(lane, own, until);
     // Without a quorum provider there are no verdicts, and every node may always act.
     if machine.is_some_and(|machine| machine.config().quorum.provider.is_none()) {
@@ -46,7 +46,7 @@ pub(super) fn filled<'a>(
         ring: String::new(),
         floating: false,
     };
-    // The state to which it returns after a pause.
+    // The state to which the node returns after a pause.
     let mut before = State::Off;
     for record in records {
         let at = micros(record.at);
@@ -70,6 +70,7 @@ pub(super) fn filled<'a>(
     lane
 }
 
+/// Updates a span's state according to one record, and appends any new ring to `rings`.
 fn apply(span: &mut Span, kind: &RecordKind, rings: &mut Vec<Ring>, at: Micros) {
     match kind {
         RecordKind::Started(_) => {
@@ -77,9 +78,9 @@ fn apply(span: &mut Span, kind: &RecordKind, rings: &mut Vec<Ring>, at: Micros) 
             forget(span);
         }
         RecordKind::Waits => span.state = State::Waiting,
-        RecordKind::Deaf(_) => span.state = State::Deaf,
+        RecordKind::SendOnly(_) => span.state = State::SendOnly,
         // When it receives again, it continues the search for members that began with the loss of the token.
-        RecordKind::Bound(_) if span.state == State::Deaf => span.state = State::Gather,
+        RecordKind::Bound(_) if span.state == State::SendOnly => span.state = State::Gather,
         RecordKind::Left => end(span, State::Off),
         RecordKind::Crashed => end(
             span,
@@ -98,6 +99,7 @@ fn apply(span: &mut Span, kind: &RecordKind, rings: &mut Vec<Ring>, at: Micros) 
     }
 }
 
+/// Clears the ring, members and quorum, as when a process starts or ends.
 fn forget(span: &mut Span) {
     span.members.clear();
     span.ring.clear();

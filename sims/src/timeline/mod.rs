@@ -1,5 +1,7 @@
-//! A run in a form that can be drawn: one lane per node with the output of its tools, faults, losses, and the holder of the
-//! floating address.
+//! A summary of a run that can be drawn, serialized and compared with expectations.
+//!
+//! A [`Timeline`] is built from a [`History`]. It has one lane per node, which shows the state, members and quorum that
+//! `corosync-quorumtool` would report there over time. It also lists the faults and the lost datagrams. `ringwright-trace` draws it.
 
 mod floating;
 mod lane;
@@ -9,7 +11,7 @@ use ringwright_node::{Instant, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::history::{History, Record};
-use crate::host::{Cause, Losses, SLOT};
+use crate::host::{LossCause, Losses, SLOT};
 use crate::implementation::Implementation;
 use crate::settings::Settings;
 
@@ -31,7 +33,7 @@ pub struct Timeline {
     pub losses: Vec<Loss>,
 }
 
-/// A machine's lane.
+/// The states of one machine over the whole run: one row of the diagram.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lane {
     /// The machine's number.
@@ -40,7 +42,7 @@ pub struct Lane {
     pub name: String,
     /// The implementation that it runs.
     pub implementation: Implementation,
-    /// The spans, without gaps from 0 to the end of the run.
+    /// The periods of unchanged state, without gaps from 0 to the end of the run.
     pub spans: Vec<Span>,
     /// Every ring that it installed.
     pub rings: Vec<Ring>,
@@ -56,11 +58,11 @@ pub struct Span {
     /// The state of the daemon.
     #[serde(flatten)]
     pub state: State,
-    /// The members that its tools show; a frozen node shows its last.
+    /// The members that the node reports. A paused or send-only node keeps reporting its last members.
     pub members: Vec<u32>,
-    /// The verdict that its tools show.
+    /// True if the node reports quorum.
     pub quorate: bool,
-    /// True if that verdict applies to this ring. Until its services are synchronised, no node acts on a new one.
+    /// True if `quorate` refers to the current ring. It is false from a new ring until its services have synchronised.
     pub settled: bool,
     /// The last installed ring, such as `1.c`; empty before the first one.
     pub ring: String,
@@ -72,27 +74,27 @@ pub struct Span {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum State {
-    /// It isn't running.
+    /// The daemon isn't running.
     Off,
-    /// It is loading.
+    /// The daemon has started, and is still loading.
     Loading,
-    /// It is waiting for its address.
+    /// The daemon is waiting for its address.
     Waiting,
-    /// It is looking for members.
+    /// The node is looking for members.
     Gather,
-    /// A commit token is circulating.
+    /// A commit token is circulating to form the new ring.
     Commit,
-    /// Old messages are exchanged.
+    /// The members of the new ring exchange the messages of their old rings.
     Recovery,
-    /// Messages are ordered.
+    /// The ring is working, and orders messages.
     Operational,
-    /// It is paused.
+    /// The daemon's process is paused.
     Paused,
-    /// It receives nothing, not even its own messages.
-    Deaf,
-    /// It exited by itself or was killed; `how` is for example `signal 6`.
+    /// The daemon is send-only: it receives nothing, not even its own messages.
+    SendOnly,
+    /// The daemon exited by itself or was killed.
     Dead {
-        /// The exit status or signal.
+        /// The exit status or signal, such as `signal 6`.
         how: String,
     },
 }
@@ -100,7 +102,7 @@ pub enum State {
 /// A ring that was installed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ring {
-    /// The time.
+    /// The time at which the node installed the ring.
     pub at: Micros,
     /// The ring's id, such as `1.c`.
     pub id: String,
@@ -108,14 +110,14 @@ pub struct Ring {
     pub members: Vec<u32>,
 }
 
-/// An action applied to the cluster.
+/// A script command that was applied to the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    /// The time.
+    /// The time at which it was applied.
     pub at: Micros,
-    /// The verb, as in a script.
-    pub verb: String,
-    /// The action had no effect: it started a daemon that was running, or killed one that wasn't.
+    /// The command, as in a script.
+    pub command: String,
+    /// True if the command had no effect, for example because it started a daemon that was running, or killed one that wasn't.
     #[serde(skip_serializing_if = "std::ops::Not::not", default)]
     pub no_effect: bool,
 }
@@ -130,7 +132,7 @@ pub struct Loss {
     /// The intended receiver; 0 for an address that doesn't belong to any machine.
     pub receiver: u32,
     /// The reason.
-    pub cause: Cause,
+    pub cause: LossCause,
     /// The number of datagrams.
     pub count: u32,
 }
@@ -151,7 +153,7 @@ impl Timeline {
         floating::place(&mut lanes);
         let faults = history.applied.iter().map(|applied| Fault {
             at: micros(applied.at),
-            verb: applied.verb.to_string(),
+            command: applied.command.to_string(),
             no_effect: applied.no_effect,
         });
         Self {
@@ -189,7 +191,7 @@ impl Timeline {
         }
     }
 
-    /// Returns the output of a node's tools at a time; `None` if there is no such machine.
+    /// Returns what a node reports at a time; `None` if there is no such machine.
     #[must_use]
     pub fn view(&self, node: u32, at: Micros) -> Option<View> {
         let lane = self.lanes.iter().find(|lane| lane.node == node)?;
@@ -200,7 +202,7 @@ impl Timeline {
             .map(View::from_span)
     }
 
-    /// Returns the output of all nodes' tools at a time.
+    /// Returns what all nodes report at a time.
     #[must_use]
     pub fn outcome_at(&self, at: Micros) -> Outcome {
         let nodes = self.lanes.iter().map(|lane| lane.node);
@@ -222,7 +224,7 @@ impl Timeline {
             .collect()
     }
 
-    /// Returns the output of all nodes' tools at the end.
+    /// Returns what all nodes report at the end.
     #[must_use]
     pub fn outcome(&self) -> Outcome {
         self.outcome_at(self.until)
@@ -241,12 +243,13 @@ impl Timeline {
 
 fn losses_of(losses: &Losses) -> Vec<Loss> {
     let slot_micros = u64::try_from(SLOT.as_micros()).unwrap_or(u64::MAX);
-    let loss = |(&(slot, from, to, cause), &count): (&(u32, NodeId, NodeId, Cause), &u32)| Loss {
-        from: u64::from(slot) * slot_micros,
-        sender: from.0,
-        receiver: to.0,
-        cause,
-        count,
-    };
+    let loss =
+        |(&(slot, from, to, cause), &count): (&(u32, NodeId, NodeId, LossCause), &u32)| Loss {
+            from: u64::from(slot) * slot_micros,
+            sender: from.0,
+            receiver: to.0,
+            cause,
+            count,
+        };
     losses.counts.iter().map(loss).collect()
 }

@@ -1,4 +1,7 @@
-//! The output of the tools on one or all nodes, in a short notation: `1:dead 2:{2,3}- 3:{2,3}Q`.
+//! What the nodes report about membership and quorum, in a short notation.
+//!
+//! `1:dead 2:{2,3}- 3:{2,3}Q` means that node 1 is dead, node 2 sees nodes 2 and 3 without quorum, and node 3 sees them with quorum.
+//! Scenarios write their expectations in this notation, and sweeps count outcomes by it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,39 +11,28 @@ use serde::{Deserialize, Serialize};
 
 use super::{Span, State};
 
-/// The output of the tools on one node.
+/// What one node reports about membership and quorum.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum View {
-    /// Nothing: no daemon was started, or it left gracefully. `off`
+    /// No daemon was started, or it left gracefully. Written `off`.
     Off,
-    /// Nothing: the daemon exited by itself or was killed. `dead`
+    /// The daemon exited by itself or was killed. Written `dead`.
     Dead,
-    /// The daemon is waiting for its address. `waits`
+    /// The daemon is waiting for its address. Written `waits`.
     Waits,
     /// Members and quorum verdict: `{1,2}Q`, or `{1,2}-` without quorum; `{}-` before the first ring.
     Members(Vec<u32>, bool),
 }
 
-/// The output of the tools on all nodes. `1:{1}- 2,3:{2,3}Q` means `1:{1}- 2:{2,3}Q 3:{2,3}Q`.
+/// What all nodes report, by node id. `1:{1}- 2,3:{2,3}Q` is short for `1:{1}- 2:{2,3}Q 3:{2,3}Q`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct Outcome(pub BTreeMap<u32, View>);
 
 /// The word is not a valid view of a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("`{0}` isn't a view such as 1:{{1,2}}Q, 2,3:{{2,3}}-, 1:dead, 1:off or 1:waits")]
 pub struct ViewError(pub String);
-
-impl fmt::Display for ViewError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "`{}` isn't a view such as 1:{{1,2}}Q, 2,3:{{2,3}}-, 1:dead, 1:off or 1:waits",
-            self.0
-        )
-    }
-}
-
-impl std::error::Error for ViewError {}
 
 impl View {
     pub(super) fn from_span(span: &Span) -> Self {
@@ -112,8 +104,8 @@ impl Outcome {
         wanted.all(|(node, view)| self.0.get(node) == Some(view))
     }
 
-    /// Returns the groups of nodes that show the same members, without dead and waiting nodes and without verdicts: `{1}{2,3}`. A
-    /// node is in brackets, `(1:{1,2,3})`, if it shows a member that shows another group.
+    /// Returns the groups of nodes that report the same members, such as `{1}{2,3}`, without dead and waiting nodes and without quorum. A
+    /// node is listed in parentheses, `(1:{1,2,3})`, if one of its members reports a different group.
     #[must_use]
     pub fn groups(&self) -> String {
         let shown = |node: &u32| match self.0.get(node) {
@@ -140,7 +132,7 @@ impl Outcome {
         groups.concat()
     }
 
-    /// Describes it by node ids: `1 alone (no quorum), 2 and 3 together (quorate)`.
+    /// Describes the outcome in words, with node ids: `1 alone (no quorum), 2 and 3 together (quorate)`.
     #[must_use]
     pub fn words(&self) -> String {
         self.words_with(list)

@@ -1,4 +1,5 @@
-//! The lifecycle of a daemon under turmoil.
+//! The lifecycle of a simulated daemon on the `Turmoil` engine: start, search for its address, pause, reload, graceful leave and crash. It
+//! mirrors the module `step::daemon`, but starts and crashes a turmoil host.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, PoisonError};
@@ -9,10 +10,10 @@ use ringwright_node::{Instant, NodeId};
 use tokio::sync::mpsc;
 
 use super::report::Reporter;
-use super::software::{Life, Order};
+use super::software::{Request, StartParameters};
 use super::{Daemon, TICK, Turmoil, host_name};
 use crate::history::RecordKind;
-use crate::host::{Bound, Exit, Seal, Socket};
+use crate::host::{Bound, Encryption, Exit, Socket};
 use crate::implementation::{Implementation, InterfacePoll, PollOutcome};
 use crate::script::Store;
 use crate::settings;
@@ -25,7 +26,10 @@ const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 /// Returns a daemon's sockets as the network sees them. knet checks its keys itself.
 fn sockets(boot: &Boot, bound: Bound) -> impl Iterator<Item = Socket> {
     boot.sockets.iter().map(move |socket| Socket {
-        seal: boot.knet.as_ref().map_or(socket.seal, |_| Seal::Plain),
+        encryption: boot
+            .knet
+            .as_ref()
+            .map_or(socket.encryption, |_| Encryption::Plain),
         bound,
         ..socket.clone()
     })
@@ -55,12 +59,12 @@ impl Turmoil {
     fn find_address(&mut self, node: NodeId) {
         match self.try_start(node) {
             Start::Runs(boot) => self.launch(node, *boot),
-            Start::Deaf(boot) => {
+            Start::RunsOnLoopback(boot) => {
                 self.network
                     .set_sockets(node, sockets(&boot, Bound::Loopback));
                 self.host(node).interface_poll = Some(self.new_interface_poll(&boot, false));
-                self.host(node).daemon = Daemon::Deaf(boot);
-                self.record(node, RecordKind::Deaf(LOCALHOST));
+                self.host(node).daemon = Daemon::SendOnly(boot);
+                self.record(node, RecordKind::SendOnly(LOCALHOST));
             }
             Start::Waits => {
                 if !matches!(self.host(node).daemon, Daemon::Waits) {
@@ -82,6 +86,7 @@ impl Turmoil {
         )
     }
 
+    /// Hands the startup parameters to the node's turmoil host, and restarts that host so that it runs the production loop.
     fn launch(&mut self, node: NodeId, mut boot: Boot) {
         let is_ours = boot.implementation == Implementation::Ringwright;
         if is_ours && self.settings.managers.contains(&node) {
@@ -100,25 +105,25 @@ impl Turmoil {
         let application = self.application.as_ref().map(Arc::clone);
         let host = self.host(node);
         let addresses = host.addresses.iter();
-        let life = Life {
+        let incarnation = StartParameters {
             boot,
             system: host.system.clone(),
             addresses: addresses.map(|(ip, it)| (*ip, it.subscribe())).collect(),
             seed,
             orders,
             reporter: Reporter {
-                life: host.life,
+                incarnation: host.incarnation,
                 channel,
             },
             application,
         };
-        *host.slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(life);
+        *host.slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(incarnation);
         (host.daemon, host.interface_poll) = (Daemon::Runs(give), interface_poll);
         host.update_pause();
         self.sim.bounce(host_name(node));
     }
 
-    /// Ends a daemon, if it is running. A crash may be a power failure, which costs the writes in progress.
+    /// Ends a daemon, if it is running. A crash is treated like a power failure, so writes in progress are lost.
     pub(super) fn end(&mut self, node: NodeId, how: RecordKind) {
         if self.host(node).is_off() {
             return;
@@ -137,7 +142,7 @@ impl Turmoil {
         host.kernel.forget_process();
         (host.daemon, host.paused) = (Daemon::Off, false);
         (host.status, host.interface_poll) = (None, None);
-        host.life.number += 1;
+        host.incarnation.number += 1;
         if std::mem::take(&mut host.restarts) {
             self.start(node, Store::Kept);
         }
@@ -149,9 +154,9 @@ impl Turmoil {
             return;
         }
         if host.is_awake() {
-            self.order(node, Order::Leave);
+            self.order(node, Request::Leave);
         } else {
-            // The node has no socket to announce its leave.
+            // The daemon hasn't got a working socket, so it exits without announcing that it leaves.
             self.end(node, RecordKind::Left);
         }
     }
@@ -203,7 +208,7 @@ impl Turmoil {
                 };
                 let changed = sockets(&boot, Bound::Closed).map(keep_binding);
                 self.network.set_sockets(node, changed);
-                self.order(node, Order::Reconfigure(boot));
+                self.order(node, Request::Reconfigure(boot));
             }
             Start::Waits if is_ours => self.leave(node),
             _ => {}
@@ -222,7 +227,8 @@ impl Turmoil {
         }
     }
 
-    /// Lets a daemon that has loaded look for its address, and one of corosync 2 check its interface.
+    /// Handles the deadlines outside the production code: a daemon that has finished loading looks for its address, and corosync 2.x checks
+    /// its interface.
     pub(super) fn handle_deadlines(&mut self, node: NodeId) {
         let (now, host) = (self.now(), &self.hosts[&node]);
         if host.paused {
@@ -247,6 +253,7 @@ impl Turmoil {
         }
     }
 
+    /// Runs the interface poll of a corosync 2.x daemon, and applies its outcome.
     fn poll(&mut self, node: NodeId) {
         let (now, interface) = (self.now(), self.network.interface(node));
         let address = self.network.socket(node).map_or(LOCALHOST, |it| it.address);
@@ -259,10 +266,12 @@ impl Turmoil {
         host.update_pause();
         let (bound, record) = match outcome {
             None | Some(PollOutcome::Unchanged) => return,
-            Some(PollOutcome::GoesDeaf) => (Bound::Loopback, RecordKind::Deaf(LOCALHOST)),
-            Some(PollOutcome::Rebinds) => (Bound::Address, RecordKind::Deaf(address)),
+            Some(PollOutcome::BecomesSendOnly) => {
+                (Bound::Loopback, RecordKind::SendOnly(LOCALHOST))
+            }
+            Some(PollOutcome::Rebinds) => (Bound::Address, RecordKind::SendOnly(address)),
             Some(PollOutcome::Receives) => match &host.daemon {
-                Daemon::Deaf(boot) => {
+                Daemon::SendOnly(boot) => {
                     let boot = Boot::clone(boot);
                     return self.launch(node, boot);
                 }

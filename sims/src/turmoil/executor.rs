@@ -1,9 +1,10 @@
-//! Carries out the actions of a resource manager on the machine's modelled kernel.
+//! The [`Executor`] that the production resource manager uses on the `Turmoil` engine. Instead of running agents, it sends each action to
+//! the engine, which applies it to the machine's simulated [`Kernel`].
 
 use std::time::Duration;
 
 use ringwright::Executor;
-use ringwright_node::manager::Ticket;
+use ringwright_node::manager::RevocationNonce;
 use ringwright_node::resource::{Action, Lease, Outcome, Renewal};
 use ringwright_node::{Instant, NodeId};
 use tokio::sync::oneshot;
@@ -17,13 +18,14 @@ const AGENT_TIME: Duration = Duration::from_millis(10);
 /// Interval between requests to a host that doesn't answer.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(50);
 
+/// An executor that acts on the simulated kernel through this reporter.
 pub(super) struct KernelExecutor(pub(super) Reporter);
 
 fn now() -> Instant {
     Instant::ZERO + ::turmoil::sim_elapsed().expect("called within a simulation")
 }
 
-/// Converts a time of this host's runtime to that of the world.
+/// Converts a time of this host's tokio runtime to the engine's time.
 fn in_world(at: time::Instant) -> Instant {
     let (here, there) = (
         time::Instant::now(),
@@ -33,6 +35,7 @@ fn in_world(at: time::Instant) -> Instant {
 }
 
 impl KernelExecutor {
+    /// Has the engine run `call` on the machine's kernel after the current tick, and waits for the result.
     async fn call<T: Send + 'static>(
         &self,
         call: impl FnOnce(&mut Kernel, Instant) -> T + Send + 'static,
@@ -64,11 +67,11 @@ impl Executor for KernelExecutor {
             .await
     }
 
-    async fn set_ticket(&self, ticket: Option<Ticket>) {
+    async fn set_revocation_nonce(&self, ticket: Option<RevocationNonce>) {
         self.call(move |kernel, _| kernel.ticket = ticket).await;
     }
 
-    async fn revoke(&self, node: NodeId, ticket: Ticket) -> bool {
+    async fn revoke(&self, node: NodeId, ticket: RevocationNonce) -> bool {
         loop {
             let (reply, answer) = oneshot::channel();
             self.0.send(HostReport::Revoke(node, ticket, reply));

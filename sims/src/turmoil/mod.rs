@@ -1,8 +1,8 @@
-//! The production code of `ringwright` on turmoil's simulated hosts and clock: the loop, UDP, encrypted knet, the files, the resource
-//! manager, leaders and replicas.
+//! The second simulation engine, [`Turmoil`], which runs the production code of `ringwright` on turmoil's simulated hosts and clock. That
+//! includes the async event loop, UDP, encrypted knet, the state files, the resource manager, leaders and replicas.
 //!
-//! [`Turmoil`] is a [`World`] like [`Step`](crate::Step), for scripts, scenarios and random schedules. It is slower, and coarser: a tick is a
-//! millisecond, and a datagram takes at least one tick.
+//! It is a [`World`] like [`Step`](crate::Step), and runs the same scripts, scenarios and random schedules. It covers more code, but is
+//! slower and coarser: time advances in ticks of a millisecond, and a datagram takes at least one tick.
 
 mod daemon;
 mod executor;
@@ -25,17 +25,18 @@ use ringwright_turmoil::internal::System;
 use tokio::sync::{mpsc as orders, watch};
 
 use crate::Rng;
-use crate::history::{AppliedVerb, History, Incarnation, MessageId, RecordKind, Sent, payload};
+use crate::history::{AppliedCommand, History, Incarnation, MessageId, RecordKind, Sent, payload};
 use crate::host::{Flights, Kernel, Losses, Network};
 use crate::implementation::{Implementation, InterfacePoll};
-use crate::script::{Script, Verb, group_name, phase_entered};
+use crate::script::{Script, ScriptCommand, group_name, phase_entered};
 use crate::settings::Settings;
 use crate::setup::Machine;
 use crate::start::Boot;
 use crate::world::{Status, Unsupported, World};
 use report::HostReport;
-use software::{Application, Order, Slot};
+use software::{Application, Request, Slot};
 
+/// The virtual time by which each step advances.
 const TICK: Duration = Duration::from_millis(1);
 
 /// The maximum virtual time, longer than any test.
@@ -46,58 +47,72 @@ fn host_name(node: NodeId) -> String {
     format!("n{node}")
 }
 
+/// The state of a machine's daemon.
 enum Daemon {
+    /// The daemon isn't running.
     Off,
-    /// It looks for its address at this time.
+    /// The daemon is loading, and looks for its address at this time.
     Loads(Instant),
-    /// It waits for its address.
+    /// The daemon is waiting for its address.
     Waits,
-    /// corosync 2 has started without its interface.
-    Deaf(Box<Boot>),
-    Runs(orders::UnboundedSender<Order>),
+    /// corosync 2.x was started without its interface. It is bound to 127.0.0.1, and receives nothing.
+    SendOnly(Box<Boot>),
+    /// The daemon is running, and takes requests through this channel.
+    Runs(orders::UnboundedSender<Request>),
 }
 
-struct Host {
-    life: Incarnation,
+/// One simulated machine, as the engine sees it from outside turmoil.
+struct TurmoilHost {
+    /// The node's id and the number of its current run, or of its next run while it is off.
+    incarnation: Incarnation,
+    /// The state of its daemon.
     daemon: Daemon,
+    /// True while the daemon's process is paused.
     paused: bool,
-    /// The daemon starts again once it has ended.
+    /// True if the daemon starts again as soon as it has ended.
     restarts: bool,
-    /// The daemon crashes during its next sync; true if that still becomes durable.
+    /// If set, the daemon crashes during its next disk sync; true if that sync still becomes durable.
     crash_at_store: Option<bool>,
     /// The time to store a ring sequence, which takes two syncs.
     sync_time: Duration,
+    /// The interface poll, if the daemon models corosync 2.x.
     interface_poll: Option<InterfacePoll>,
-    /// The machine, unless it is a default one.
+    /// The machine's files and addresses; `None` for a default machine.
     machine: Option<Machine>,
+    /// The simulated sockets, disk and clock that the production code uses.
     system: System,
+    /// The resources that really run on the machine.
     kernel: Kernel,
     /// Reports for each address of its interface whether it is usable.
     addresses: VecMap<IpAddr, watch::Sender<bool>>,
+    /// The status that the running node last reported.
     status: Option<Status>,
+    /// Hands the parameters of the next start to the host's task in turmoil.
     slot: Slot,
 }
 
-impl Host {
+impl TurmoilHost {
     fn is_off(&self) -> bool {
         matches!(self.daemon, Daemon::Off)
     }
 
-    fn is_deaf(&self) -> bool {
+    fn is_send_only(&self) -> bool {
         self.interface_poll
             .as_ref()
-            .is_some_and(InterfacePoll::is_deaf)
+            .is_some_and(InterfacePoll::is_send_only)
     }
 
     fn is_awake(&self) -> bool {
-        matches!(self.daemon, Daemon::Runs(_)) && !self.paused && !self.is_deaf()
+        matches!(self.daemon, Daemon::Runs(_)) && !self.paused && !self.is_send_only()
     }
 
+    /// Stops or resumes the host's tasks. A send-only daemon is modelled as a paused one.
     fn update_pause(&self) {
-        self.system.set_paused(self.paused || self.is_deaf());
+        self.system.set_paused(self.paused || self.is_send_only());
     }
 
-    /// A sync during which the daemon is to crash outlasts a tick.
+    /// Applies `sync_time` to the disk. If the daemon is to crash during a sync, the sync is made longer than a tick, so that the engine
+    /// sees it in progress.
     fn update_disk(&self) {
         let least = self.crash_at_store.map_or(Duration::ZERO, |_| TICK * 2);
         let disk = &self.system.disk;
@@ -110,23 +125,33 @@ impl Host {
     }
 }
 
-/// A cluster of production loops. The host of node 1 is called `n1` in turmoil's own network.
+/// A simulated cluster that runs the production event loop on each node. The host of node 1 is called `n1` in turmoil's own network.
 pub struct Turmoil {
+    /// The settings from which the cluster was created.
     settings: Settings,
+    /// The turmoil simulation, which runs the tasks of all hosts.
     sim: Sim<'static>,
-    hosts: VecMap<NodeId, Host>,
+    /// The machines, by id.
+    hosts: VecMap<NodeId, TurmoilHost>,
+    /// The network that carries the daemons' datagrams. It is the same model as on the `Step` engine.
     network: Network,
+    /// The packets that are on their way.
     flights: Flights,
-    /// The directions in which turmoil's own network is cut.
+    /// The directions in which turmoil's own network, which carries the application's traffic, is cut.
     cuts: BTreeSet<(NodeId, NodeId)>,
+    /// Receives what the hosts report during a tick.
     reports: mpsc::Receiver<(Incarnation, HostReport)>,
+    /// The sending end of `reports`, of which each process gets a clone.
     report_sender: mpsc::Sender<(Incarnation, HostReport)>,
-    /// Verbs to apply when a node enters a phase.
-    triggers: Vec<(NodeId, PhaseName, Verb)>,
+    /// Commands to apply when a node enters a phase.
+    triggers: Vec<(NodeId, PhaseName, ScriptCommand)>,
     /// The groups that the script has used.
     groups: BTreeSet<GroupName>,
+    /// Everything that has happened so far.
     history: History,
+    /// The generator for all random choices outside the network.
     rng: Rng,
+    /// The application that runs next to every node, if any.
     application: Option<Application>,
 }
 
@@ -152,8 +177,8 @@ impl World for Turmoil {
             let system = System::new(None, settings.clock_error, rng.bits());
             let addresses = network.interface(node).configured_addresses().iter();
             let setup = settings.setup.as_ref();
-            let host = Host {
-                life: Incarnation { node, number: 0 },
+            let host = TurmoilHost {
+                incarnation: Incarnation { node, number: 0 },
                 daemon: Daemon::Off,
                 paused: false,
                 restarts: false,
@@ -194,71 +219,83 @@ impl World for Turmoil {
         Instant::ZERO + self.sim.elapsed()
     }
 
-    fn apply(&mut self, verb: &Verb) {
+    fn apply(&mut self, command: &ScriptCommand) {
         let host = |node| self.hosts.get(&node);
         let runs = |node| host(node).is_some_and(|host| !host.is_off());
-        let applied = AppliedVerb {
+        let applied = AppliedCommand {
             at: self.now(),
-            verb: verb.clone(),
-            no_effect: verb.has_no_effect(runs, |node| host(node).is_some_and(|it| it.paused)),
+            command: command.clone(),
+            no_effect: command.has_no_effect(runs, |node| host(node).is_some_and(|it| it.paused)),
         };
         self.history.applied.push(applied);
-        self.network.apply(verb);
+        self.network.apply(command);
         self.cut_applications();
-        match verb {
-            Verb::Start { node, store } => self.start(*node, *store),
-            Verb::Crash(node) => self.end(*node, RecordKind::Crashed),
-            Verb::CrashAtStore { node, durable } => self.crash_at_store(*node, Some(*durable)),
-            Verb::When { node, phase, then } => {
+        match command {
+            ScriptCommand::Start { node, store } => self.start(*node, *store),
+            ScriptCommand::Crash(node) => self.end(*node, RecordKind::Crashed),
+            ScriptCommand::CrashAtStore { node, durable } => {
+                self.crash_at_store(*node, Some(*durable));
+            }
+            ScriptCommand::When { node, phase, then } => {
                 self.triggers.push((*node, *phase, (**then).clone()));
             }
-            Verb::Leave(node) => self.leave(*node),
-            Verb::Restart(node) => self.restart(*node),
-            Verb::Pause(node) => self.set_paused(*node, true),
-            Verb::Stall(node) => self.stall(*node),
-            Verb::Resume(node) => self.set_paused(*node, false),
-            Verb::Disk { node, sync_time } => {
+            ScriptCommand::Leave(node) => self.leave(*node),
+            ScriptCommand::Restart(node) => self.restart(*node),
+            ScriptCommand::Pause(node) => self.set_paused(*node, true),
+            ScriptCommand::Stall(node) => self.stall(*node),
+            ScriptCommand::Resume(node) => self.set_paused(*node, false),
+            ScriptCommand::Disk { node, sync_time } => {
                 let host = self.host(*node);
                 host.sync_time = *sync_time;
                 host.update_disk();
             }
-            Verb::Reload(node) => self.order(*node, Order::Reload),
-            Verb::Inject { to, bytes } => self.inject(*to, bytes),
-            Verb::Join { node, pid, group } => {
+            ScriptCommand::Reload(node) => self.order(*node, Request::Reload),
+            ScriptCommand::Inject { to, bytes } => self.inject(*to, bytes),
+            ScriptCommand::Join { node, pid, group } => {
                 self.groups.insert(group_name(group));
-                self.order(*node, Order::Join(*pid, group_name(group)));
+                self.order(*node, Request::Join(*pid, group_name(group)));
             }
-            Verb::Quit { node, pid, group } => {
-                self.order(*node, Order::Quit(*pid, group_name(group)));
+            ScriptCommand::Quit { node, pid, group } => {
+                self.order(*node, Request::Quit(*pid, group_name(group)));
             }
-            Verb::Send {
+            ScriptCommand::Send {
                 node,
                 pid,
                 group,
                 len,
             } => self.send(*node, *pid, group, *len),
-            Verb::Down(node) | Verb::Flush(node) | Verb::Up(node) => self.on_interface(*node),
-            Verb::Install { node, .. } | Verb::Key { node, .. } | Verb::File { node, .. } => {
+            ScriptCommand::Down(node) | ScriptCommand::Flush(node) | ScriptCommand::Up(node) => {
+                self.on_interface(*node);
+            }
+            ScriptCommand::Install { node, .. }
+            | ScriptCommand::Key { node, .. }
+            | ScriptCommand::File { node, .. } => {
                 let host = self.hosts.get_mut(node);
                 if let Some(machine) = host.and_then(|host| host.machine.as_mut()) {
-                    machine.change(verb, self.settings.setup.as_ref());
+                    machine.change(command, self.settings.setup.as_ref());
                 }
             }
-            Verb::Heal => {
+            ScriptCommand::Heal => {
                 self.triggers.clear();
                 for node in self.settings.ids() {
                     self.crash_at_store(node, None);
                 }
             }
-            Verb::Link { .. } | Verb::DropNext { .. } | Verb::Twin { .. } | Verb::Forget(_) => {}
+            ScriptCommand::Link { .. }
+            | ScriptCommand::DropNext { .. }
+            | ScriptCommand::Twin { .. }
+            | ScriptCommand::Forget(_) => {}
         }
     }
 
     fn configure(&mut self, node: NodeId, cib: &str) {
-        self.order(node, Order::Configure(cib.to_owned()));
+        self.order(node, Request::Configure(cib.to_owned()));
     }
 
+    /// Advances by one tick.
+    ///
     /// # Panics
+    ///
     /// Panics if a task of a node or of the application does.
     fn step(&mut self, limit: Instant) -> bool {
         let began = self.now();
@@ -276,14 +313,14 @@ impl World for Turmoil {
             self.send_outgoing(node, began);
         }
         let mut triggered = Vec::new();
-        while let Ok((life, report)) = self.reports.try_recv() {
+        while let Ok((incarnation, report)) = self.reports.try_recv() {
             // A process's tasks may report more in the tick in which it ends. By then, the host may have started its next process.
-            if life == self.hosts[&life.node].life {
-                self.on_report(life.node, report, &mut triggered);
+            if incarnation == self.hosts[&incarnation.node].incarnation {
+                self.on_report(incarnation.node, report, &mut triggered);
             }
         }
-        for verb in triggered {
-            self.apply(&verb);
+        for command in triggered {
+            self.apply(&command);
         }
         for node in nodes {
             let host = &self.hosts[&node];
@@ -353,15 +390,15 @@ impl Turmoil {
         holders.map(|(node, _)| node.0).collect()
     }
 
-    fn host(&mut self, node: NodeId) -> &mut Host {
+    fn host(&mut self, node: NodeId) -> &mut TurmoilHost {
         self.hosts
             .get_mut(&node)
             .unwrap_or_else(|| panic!("{node:?} is not a node of this world"))
     }
 
     fn record(&mut self, node: NodeId, kind: RecordKind) {
-        let (at, life) = (self.now(), self.host(node).life);
-        self.history.record(at, life, kind);
+        let (at, incarnation) = (self.now(), self.host(node).incarnation);
+        self.history.record(at, incarnation, kind);
     }
 
     /// Arms or disarms a crash during the next sync.
@@ -373,30 +410,31 @@ impl Turmoil {
         }
     }
 
-    /// Gives an order to a daemon that is awake; clients don't retry.
-    fn order(&mut self, node: NodeId, order: Order) {
+    /// Sends a request to a daemon, unless it is off or paused. Simulated clients don't retry.
+    fn order(&mut self, node: NodeId, order: Request) {
         let host = self.host(node);
         if let (Daemon::Runs(orders), true) = (&host.daemon, host.is_awake()) {
-            // A node that is ending ignores orders.
+            // Sending fails if the node is just shutting down, which is harmless.
             let _ = orders.send(order);
         }
     }
 
     fn send(&mut self, node: NodeId, pid: u32, group: &str, len: usize) {
-        let (life, group) = (self.host(node).life, group_name(group));
+        let (incarnation, group) = (self.host(node).incarnation, group_name(group));
         let number = u32::try_from(self.history.sent.len()).expect("few messages");
         let message = MessageId(number);
         self.history.sent.push(Sent {
-            life,
+            incarnation,
             pid,
             group: group.clone(),
             len,
         });
         let payload = payload(message, len);
-        self.order(node, Order::Send(pid, group, message, payload));
+        self.order(node, Request::Send(pid, group, message, payload));
     }
 
-    fn on_report(&mut self, node: NodeId, report: HostReport, triggered: &mut Vec<Verb>) {
+    /// Handles a report from a host. `when` commands that it triggers are added to `triggered`, and applied after the tick.
+    fn on_report(&mut self, node: NodeId, report: HostReport, triggered: &mut Vec<ScriptCommand>) {
         if !matches!(self.host(node).daemon, Daemon::Runs(_)) {
             return;
         }
@@ -420,7 +458,7 @@ impl Turmoil {
                 let arrival =
                     arrival.filter(|_| self.on_kernel(of, |it, now| it.on_request(now, ticket)));
                 if let Some(at) = arrival.and_then(|at| self.network.arrival_time(at, of, node)) {
-                    // The request may have been given up.
+                    // The requester may have stopped waiting for the answer.
                     let _ = reply.send(at);
                 }
             }
@@ -433,12 +471,12 @@ impl Turmoil {
         self.groups.contains(group)
     }
 
-    fn on_event(&mut self, node: NodeId, event: Event, triggered: &mut Vec<Verb>) {
+    fn on_event(&mut self, node: NodeId, event: Event, triggered: &mut Vec<ScriptCommand>) {
         let (now, phase) = (self.now(), phase_entered(&event));
         let due = self
             .triggers
             .extract_if(.., |(of, at, _)| (*of, Some(*at)) == (node, phase));
-        triggered.extend(due.map(|(_, _, verb)| verb));
+        triggered.extend(due.map(|(_, _, command)| command));
         if event == Event::Ring(ring::Event::Gather(GatherReason::TokenLost))
             && let Some(interface_poll) = &mut self.host(node).interface_poll
         {
@@ -456,11 +494,11 @@ impl Turmoil {
         let (now, host) = (self.now(), self.hosts.get_mut(&node).expect("a node"));
         let before = host.kernel.held().clone();
         let result = act(&mut host.kernel, now);
-        let mut life = host.life;
+        let mut incarnation = host.incarnation;
         // Everything held was started by the last process.
-        life.number = life.number.saturating_sub(host.is_off().into());
+        incarnation.number = incarnation.number.saturating_sub(host.is_off().into());
         self.history
-            .record_holdings(now, life, [&before, host.kernel.held()], |at| at);
+            .record_holdings(now, incarnation, [&before, host.kernel.held()], |at| at);
         result
     }
 }

@@ -1,9 +1,10 @@
-//! Reports from a simulated host to the world.
+//! The messages from the tasks inside a turmoil host to the engine outside it. The engine reads them after each tick, and records them in
+//! the history or acts on them.
 
 use std::sync::mpsc;
 
 use ringwright::NodeEvent;
-use ringwright_node::manager::Ticket;
+use ringwright_node::manager::RevocationNonce;
 use ringwright_node::{Instant, NodeId};
 use tokio::sync::oneshot;
 
@@ -11,31 +12,39 @@ use crate::history::{Incarnation, MessageId};
 use crate::host::{Exit, Kernel};
 use crate::world::Status;
 
-/// A system call, with the true time.
+/// A function that the engine runs on the machine's kernel, with the true time.
 pub(super) type Call = Box<dyn FnOnce(&mut Kernel, Instant) + Send>;
 
+/// A message from a host to the engine.
 pub(super) enum HostReport {
+    /// The node has emitted an event.
     Event(Box<NodeEvent>),
+    /// A client process has sent this message.
     Sent(MessageId),
+    /// The node's status has changed.
     Status(Box<Status>),
+    /// The daemon has exited by itself.
     Ended(Exit),
+    /// The node has left gracefully.
     Left,
+    /// The resource manager wants to act on the machine's kernel.
     Call(Call),
-    /// A request to another host to release its leases. The answer is the time at which its proof arrives.
-    Revoke(NodeId, Ticket, oneshot::Sender<Instant>),
+    /// A request to another host to release its leases. The answer is the time at which the confirmation arrives.
+    Revoke(NodeId, RevocationNonce, oneshot::Sender<Instant>),
 }
 
+/// The sending end of the reports of one process.
 #[derive(Clone)]
 pub(super) struct Reporter {
     /// The process that reports.
-    pub(super) life: Incarnation,
-    /// Leads to the world, which reads it after each tick.
+    pub(super) incarnation: Incarnation,
+    /// The channel to the engine, which reads it after each tick.
     pub(super) channel: mpsc::Sender<(Incarnation, HostReport)>,
 }
 
 impl Reporter {
     pub(super) fn send(&self, report: HostReport) {
         // The receiver may already be dropped at the end of a test.
-        let _ = self.channel.send((self.life, report));
+        let _ = self.channel.send((self.incarnation, report));
     }
 }

@@ -1,4 +1,5 @@
-//! The software of a simulated host: the production loop, and a client that carries out orders and reports events.
+//! The code that runs inside each turmoil host: the production event loop, a client that carries out the script's requests, and a task that
+//! reports the node's events to the engine.
 
 use std::net::IpAddr;
 use std::pin::Pin;
@@ -17,7 +18,7 @@ use tokio::sync::{mpsc, watch};
 use super::executor::KernelExecutor;
 use super::report::{HostReport, Reporter};
 use crate::history::MessageId;
-use crate::host::{Exit, Seal};
+use crate::host::{Encryption, Exit};
 use crate::implementation::Implementation;
 use crate::start::Boot;
 use crate::world::Status;
@@ -29,50 +30,64 @@ const STATE_DIRECTORY: &str = "/var/lib/corosync";
 pub(super) type Application =
     Arc<dyn Fn(NodeId, Node) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
-pub(super) enum Order {
+/// A request from the engine to the client on a host.
+pub(super) enum Request {
+    /// The process with this id joins the group.
     Join(u32, GroupName),
+    /// The process with this id leaves the group.
     Quit(u32, GroupName),
+    /// The process with this id sends a message with this payload to the group.
     Send(u32, GroupName, MessageId, Bytes),
-    /// All members reload their files.
+    /// The node asks all members to reload their files.
     Reload,
-    /// This node has reloaded its file.
+    /// The node applies the configuration that it has reloaded.
     Reconfigure(Box<Boot>),
-    /// The resource manager gets this configuration.
+    /// The resource manager replaces its configuration with this XML.
     Configure(String),
+    /// The node leaves gracefully.
     Leave,
 }
 
-/// The slot from which a host takes the next life to run.
-pub(super) type Slot = Arc<Mutex<Option<Life>>>;
+/// The place where the engine leaves the parameters for a host's next start.
+pub(super) type Slot = Arc<Mutex<Option<StartParameters>>>;
 
-/// One life of a node.
-pub(super) struct Life {
+/// Everything that a host needs for one run of its node.
+pub(super) struct StartParameters {
+    /// The node's configuration and sockets.
     pub(super) boot: Boot,
+    /// The simulated sockets, disk and clock.
     pub(super) system: System,
-    /// True while the machine's interface has its addresses.
+    /// For each address of the machine, whether it is usable now.
     pub(super) addresses: VecMap<IpAddr, watch::Receiver<bool>>,
+    /// The seed of the node's random generator.
     pub(super) seed: u64,
-    pub(super) orders: mpsc::UnboundedReceiver<Order>,
+    /// The requests from the engine.
+    pub(super) orders: mpsc::UnboundedReceiver<Request>,
+    /// The channel for reports to the engine.
     pub(super) reporter: Reporter,
+    /// The application to run next to the node, if any.
     pub(super) application: Option<Application>,
 }
 
-/// Runs the software of a host; nothing before the node's first start.
+/// Runs the node of a host until it ends. Before the node's first start, the slot is empty and nothing runs.
 pub(super) async fn run(slot: Slot) -> ::turmoil::Result {
-    let Some(life) = slot.lock().unwrap_or_else(PoisonError::into_inner).take() else {
+    let Some(parameters) = slot.lock().unwrap_or_else(PoisonError::into_inner).take() else {
         return Ok(());
     };
-    let _installed = life.system.install();
-    let reporter = life.reporter.clone();
-    let Some((node, transport)) = start(&life) else {
+    let _installed = parameters.system.install();
+    let reporter = parameters.reporter.clone();
+    let Some((node, transport)) = start(&parameters) else {
         reporter.send(HostReport::Ended(Exit::Status(8)));
         return Ok(());
     };
     let observed = observe(node.feed(), &node, &reporter);
-    if let Some(application) = life.application {
-        tokio::spawn(in_process(application(reporter.life.node, node.clone())));
+    if let Some(application) = parameters.application {
+        tokio::spawn(in_process(application(
+            reporter.incarnation.node,
+            node.clone(),
+        )));
     }
-    let client = obey(life.orders, node.clone(), transport, reporter.clone());
+    let client = serve_requests(parameters.orders, node.clone(), transport, reporter.clone());
     tokio::spawn(in_process(client));
     observed.await;
     node.ended().await;
@@ -81,12 +96,12 @@ pub(super) async fn run(slot: Slot) -> ::turmoil::Result {
 }
 
 /// Starts the node, and returns it with its transport; `None` if it refuses its configuration.
-fn start(life: &Life) -> Option<(Node, Network)> {
-    let Life { boot, seed, .. } = life;
+fn start(parameters: &StartParameters) -> Option<(Node, Network)> {
+    let StartParameters { boot, seed, .. } = parameters;
     let mut transport = transport(boot)?;
     // corosync's sockets stay bound when their addresses are removed.
     let addresses = match boot.implementation {
-        Implementation::Ringwright => life.addresses.clone(),
+        Implementation::Ringwright => parameters.addresses.clone(),
         _ => VecMap::new(),
     };
     let present = move |ip| {
@@ -95,19 +110,19 @@ fn start(life: &Life) -> Option<(Node, Network)> {
             .cloned()
             .unwrap_or(watch::channel(true).1)
     };
-    let address = transport.follow(present);
+    let address = transport.monitor_addresses(present);
     let store = FileStore::open(STATE_DIRECTORY, boot.config.me()).ok()?;
     let (config, network) = (boot.config.clone(), transport.clone());
-    let node = if life.application.is_some() && config.resources().is_none() {
+    let node = if parameters.application.is_some() && config.resources().is_none() {
         Driver::start_leading(config, *seed, network, store, address)
     } else {
-        let executor = KernelExecutor(life.reporter.clone());
+        let executor = KernelExecutor(parameters.reporter.clone());
         Driver::start_with(config, *seed, network, store, address, executor)
     };
     Some((node.ok()?, transport))
 }
 
-/// Returns the production transport. knet is always encrypted; machines whose files don't ask for that share a key of their own.
+/// Returns the production transport. knet is always encrypted here: machines whose files don't ask for encryption share a fixed key.
 fn transport(boot: &Boot) -> Option<Network> {
     let socket = &boot.sockets[0];
     let Some(knet) = &boot.knet else {
@@ -118,9 +133,9 @@ fn transport(boot: &Boot) -> Option<Network> {
             ..Udp::unicast(socket.me, [&socket.peers[..], &[own]].concat())
         }));
     };
-    let name = match socket.seal {
-        Seal::Plain => u64::MAX,
-        Seal::Key(name) => name.into(),
+    let name = match socket.encryption {
+        Encryption::Plain => u64::MAX,
+        Encryption::Key(name) => name.into(),
     };
     let credentials = Credentials {
         suite: Suite::SECAUTH,
@@ -159,9 +174,9 @@ async fn observe(
     }
 }
 
-/// Carries out orders one after the other. A node that refuses one is unchanged.
-async fn obey(
-    mut orders: mpsc::UnboundedReceiver<Order>,
+/// Carries out the engine's requests one after the other. If the node rejects a request, it is dropped.
+async fn serve_requests(
+    mut orders: mpsc::UnboundedReceiver<Request>,
     node: Node,
     mut network: Network,
     reporter: Reporter,
@@ -171,27 +186,27 @@ async fn obey(
     let mut ended = Vec::new();
     while let Some(order) = orders.recv().await {
         match order {
-            Order::Join(pid, group) => {
+            Request::Join(pid, group) => {
                 if let Ok(mut session) = node.join_as(pid, group.clone()).await {
                     session.detach();
                     sessions.insert((pid, group), session);
                 }
             }
-            Order::Quit(pid, group) => {
+            Request::Quit(pid, group) => {
                 if let Some(session) = sessions.remove(&(pid, group)) {
                     let _ = session.leave().await;
                     ended.push(session);
                 }
             }
-            Order::Send(pid, group, message, payload) => {
+            Request::Send(pid, group, message, payload) => {
                 if let Some(session) = sessions.get(&(pid, group)) {
                     reporter.send(HostReport::Sent(message));
                     // A refused message is treated as lost, which the checkers must notice.
                     let _ = session.send(payload).await;
                 }
             }
-            Order::Reload => drop(node.reload().await),
-            Order::Reconfigure(boot) => {
+            Request::Reload => drop(node.reload().await),
+            Request::Reconfigure(boot) => {
                 let changed = transport(&boot).map(|changed| network.update(changed));
                 if let Some(changed) = changed
                     && node.reconfigure(boot.config).await.is_ok()
@@ -199,14 +214,18 @@ async fn obey(
                     network = changed;
                 }
             }
-            Order::Configure(cib) => {
+            Request::Configure(cib) => {
                 let (node, text, base) = (node.clone(), cib.into(), None);
                 // The answer takes a while, and later orders don't wait for it.
                 tokio::spawn(in_process(async move {
-                    node.change(Change::Replace { text, base }).await
+                    node.change(Change::Replace {
+                        text,
+                        based_on: base,
+                    })
+                    .await
                 }));
             }
-            Order::Leave => {
+            Request::Leave => {
                 node.leave().await;
             }
         }

@@ -1,4 +1,5 @@
-//! Connects the machines' sockets with the [`Network`](crate::host::Network), which decides where, when and how often a packet arrives.
+//! Connects the simulated sockets inside the turmoil hosts with the [`Network`](crate::host::Network), which decides where, when and how
+//! often a packet arrives. Before each tick the engine delivers the packets that have arrived, and after it collects those that were sent.
 
 use std::net::SocketAddr;
 
@@ -31,6 +32,7 @@ impl Turmoil {
         }
     }
 
+    /// Notes that the production code has opened or closed a socket, and records when the node gains its first socket or loses its last.
     fn on_socket(&mut self, node: NodeId, address: SocketAddr, is_open: bool) {
         let mut sockets = self.network.sockets(node).to_vec();
         let is_any_open = |sockets: &[Socket]| sockets.iter().any(|it| it.bound == Bound::Address);
@@ -46,7 +48,7 @@ impl Turmoil {
         }
         match (was_open, is_any_open(&sockets)) {
             (false, true) => self.record(node, RecordKind::Bound(address.ip())),
-            // A daemon that ends closes its sockets too.
+            // A daemon that shuts down also closes its sockets. That is only recorded as unbound if its address is gone.
             (true, false) if !self.network.is_usable(node) => {
                 self.record(node, RecordKind::Unbound);
             }
@@ -72,11 +74,12 @@ impl Turmoil {
         }
     }
 
+    /// Puts a packet into the receiver's socket, or reports an ICMP error to it.
     fn receive(&mut self, at: Instant, flight: &Flight) {
         let host = &self.hosts[&flight.to];
         let [from, to] =
             [flight.source, flight.destination].map(|ip| SocketAddr::new(ip, flight.port));
-        if host.is_deaf() {
+        if host.is_send_only() {
             return;
         }
         if flight.kind != FlightKind::Refusal {
@@ -89,7 +92,7 @@ impl Turmoil {
         }
     }
 
-    /// Delivers a datagram that a stranger has sent in the name of a peer.
+    /// Delivers a forged datagram that has the source address of a peer.
     pub(super) fn inject(&self, node: NodeId, bytes: &[u8]) {
         if let Some(socket) = self.network.socket(node) {
             let peer = socket

@@ -1,4 +1,4 @@
-//! Stories of a cluster's peers, keys, leaders and shards.
+//! Tests of an embedded cluster's peers, keys, leaders and shards.
 
 use std::time::Duration;
 
@@ -24,7 +24,10 @@ impl Lab {
     pub(super) fn until(&mut self, mut holds: impl FnMut(&mut Self) -> bool) {
         let end = self.sim.elapsed() + Duration::from_secs(20);
         while !holds(self) {
-            assert!(self.sim.elapsed() < end, "it doesn't come about");
+            assert!(
+                self.sim.elapsed() < end,
+                "the condition doesn't hold within 20 s"
+            );
             self.pass(Duration::from_millis(20));
         }
     }
@@ -149,7 +152,7 @@ fn a_cluster_grows_by_agreement_and_not_by_restarts() {
     lab.sim.crash("n2");
     assert_eq!(lab.add(&lists[3], "a"), Ok(1));
 
-    // Nodes 1 and 2 have their old list, in which they are a majority.
+    // Nodes 1 and 2 still have their old list of three peers, in which they are a majority.
     for id in 3..=5 {
         lab.sim.crash(name(id));
     }
@@ -175,7 +178,7 @@ fn a_node_that_was_away_meets_the_peers_that_have_replaced_the_others() {
     lab.sim.crash("n1");
     lab.on(2, async |node| node.replace_peer(3, 4, "n4").await.unwrap());
     lab.sim.crash("n3");
-    // It also has another port now.
+    // Node 1 also has another port now.
     let moved = builder(1, 3).peers([(1, "n1:7400"), (2, "n2"), (3, "n3")]);
     lab.builders.borrow_mut().insert(1, moved);
     lab.reboot(1);
@@ -199,7 +202,7 @@ fn a_leader_outlasts_a_paused_peer_and_its_late_command_is_refused() {
     lab.hosts.resume("n3");
     lab.until_quorate(1, 3);
 
-    // The command passes the check of the lease, and then waits in the cut.
+    // The command passes the check of the lease, and is then held up by the partition.
     lab.sim.partition("n1", "n2");
     lab.sim.partition("n1", "n3");
     let (replica, term) = (lists[0].1.clone(), old.clone());

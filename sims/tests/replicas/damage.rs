@@ -1,4 +1,4 @@
-//! Every combination of damage on three disks, and what comes of it. `docs/embedding/replicas.md` has the table.
+//! Tries every combination of damage on three disks, and compares the outcome with the table in `docs/embedding/replicas.md`.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -18,16 +18,16 @@ enum Damage {
     LostEnd,
     Wiped,
     Backup,
-    Stranger,
+    Foreign,
 }
 
-use Damage::{Backup, Behind, LastBatch, LostEnd, Middle, Sound, Stranger, Wiped};
+use Damage::{Backup, Behind, Foreign, LastBatch, LostEnd, Middle, Sound, Wiped};
 
 const ALL: [Damage; 8] = [
-    Sound, Behind, LastBatch, Middle, LostEnd, Wiped, Backup, Stranger,
+    Sound, Behind, LastBatch, Middle, LostEnd, Wiped, Backup, Foreign,
 ];
 
-/// Returns what the replicas that answer show, as the table says it.
+/// Returns the outcome that the table promises for these disks.
 fn promise(disks: [Damage; 3]) -> &'static str {
     let count = |kinds: &[Damage]| disks.iter().filter(|it| kinds.contains(it)).count();
     if count(&[Sound, Behind]) >= 2 {
@@ -36,8 +36,8 @@ fn promise(disks: [Damage; 3]) -> &'static str {
         "empty"
     } else if count(&[Backup, Wiped]) == 3 {
         "backup"
-    } else if count(&[Stranger, Wiped]) == 3 {
-        "stranger"
+    } else if count(&[Foreign, Wiped]) == 3 {
+        "foreign"
     } else {
         "refuses"
     }
@@ -71,15 +71,15 @@ fn batches(log: &[u8]) -> Vec<usize> {
         .collect()
 }
 
-fn outcome(disks: [Damage; 3], strangers: &[Files]) -> &'static str {
+fn outcome(disks: [Damage; 3], foreign_disks: &[Files]) -> &'static str {
     let mut lab = Lab::new(3, 1);
     let behind = (1..)
         .zip(disks)
         .find(|(_, it)| *it == Behind)
         .map(|(id, _)| id);
     let backups = write(&mut lab, "own", behind);
-    for ((id, damage), (backup, stranger)) in
-        (1..).zip(disks).zip(backups.into_iter().zip(strangers))
+    for ((id, damage), (backup, foreign)) in
+        (1..).zip(disks).zip(backups.into_iter().zip(foreign_disks))
     {
         let disk = lab.hosts.disk(&name(id));
         let flip = |place: fn(usize) -> usize| {
@@ -95,7 +95,7 @@ fn outcome(disks: [Damage; 3], strangers: &[Files]) -> &'static str {
             LostEnd => disk.corrupt(LOG, |log| log.truncate(*batches(log).last().unwrap())),
             Wiped => disk.restore(Files::default()),
             Backup => disk.restore(backup),
-            Stranger => disk.restore(stranger.clone()),
+            Foreign => disk.restore(foreign.clone()),
         }
         lab.reboot(id);
     }
@@ -114,14 +114,14 @@ fn outcome(disks: [Damage; 3], strangers: &[Files]) -> &'static str {
         return "refuses";
     };
     for (read, damage) in reads.iter().zip(disks) {
-        let stops = damage == Stranger && list[0] == "own";
+        let stops = damage == Foreign && list[0] == "own";
         assert_eq!(read.as_ref(), Some(list).filter(|_| !stops), "{disks:?}");
     }
     match (list.len(), list.first().map(String::as_str)) {
         (0, _) => "empty",
         (2, Some("own")) => "backup",
         (5, Some("own")) => "all",
-        (5, _) => "stranger",
+        (5, _) => "foreign",
         _ => panic!("{disks:?}: {list:?}"),
     }
 }
@@ -134,11 +134,11 @@ fn is_possible(disks: [Damage; 3]) -> bool {
 fn check(all: impl Iterator<Item = [Damage; 3]>) {
     let mut other = Lab::new(3, 2);
     write(&mut other, "other", None);
-    let strangers: Vec<_> = (1..=3)
+    let foreign_disks: Vec<_> = (1..=3)
         .map(|id| other.hosts.disk(&name(id)).backup())
         .collect();
     for disks in all.filter(|it| is_possible(*it)) {
-        assert_eq!(outcome(disks, &strangers), promise(disks), "{disks:?}");
+        assert_eq!(outcome(disks, &foreign_disks), promise(disks), "{disks:?}");
     }
 }
 
@@ -167,7 +167,7 @@ fn the_document_has_the_table() {
         "lost end",
         "wiped",
         "backup",
-        "stranger",
+        "foreign",
     ];
     let mut table = format!(
         "| two disks \\ the third | {} |\n|{}\n",

@@ -1,8 +1,8 @@
-//! Stories of replaced machines, founders and neighbouring clusters.
+//! Tests of the cluster id and of disk identities: replaced machines, wiped founders and neighbouring clusters.
 
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, Obstacle};
+use ringwright::replica::{ApplyError, UnavailabilityReason};
 use ringwright::{BuildError, ClusterError, Ended, Node, Refusal, Stopped};
 
 use super::{Lab, List, builder, name};
@@ -121,7 +121,7 @@ fn a_wiped_founder_founds_nothing_and_rejoins_its_pair() {
     let lists = lab.lists::<2>();
     let waits = |lab: &mut Lab, on| {
         let refused = lab.add(on, "lost");
-        matches!(refused, Err(ApplyError::Unavailable(it)) if it.obstacle == Some(Obstacle::NotFounded))
+        matches!(refused, Err(ApplyError::Unavailable(it)) if it.unavailability == Some(UnavailabilityReason::NotFounded))
     };
     assert!(waits(&mut lab, &lists[0]));
     lab.on(1, async |node| {
@@ -162,7 +162,7 @@ fn founders_with_their_first_list_stay_a_majority_and_listen_for_the_others() {
     lab.until_quorate(1, 5);
 }
 
-/// Hosts 4 to 6 are another installation. Host 6 has the address at which the first installation looks for its node 3.
+/// Hosts 4 to 6 are another cluster. Host 6 has the address at which the first cluster looks for its node 3.
 #[test]
 fn a_neighbour_with_the_same_key_is_ignored() {
     let start = |me, hosts: [&str; 3]| {
@@ -188,7 +188,7 @@ fn a_neighbour_with_the_same_key_is_ignored() {
         lab.reboot(id);
     }
     let [first, _second] = lab.lists();
-    // Neither with its disk nor with an empty disk does host 6 go over to the callers.
+    // Host 6 doesn't join the first cluster, neither with its own disk nor with an empty one.
     for restart in [Lab::reboot, Lab::wipe] {
         lab.set_cut(6, &[4, 5], true);
         restart(&mut lab, 6);

@@ -1,4 +1,6 @@
-//! Replicas on the production code, with the stories of their disks and their operators.
+//! Tests of replicas on the production code, under damaged disks and operator actions.
+//!
+//! This module has the shared harness: a [`Lab`] of turmoil hosts that each run a node, and a replicated [`List`].
 
 mod cluster;
 mod damage;
@@ -17,13 +19,13 @@ use std::time::Duration;
 use ringwright::replica::{ApplyError, Machine, OpenError, Replication};
 use ringwright::{Builder, Node, Replica, State};
 use ringwright_turmoil::Files;
-use ringwright_turmoil::Hosts;
+use ringwright_turmoil::SimHosts;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 use turmoil::Sim;
 
-/// Texts in the order in which they were committed.
+/// The replicated state of these tests: texts in the order in which they were committed. The text `boom` makes `apply` panic.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct List(Vec<String>);
 
@@ -40,13 +42,16 @@ impl State for List {
 
 type Task = std::pin::Pin<Box<dyn Future<Output = ()>>>;
 
-/// A host's node, and the work that the test gives it.
+/// The queue of tasks that the test has given to one host. Each task gets the host's node.
 type Work = Rc<RefCell<Vec<Box<dyn FnOnce(Node) -> Task>>>>;
 
 /// Hosts that each run a node, on which a test opens and calls replicas.
 struct Lab {
+    /// The turmoil simulation.
     sim: Sim<'static>,
-    hosts: Hosts,
+    /// The simulated machines, with their disks.
+    hosts: SimHosts,
+    /// The task queue of each host, by its number.
     work: BTreeMap<u32, Work>,
     /// How each host builds its node at its next boot.
     builders: Rc<RefCell<BTreeMap<u32, Builder>>>,
@@ -78,7 +83,7 @@ impl Lab {
             .max_message_latency(Duration::from_millis(1));
         let (mut sim, hosts, mut work) = (
             builder.udp_capacity(1024).build(),
-            Hosts::new(seed),
+            SimHosts::new(seed),
             BTreeMap::new(),
         );
         for me in (1..).take(builders.borrow().len()) {
@@ -105,7 +110,7 @@ impl Lab {
         }
     }
 
-    /// Begins a task on a host.
+    /// Starts a task on a host, and returns the receiver for its result.
     fn begin<T: 'static>(
         &self,
         id: u32,
@@ -117,6 +122,7 @@ impl Lab {
         result
     }
 
+    /// Runs the simulation until a task's result is there.
     fn finish<T>(&mut self, mut result: oneshot::Receiver<T>) -> T {
         loop {
             match result.try_recv() {
@@ -126,6 +132,7 @@ impl Lab {
         }
     }
 
+    /// Runs a task on a host to its end.
     fn on<T: 'static>(&mut self, id: u32, task: impl AsyncFnOnce(Node) -> T + 'static) -> T {
         let result = self.begin(id, task);
         self.finish(result)
@@ -138,28 +145,30 @@ impl Lab {
         }
     }
 
+    /// Opens the replica `list` on a host, with options that `change` sets.
     fn open_with<S: Machine>(
         &mut self,
         id: u32,
         state: S,
         change: impl FnOnce(Replication<S>) -> Replication<S> + 'static,
-    ) -> Result<On<S>, OpenError> {
+    ) -> Result<HostReplica<S>, OpenError> {
         self.on(id, async |node| change(node.replica("list", state)).await)
-            .map(|replica| On(id, replica))
+            .map(|replica| HostReplica(id, replica))
     }
 
-    fn open<S: Machine>(&mut self, id: u32, state: S) -> On<S> {
+    fn open<S: Machine>(&mut self, id: u32, state: S) -> HostReplica<S> {
         self.open_with(id, state, |it| it).unwrap()
     }
 
-    fn lists<const N: usize>(&mut self) -> [On<List>; N] {
+    /// Opens an empty [`List`] on hosts 1 to `N`.
+    fn lists<const N: usize>(&mut self) -> [HostReplica<List>; N] {
         let next = Cell::new(0);
         std::array::from_fn(|_| self.open(next.replace(next.get() + 1) + 1, List::default()))
     }
 
     fn call<S: Machine, T: 'static>(
         &mut self,
-        on: &On<S>,
+        on: &HostReplica<S>,
         call: impl AsyncFnOnce(Replica<S>) -> T + 'static,
     ) -> T {
         let replica = on.1.clone();
@@ -168,22 +177,23 @@ impl Lab {
 
     fn add<S: Machine<Command = String, Reply = usize>>(
         &mut self,
-        on: &On<S>,
+        on: &HostReplica<S>,
         text: &str,
     ) -> Result<usize, ApplyError> {
         let text = text.to_owned();
         self.call(on, async |it| it.apply(text).await)
     }
 
-    fn read(&mut self, on: &On<List>) -> Result<Vec<String>, ApplyError> {
+    fn read(&mut self, on: &HostReplica<List>) -> Result<Vec<String>, ApplyError> {
         self.call(on, async |it| it.read(|list| list.0.clone()).await)
     }
 
-    /// A host loses its power, and boots again.
+    /// Cuts a host's power, and boots it again.
     fn reboot(&mut self, id: u32) {
         self.sim.bounce(name(id));
     }
 
+    /// Reboots a host with an empty disk.
     fn wipe(&mut self, id: u32) {
         self.sim.crash(name(id));
         self.hosts.disk(&name(id)).restore(Files::default());
@@ -191,5 +201,5 @@ impl Lab {
     }
 }
 
-/// A replica and its host.
-struct On<S: Machine>(u32, Replica<S>);
+/// The number of a host, and a handle to a replica on it.
+struct HostReplica<S: Machine>(u32, Replica<S>);

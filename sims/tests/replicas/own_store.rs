@@ -1,4 +1,4 @@
-//! A state in a store of the program's own.
+//! Tests of a replica whose state lives in the application's own database, instead of in the replica's snapshots.
 
 use std::io::{self, Read, Write};
 use std::sync::{Arc, Mutex};
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ringwright::replica::{Checkpoint, Storage, Stored};
 
-use super::{Lab, On};
+use super::{HostReplica, Lab};
 
 /// A database that outlives its host's process.
 #[derive(Clone, Default)]
@@ -14,9 +14,11 @@ struct Database(Arc<Mutex<Tables>>);
 
 #[derive(Default)]
 struct Tables {
-    /// The index of the last command and the texts: now, and as far as they are durable.
+    /// The index of the last command, and the texts so far.
     current: (u64, String),
+    /// The same, as far as it would survive a crash.
     durable: (u64, String),
+    /// True while the database returns errors.
     is_failing: bool,
 }
 
@@ -62,7 +64,7 @@ impl Checkpoint for View {
     }
 }
 
-fn text(lab: &mut Lab, on: &On<Stored<Database>>) -> String {
+fn text(lab: &mut Lab, on: &HostReplica<Stored<Database>>) -> String {
     lab.call(on, async |it| {
         it.read(|it| it.0.0.lock().unwrap().current.1.clone()).await
     })

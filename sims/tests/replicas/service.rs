@@ -1,11 +1,12 @@
-//! What a service needs of its replicas: bugs that cost nothing, upgrades, backups, and a majority that waits for nobody.
+//! Tests of what a long-running service needs from its replicas: surviving bugs in `apply`, rolling upgrades, backups, and a majority that
+//! doesn't wait for slow nodes.
 
 use std::cell::Cell;
 use std::io;
 use std::time::Duration;
 
 use ringwright::State;
-use ringwright::replica::{ApplyError, Earlier, Obstacle, OpenError, Trust};
+use ringwright::replica::{ApplyError, Earlier, LogCondition, OpenError, UnavailabilityReason};
 use serde::{Deserialize, Serialize};
 
 use super::{Lab, List, builder, name};
@@ -30,7 +31,7 @@ thread_local! {
     static CALLS: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Isn't deterministic: it stores a number of its own for `random`, and only the first replica panics at `odd`.
+/// A state that isn't deterministic: each replica stores a different number for `random`, and only the first replica panics at `odd`.
 #[derive(Default, Serialize, Deserialize)]
 struct Uneven(Vec<String>);
 
@@ -135,7 +136,7 @@ impl State for Counted {
     }
 }
 
-/// The same without a version.
+/// A changed state like [`Counted`], whose author forgot to give it a new version.
 #[derive(Default, Serialize, Deserialize)]
 struct Careless(Vec<(String, Option<u8>)>);
 
@@ -226,8 +227,8 @@ fn a_survivor_goes_on_when_it_is_forced_and_shuts_the_others_out() {
     lab.pass(Duration::from_secs(10));
     let status = lab.call(first, async |it| it.status().await).unwrap();
     assert_eq!(
-        (status.obstacle, status.awaited),
-        (Some(Obstacle::NoMajority), [2, 3].into())
+        (status.unavailability, status.awaited),
+        (Some(UnavailabilityReason::NoMajority), [2, 3].into())
     );
     let page = lab.call(first, async |it| it.metrics().await).unwrap();
     assert!(
@@ -329,6 +330,6 @@ fn a_power_failure_after_failed_syncs_is_no_damage() {
         lab.reboot(3);
         let list = lab.open(3, List::default());
         let status = lab.call(&list, async |it| it.status().await).unwrap();
-        assert_eq!(status.trust, Trust::Sound, "seed {seed}");
+        assert_eq!(status.log_condition, LogCondition::Sound, "seed {seed}");
     }
 }

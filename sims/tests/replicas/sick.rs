@@ -1,4 +1,5 @@
-//! A majority is enough: what the healthy nodes notice of a sick one, and where the sequencer's role goes. All times are simulated.
+//! Tests that a majority is enough: a slow or paused node hardly delays the healthy nodes, and the sequencer's role moves away from it. All
+//! times are simulated.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -7,7 +8,7 @@ use std::time::Duration;
 use ringwright::replica::Waiting;
 use tokio::time::{Instant, sleep};
 
-use super::{Lab, List, On, name};
+use super::{HostReplica, Lab, List, name};
 
 const fn ms(count: u64) -> Duration {
     Duration::from_millis(count)
@@ -18,7 +19,7 @@ type Times = Rc<RefCell<Vec<Duration>>>;
 
 impl Lab {
     /// Lets a node issue a command and a read, again and again.
-    fn keep_calling(&mut self, on: &On<List>) -> Times {
+    fn keep_calling(&mut self, on: &HostReplica<List>) -> Times {
         let (times, replica) = (Times::default(), on.1.clone());
         let noted = times.clone();
         self.begin(on.0, async move |_| {
@@ -34,13 +35,13 @@ impl Lab {
         times
     }
 
-    fn sequencer(&mut self, on: &On<List>) -> Option<u32> {
+    fn sequencer(&mut self, on: &HostReplica<List>) -> Option<u32> {
         self.call(on, async |it| it.status().await)
             .unwrap()
             .sequencer
     }
 
-    /// Lets a node stand still and run in turn, for about this long.
+    /// Pauses and resumes a node in turn, for about `length` milliseconds.
     fn limp(&mut self, id: u32, (still, running): (u64, u64), length: u64) {
         for _ in 0..length.div_ceil(still + running) {
             self.hosts.pause(&name(id));
@@ -167,7 +168,7 @@ fn a_large_command_is_not_sent_anew_whenever_the_sequencer_stalls() {
 }
 
 #[test]
-fn a_node_that_is_cut_off_blames_no_disk() {
+fn a_node_that_is_cut_off_suspects_no_disk() {
     let mut lab = Lab::new(3, 1);
     let lists = lab.lists::<3>();
     lab.add(&lists[2], "first").unwrap();

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use ringwright::Builder;
 use ringwright::host::Disk;
-use ringwright::replica::{ApplyError, Obstacle};
+use ringwright::replica::{ApplyError, UnavailabilityReason};
 
-use super::{Lab, List, On, builder, name};
+use super::{HostReplica, Lab, List, builder, name};
 
 /// Returns the settings of a pod. All pods have the first three in their lists, and themselves.
 fn pod(me: u32) -> Builder {
@@ -17,7 +17,7 @@ fn pod(me: u32) -> Builder {
 }
 
 /// Returns three pods that an operator has made a cluster, and four that don't run yet.
-fn founded() -> (Lab, [On<List>; 3]) {
+fn founded() -> (Lab, [HostReplica<List>; 3]) {
     let mut lab = Lab::with((1..=7).map(pod), 1);
     (4..=7).for_each(|id| lab.sim.crash(name(id)));
     let lists = lab.lists();
@@ -27,8 +27,8 @@ fn founded() -> (Lab, [On<List>; 3]) {
     (lab, lists)
 }
 
-fn is_unfounded(lab: &mut Lab, on: &On<List>) -> bool {
-    matches!(lab.add(on, "lost"), Err(ApplyError::Unavailable(it)) if it.obstacle == Some(Obstacle::NotFounded))
+fn is_unfounded(lab: &mut Lab, on: &HostReplica<List>) -> bool {
+    matches!(lab.add(on, "lost"), Err(ApplyError::Unavailable(it)) if it.unavailability == Some(UnavailabilityReason::NotFounded))
 }
 
 #[test]
@@ -147,6 +147,6 @@ fn a_missing_backup_creates_no_empty_replica() {
     });
     let refused = lab.add(&lists[0], "a");
     assert!(
-        matches!(refused, Err(ApplyError::Unavailable(it)) if it.obstacle == Some(Obstacle::NoBackup(1)))
+        matches!(refused, Err(ApplyError::Unavailable(it)) if it.unavailability == Some(UnavailabilityReason::NoBackup(1)))
     );
 }

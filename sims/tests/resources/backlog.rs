@@ -1,17 +1,17 @@
-//! Programs that send more than the links carry cost no address, and don't hold up the resource manager.
+//! Clients that send more than the links can carry must not make a lease expire, or hold up the resource manager.
 
 use std::time::Duration;
 
 use ringwright_sims::script::{Link, Store};
-use ringwright_sims::{Cluster, Rng};
+use ringwright_sims::{Rng, ScriptedCluster};
 
 use super::patience::{assert_held, managed, run};
 use super::{ADDRESS, configuration};
 
 /// Returns a cluster with the address on node 1, whose links all carry `rate` kbit/s, and such a link.
-fn narrow(all: &[u32], transport: &str, rate: u32) -> (Cluster, Link) {
+fn narrow(all: &[u32], transport: &str, rate: u32) -> (ScriptedCluster, Link) {
     let totem = format!("transport: {transport}");
-    let mut c = Cluster::started(managed(all[all.len() - 1], &totem, &[]));
+    let mut c = ScriptedCluster::started(managed(all[all.len() - 1], &totem, &[]));
     let link = Link {
         rate,
         ..Link::default()
@@ -20,9 +20,9 @@ fn narrow(all: &[u32], transport: &str, rate: u32) -> (Cluster, Link) {
     (c, link)
 }
 
-/// The last node is distant for a while, twice, as senders keep the links busy.
+/// A test in which the latency to the last node rises for a while, twice, while senders keep the links busy.
 #[derive(Clone, Copy, Debug)]
-struct Detour {
+struct LatencySpike {
     nodes: u32,
     transport: &'static str,
     one_way_millis: u64,
@@ -32,7 +32,7 @@ struct Detour {
     len: usize,
 }
 
-impl Detour {
+impl LatencySpike {
     fn check(self) {
         println!("{self:?}");
         let (all, last) = ((1..=self.nodes).collect::<Vec<_>>(), [self.nodes]);
@@ -57,11 +57,11 @@ impl Detour {
     }
 }
 
-/// The ring once sent as much as the new distance allows before the leases had grown, and took a shrinking distance for a wide link.
+/// The ring once sent as much as the higher latency allows before the leases had grown, and mistook a falling latency for spare bandwidth.
 #[test]
 fn a_distance_that_changes_under_load_costs_no_address() {
     for (one_way_millis, len) in [(280, 2000), (500, 6000)] {
-        let detour = Detour {
+        let spike = LatencySpike {
             nodes: 5,
             transport: "knet",
             one_way_millis,
@@ -69,16 +69,16 @@ fn a_distance_that_changes_under_load_costs_no_address() {
             senders: &[1],
             len,
         };
-        detour.check();
+        spike.check();
     }
 }
 
 #[test]
 #[ignore = "takes minutes"]
-fn long_random_detours_cost_no_address() {
+fn long_random_latency_spikes_cost_no_address() {
     for seed in 0..500 {
         let mut rng = Rng::new(seed);
-        let detour = Detour {
+        let spike = LatencySpike {
             nodes: *rng.pick(&[3, 4, 5, 7]),
             transport: rng.pick::<&str>(&["knet", "knet", "udpu"]),
             one_way_millis: rng.range(10, 600),
@@ -86,7 +86,7 @@ fn long_random_detours_cost_no_address() {
             senders: rng.pick::<&[u32]>(&[&[1], &[2], &[1, 2, 3]]),
             len: *rng.pick(&[2000, 6000, 20_000]),
         };
-        detour.check();
+        spike.check();
     }
 }
 
@@ -109,7 +109,7 @@ fn a_change_that_is_requested_as_a_node_starts_is_answered() {
     for (nodes, transport) in [(1, "knet"), (3, "knet"), (5, "udpu")] {
         for millis in [0, 1, 5, 60] {
             let totem = format!("transport: {transport}");
-            let mut c = Cluster::started(managed(nodes, &totem, &[]));
+            let mut c = ScriptedCluster::started(managed(nodes, &totem, &[]));
             for _ in 0..2 {
                 c.pass(Duration::from_millis(millis));
                 let id = c.request(1, configuration(&[], ADDRESS));

@@ -52,7 +52,7 @@ fn terms_increase_even_if_ring_sequences_restart() {
         start(&mut c, id);
         c.until("three", Step::is_whole);
     }
-    let before = c.manager(1).shared().base.term();
+    let before = c.manager(1).shared().config.term();
     for id in 1..=3 {
         c.crash(id);
     }
@@ -60,7 +60,7 @@ fn terms_increase_even_if_ring_sequences_restart() {
         c.start(id, Store::Lost);
     }
     c.until("three", Step::is_whole);
-    assert!(c.manager(1).shared().base.term() > before);
+    assert!(c.manager(1).shared().config.term() > before);
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn an_isolated_change_never_replaces_an_acknowledged_one() {
     });
     c.pass(Duration::from_secs(5));
     for id in 1..=3 {
-        assert!(c.manager(id).shared().base.version() >= kept);
+        assert!(c.manager(id).shared().config.version() >= kept);
         assert_eq!(c.manager(id).shared(), c.manager(1).shared());
     }
     // The isolated node's answers were correct, whether or not its changes were applied.
@@ -113,7 +113,7 @@ fn an_isolated_change_never_replaces_an_acknowledged_one() {
         .iter()
         .filter(|id| matches!(c.world().answer(1, **id), Some(Ok(_))))
         .count();
-    let epoch = c.manager(1).shared().base.version().epoch;
+    let epoch = c.manager(1).shared().config.version().epoch;
     assert_eq!(epoch, kept.epoch + made as u64);
 }
 
@@ -139,7 +139,7 @@ fn a_minority_waits_for_the_managers_of_nodes_that_start() {
             restart(&mut c, *id);
         }
         c.until("all", Step::is_whole);
-        let text = c.manager(stale[0]).shared().base.text();
+        let text = c.manager(stale[0]).shared().config.text();
         assert!(text.contains("ClusterIP"), "{stale:?} undid the change");
     }
 }
@@ -194,8 +194,8 @@ fn a_node_that_starts_takes_the_newest_configuration() {
 }
 
 #[test]
-fn a_configuration_of_another_installation_replaces_nothing() {
-    // Neither its term, nor its version, nor its age counts; not even against a single member.
+fn a_configuration_of_another_cluster_replaces_nothing() {
+    // The foreign configuration loses whatever its term, version or age, even against a single member.
     for (history, absent) in [(0, None), (1, None), (u64::MAX, None), (u64::MAX, Some(2))] {
         let mut c = settled(3);
         c.change(1, configuration(&[], ADDRESS)).unwrap();
@@ -207,8 +207,8 @@ fn a_configuration_of_another_installation_replaces_nothing() {
         c.crash(3);
         c.executor(3).base = Some(
             StoredCib::default()
-                .stamped(1 << 40, version)
-                .in_history(history),
+                .with_version(1 << 40, version)
+                .with_cluster_id(history),
         );
         if let Some(absent) = absent {
             c.crash(absent);
@@ -217,12 +217,15 @@ fn a_configuration_of_another_installation_replaces_nothing() {
         c.pass(Duration::from_secs(10));
         for node in [1, 3] {
             let base = c.world().executor(node).base.clone().unwrap();
-            assert_eq!((base.history(), base.text()), (own.history(), own.text()));
+            assert_eq!(
+                (base.cluster_id(), base.text()),
+                (own.cluster_id(), own.text())
+            );
         }
         let is_named = c
             .world()
             .resource_events(3)
-            .any(|it| *it == Event::Stranger { node: n(3) });
+            .any(|it| *it == Event::ForeignConfiguration { node: n(3) });
         assert_eq!(is_named, history != 0);
     }
 }
@@ -242,7 +245,7 @@ fn an_acknowledged_change_survives_a_full_restart() {
     c.until("three", |c| {
         c.manager(1).members().len() == 3 && c.is_settled()
     });
-    assert_eq!(c.manager(1).shared().base.version().epoch, version.epoch);
+    assert_eq!(c.manager(1).shared().config.version().epoch, version.epoch);
 }
 
 #[test]
@@ -284,8 +287,10 @@ fn a_cleanup_during_a_restart_moves_nothing() {
             "<primitive id=\"web\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\"><instance_attributes id=\"i\">\
 <nvpair id=\"f\" name=\"fake\" value=\"{fake}\"/></instance_attributes></primitive>"
         );
-        let Change::Replace { text, base } =
-            configuration(&[("stonith-enabled", "false")], &service)
+        let Change::Replace {
+            text,
+            based_on: base,
+        } = configuration(&[("stonith-enabled", "false")], &service)
         else {
             unreachable!("the change replaces the whole configuration");
         };
@@ -294,7 +299,10 @@ fn a_cleanup_during_a_restart_moves_nothing() {
 <nvpair id=\"s\" name=\"standby\" value=\"{standby}\"/></instance_attributes></node></nodes>"
         );
         let text = text.replace("<nodes/>", &nodes).into();
-        Change::Replace { text, base }
+        Change::Replace {
+            text,
+            based_on: base,
+        }
     };
     for delay in (0..60).step_by(3).map(Duration::from_millis) {
         let mut c = settled(3);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringwright_node::manager::{Change, ChangeError, Presence};
-use ringwright_sims::{Cluster, Step};
+use ringwright_sims::{ScriptedCluster, Step};
 
 use super::fencing::{WEB, device, running};
 use super::{configuration, fencings, n, settled, start};
@@ -140,7 +140,7 @@ fn a_failed_request_to_fence_prevents_no_other() {
     });
 }
 
-/// Otherwise it would switch off the node at some later time.
+/// A request that stayed pending would switch off the node at some unexpected later time.
 #[test]
 fn a_request_to_fence_ends_when_it_is_refused_later() {
     let mut c = running(&device("p1", &[]));
@@ -167,7 +167,7 @@ fn a_request_to_fence_ends_when_it_is_refused_later() {
 #[test]
 fn harmful_requests_to_fence_are_refused() {
     let is_refused =
-        |c: &mut Cluster| matches!(c.change(1, request()), Err(ChangeError::Refused(_)));
+        |c: &mut ScriptedCluster| matches!(c.change(1, request()), Err(ChangeError::Refused(_)));
     assert!(is_refused(&mut settled(3)), "no device");
     let mut c = running(&device("p1", &[]));
     c.crash(2);

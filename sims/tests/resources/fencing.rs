@@ -5,7 +5,7 @@ use std::time::Duration;
 use ringwright_node::manager::{Change, Presence};
 use ringwright_node::resource::{ExitCode, Operation};
 use ringwright_sims::script::{Link, Store};
-use ringwright_sims::{Cluster, Step};
+use ringwright_sims::{ScriptedCluster, Step};
 
 use super::{ADDRESS, actions, configuration, fencings, is_down, n, settled, start, started};
 
@@ -34,7 +34,7 @@ fn disabled() -> String {
 }
 
 /// Creates three nodes, with `web` on the first.
-pub(super) fn running(devices: &str) -> Cluster {
+pub(super) fn running(devices: &str) -> ScriptedCluster {
     let mut c = settled(3);
     c.change(1, configuration(&[], &format!("{WEB}{devices}")))
         .unwrap();
@@ -47,7 +47,7 @@ fn home(c: &Step, resource: &str) -> u32 {
     c.holders(resource)[0]
 }
 
-fn warns(cluster: &Cluster, of: &str) -> bool {
+fn warns(cluster: &ScriptedCluster, of: &str) -> bool {
     let warnings = cluster.manager(1).warnings();
     warnings.iter().any(|warning| warning.starts_with(of))
 }
@@ -112,8 +112,10 @@ fn only_a_failed_stop_causes_fencing() {
         c.executor(at).false_results.push((Operation::Stop, code));
         let away =
             format!("<rsc_location id=\"l\" rsc=\"web\" node=\"node{at}\" score=\"-INFINITY\"/>");
-        let Change::Replace { text, base } =
-            configuration(&[], &format!("{WEB}{ADDRESS}{}", device("p1", &[])))
+        let Change::Replace {
+            text,
+            based_on: base,
+        } = configuration(&[], &format!("{WEB}{ADDRESS}{}", device("p1", &[])))
         else {
             unreachable!();
         };
@@ -126,7 +128,7 @@ fn only_a_failed_stop_causes_fencing() {
             asker,
             Change::Replace {
                 text: text.into(),
-                base,
+                based_on: base,
             },
         )
         .unwrap();
@@ -149,7 +151,7 @@ fn only_a_failed_stop_causes_fencing() {
 }
 
 /// Makes agents of a resource fail on every node, as if they hung.
-fn break_agent(c: &mut Cluster, resource: &str) {
+fn break_agent(c: &mut ScriptedCluster, resource: &str) {
     let both = ["monitor", "stop"].map(|operation| format!("{operation} {resource}"));
     c.environment().failing_actions.extend(both);
 }
@@ -317,7 +319,7 @@ fn a_fenced_node_without_a_restart_is_reported() {
         !c.environment().fenced.is_empty()
     });
     c.pass(Duration::from_secs(2));
-    let is_reported = |c: &Cluster| {
+    let is_reported = |c: &ScriptedCluster| {
         let warnings = c.manager(2).warnings();
         warnings.iter().any(|it| it.contains("without a restart"))
     };
@@ -339,7 +341,7 @@ fn fencing_without_a_device_is_retried_after_a_change() {
         shared
             .unfenced
             .get(&n(1))
-            .map(|unfenced| (unfenced.failures, unfenced.nobody))
+            .map(|unfenced| (unfenced.failures, unfenced.no_device))
     };
     c.pass(Duration::from_mins(1));
     assert_eq!(asked(c.world()), Some((1, true)));
@@ -404,7 +406,7 @@ fn a_paused_fencer_spares_a_returned_node() {
 
 /// Two nodes that can't reach each other can't be in one ring, so one of them is excluded. The others still receive from it.
 #[test]
-fn an_outsider_gets_time_to_rejoin() {
+fn an_excluded_node_gets_time_to_rejoin() {
     for (cut, fenced) in [(12, 0), (30, 1)] {
         let mut c = settled(4);
         let all = configuration(&[], &format!("{WEB}{}", device("p1", &[])));
@@ -463,7 +465,11 @@ fn fencing_follows_levels_and_skips_disabled_devices() {
     c.until("fenced", |c| !c.environment().fenced.is_empty());
     assert_eq!(fencings(&c), [format!("p1 reboot node{at}")]);
     let mut c = running(&devices);
-    let Change::Replace { text, base } = configuration(&[], &format!("{WEB}{devices}")) else {
+    let Change::Replace {
+        text,
+        based_on: base,
+    } = configuration(&[], &format!("{WEB}{devices}"))
+    else {
         unreachable!();
     };
     let levels = "</constraints><fencing-topology><fencing-level id=\"l0\" target-pattern=\"node.*\" index=\"1\" devices=\"p0\"/>\
@@ -473,7 +479,7 @@ fn fencing_follows_levels_and_skips_disabled_devices() {
         1,
         Change::Replace {
             text: text.into(),
-            base,
+            based_on: base,
         },
     )
     .unwrap();
@@ -491,13 +497,24 @@ fn fencing_follows_levels_and_skips_disabled_devices() {
 fn a_power_supply_is_restored_if_the_fencer_dies() {
     let devices = format!("{}{}", device("p1", &[]), device("p2", &[]));
     let mut c = settled(5);
-    let Change::Replace { text, base } = configuration(&[], &devices) else {
+    let Change::Replace {
+        text,
+        based_on: base,
+    } = configuration(&[], &devices)
+    else {
         unreachable!("the change replaces the whole configuration");
     };
     let level = "<constraints/><fencing-topology><fencing-level id=\"l\" target=\"node5\" index=\"1\" devices=\"p1,p2\"/>\
 </fencing-topology>";
     let text = text.replace("<constraints/>", level).into();
-    c.change(1, Change::Replace { text, base }).unwrap();
+    c.change(
+        1,
+        Change::Replace {
+            text,
+            based_on: base,
+        },
+    )
+    .unwrap();
     c.until("settled", Step::is_settled);
     let slow = Duration::from_secs(10);
     c.environment().delays.insert("p2 off node5".into(), slow);
@@ -514,7 +531,7 @@ fn a_power_supply_is_restored_if_the_fencer_dies() {
     let of_5 = fencings(&c).iter().filter(|asked| asked.ends_with("node5"));
     assert_eq!(of_5.collect::<Vec<_>>(), ["p1 off node5", "p1 on node5"]);
     let other = c.manager(fencer % 4 + 1);
-    assert!(other.shared().supplies.is_empty());
+    assert!(other.shared().supplies_off.is_empty());
 }
 
 #[test]
@@ -541,7 +558,11 @@ fn a_failed_device_is_reported_despite_a_successful_one() {
 fn a_node_never_seen_gets_time_to_start() {
     let mut c = running(&device("p1", &[]));
     let all = format!("{WEB}{ADDRESS}{}", device("p1", &[]));
-    let Change::Replace { text, base } = configuration(&[], &all) else {
+    let Change::Replace {
+        text,
+        based_on: base,
+    } = configuration(&[], &all)
+    else {
         unreachable!();
     };
     let nodes = "<nodes><node id=\"1\" uname=\"node1\"/><node id=\"2\" uname=\"node2\"/><node id=\"3\" uname=\"node3\"/></nodes>";
@@ -550,7 +571,7 @@ fn a_node_never_seen_gets_time_to_start() {
         1,
         Change::Replace {
             text: text.into(),
-            base,
+            based_on: base,
         },
     )
     .unwrap();
@@ -602,7 +623,10 @@ fn a_node_never_seen_is_probed_before_its_service_starts_elsewhere() {
 fn a_node_without_a_manager_isnt_fenced() {
     let mut c = started(3, &[3]);
     c.until("settled", |c| c.is_settled() && c.manager(2).is_quorate());
-    let Change::Replace { text, base } = configuration(&[], &format!("{WEB}{}", device("p1", &[])))
+    let Change::Replace {
+        text,
+        based_on: base,
+    } = configuration(&[], &format!("{WEB}{}", device("p1", &[])))
     else {
         unreachable!();
     };
@@ -614,7 +638,7 @@ fn a_node_without_a_manager_isnt_fenced() {
         1,
         Change::Replace {
             text: text.into(),
-            base,
+            based_on: base,
         },
     )
     .unwrap();

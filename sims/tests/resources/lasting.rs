@@ -1,14 +1,14 @@
-//! Failovers while a fault of another node never ends, and faults that must cost a healthy holder nothing.
+//! Failovers while an unrelated node has a permanent fault, and faults that must not take an address from a healthy holder.
 
 use std::time::Duration;
 
-use ringwright_faults::{Fault, FaultKind, Rhythm};
+use ringwright_faults::{DutyCycle, Fault, FaultKind};
 use ringwright_node::Instant;
 use ringwright_node::ring::{Cause, Mode};
 use ringwright_sims::check::failover::{self, Failover};
 use ringwright_sims::schedule::script_of;
-use ringwright_sims::script::{Link, Verb};
-use ringwright_sims::{Call, Cluster, Rng, World};
+use ringwright_sims::script::{Link, ScriptCommand};
+use ringwright_sims::{Call, Rng, ScriptedCluster, World};
 
 use super::patience::{assert_held, managed, run};
 use super::{ADDRESS, configuration, is_down, n};
@@ -20,10 +20,10 @@ const fn millis(millis: u64) -> Duration {
 }
 
 /// Returns a fault of one node that outlasts the run.
-fn lasting(kind: FaultKind, host: u32, rhythm: Option<Rhythm>) -> Fault {
+fn lasting(kind: FaultKind, host: u32, rhythm: Option<DutyCycle>) -> Fault {
     let time = Duration::ZERO..Duration::from_mins(3);
     Fault {
-        rhythm,
+        duty_cycle: rhythm,
         ..Fault::new(kind, host, time)
     }
 }
@@ -34,8 +34,8 @@ fn fail_over(
     seed: u64,
     fault: &Fault,
     after: Duration,
-) -> (Cluster, std::ops::Range<Instant>) {
-    let mut c = Cluster::started(settings(&conf(5, totem), &[], seed).with_resources());
+) -> (ScriptedCluster, std::ops::Range<Instant>) {
+    let mut c = ScriptedCluster::started(settings(&conf(5, totem), &[], seed).with_resources());
     run(&mut c, ADDRESS);
     // libknet is slow to notice anything in its first seconds.
     c.pass(Duration::from_secs(10));
@@ -56,7 +56,7 @@ fn fail_over(
         [1],
         "{totem}, seed {seed}, {fault}"
     );
-    let lost = c.apply(&Verb::Down(n(1))).crash(1).now();
+    let lost = c.apply(&ScriptCommand::Down(n(1))).crash(1).now();
     c.within(Duration::from_mins(2), |c| {
         c.holders("ClusterIP").iter().any(|id| *id != 1)
     });
@@ -78,7 +78,7 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
         ]);
         let period = millis(300) + rng.duration(millis(6000));
         let rhythm = |present| {
-            Some(Rhythm {
+            Some(DutyCycle {
                 present,
                 absent: period,
             })
@@ -105,7 +105,7 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
             lost: n(1),
             healthy: n(3),
             time: time.clone(),
-            calm,
+            baseline: calm,
         };
         let verdict = failover.check(c.world().history());
         if verdict == Ok(false) {
@@ -119,7 +119,10 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
             if number("RINGWRIGHT_SCHEDULES") == Some(1) {
                 let records = c.world().history().records.iter();
                 for record in records.filter(|record| record.at >= time.start) {
-                    println!("{} {} {:?}", record.at, record.life.node, record.kind);
+                    println!(
+                        "{} {} {:?}",
+                        record.at, record.incarnation.node, record.kind
+                    );
                 }
             }
             late.push(format!(
@@ -134,7 +137,7 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
 
 #[test]
 fn an_address_moves_although_its_stop_never_returns() {
-    let mut c = Cluster::started(managed(3, "transport: udpu", &[]));
+    let mut c = ScriptedCluster::started(managed(3, "transport: udpu", &[]));
     run(&mut c, ADDRESS);
     c.environment().blocked.insert(1, Call::Action);
     c.leave(1)
@@ -151,7 +154,7 @@ fn a_round_trip_that_jumps_to_300_ms_costs_no_address() {
         (5, "transport: knet"),
     ] {
         for phase in (0..100).step_by(13) {
-            let mut c = Cluster::started(managed(nodes, totem, &[]));
+            let mut c = ScriptedCluster::started(managed(nodes, totem, &[]));
             run(&mut c, ADDRESS);
             let all: Vec<_> = (1..=nodes).collect();
             c.environment().job_time = millis(1)..=millis(1);
@@ -164,9 +167,9 @@ fn a_round_trip_that_jumps_to_300_ms_costs_no_address() {
     }
 }
 
-fn two_nodes() -> Cluster {
+fn two_nodes() -> ScriptedCluster {
     let conf = conf(2, "transport: knet").replace("votequorum\n", "votequorum\ntwo_node: 1\n");
-    let mut c = Cluster::started(settings(&conf, &[], 7).with_resources());
+    let mut c = ScriptedCluster::started(settings(&conf, &[], 7).with_resources());
     run(&mut c, ADDRESS);
     c
 }
@@ -196,7 +199,7 @@ fn two_nodes_sit_out_a_cut_that_corosync_sits_out() {
 
 #[test]
 fn addresses_that_need_no_quorum_make_the_ring_patient() {
-    let mut c = Cluster::started(managed(3, "transport: knet", &[]));
+    let mut c = ScriptedCluster::started(managed(3, "transport: knet", &[]));
     run(&mut c, ADDRESS);
     c.change(1, configuration(&[("no-quorum-policy", "ignore")], ADDRESS))
         .unwrap();

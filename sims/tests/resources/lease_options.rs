@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use ringwright_node::manager::Change;
-use ringwright_sims::{Call, Cluster, Step};
+use ringwright_sims::{Call, ScriptedCluster, Step};
 
 use super::{ADDRESS, actions, configuration, is_down, settled, start};
 
@@ -18,14 +18,21 @@ fn with_meta(name: &str, value: &str) -> Change {
 }
 
 fn with_default(name: &str, value: &str) -> Change {
-    let Change::Replace { text, base } = configuration(&[UNFENCED], ADDRESS) else {
+    let Change::Replace {
+        text,
+        based_on: base,
+    } = configuration(&[UNFENCED], ADDRESS)
+    else {
         unreachable!("the change replaces the whole configuration");
     };
     let defaults = format!(
         r#"<constraints/><rsc_defaults><meta_attributes id="a"><nvpair id="b" name="{name}" value="{value}"/></meta_attributes></rsc_defaults>"#
     );
     let text = text.replace("<constraints/>", &defaults).into();
-    Change::Replace { text, base }
+    Change::Replace {
+        text,
+        based_on: base,
+    }
 }
 
 /// Returns each configuration in which the address has no lease.
@@ -41,7 +48,7 @@ fn without_lease() -> [Change; 6] {
 }
 
 /// Returns a cluster in which node 1 has had the address on a lease, and then got this configuration.
-fn running_with(change: Change) -> Cluster {
+fn running_with(change: Change) -> ScriptedCluster {
     let mut c = settled(3);
     c.configure(ADDRESS).until("placed", |c| {
         c.holders("ClusterIP") == [1] && c.is_settled()
@@ -75,12 +82,12 @@ fn an_address_that_has_not_got_its_lease_yet_starts_elsewhere_only_after_fencing
         let mut c = running_with(change);
         c.environment().blocked.insert(1, Call::Action);
         c.configure(ADDRESS).pass(Duration::from_secs(1));
-        // The knowledge outlasts the holder's next process, which dies before it has looked.
+        // The other nodes still remember that the address has no lease after the holder's next process, which dies before it has probed.
         start(c.crash(1), 1);
         c.until("three", |c| c.manager(1).is_quorate());
         c.crash(1).pass(Duration::from_mins(1));
         assert_eq!(c.holders("ClusterIP"), [1]);
-        let why = c.manager(2).impossible().collect::<String>();
+        let why = c.manager(2).planning_errors().collect::<String>();
         assert!(why.starts_with("ClusterIP may still run on node1"), "{why}");
         let node = "node1".into();
         c.remove_resources(1)
@@ -102,7 +109,7 @@ fn an_address_without_a_lease_on_a_lost_node_does_not_start_under_another_name()
     let renamed = ADDRESS.replace("ClusterIP", "vip");
     c.change(2, configuration(&[UNFENCED], &renamed)).unwrap();
     assert!(!c.within(Duration::from_mins(1), |c| !c.holders("vip").is_empty()));
-    let why = c.manager(2).impossible().collect::<String>();
+    let why = c.manager(2).planning_errors().collect::<String>();
     assert!(why.contains("ClusterIP may still run on node1"), "{why}");
     // The next process doesn't know the deleted resource, so the operator is told.
     start(&mut c, 1);
@@ -120,7 +127,7 @@ fn a_shorter_lease_does_not_apply_to_a_holder_that_has_not_heard_of_it() {
     c.isolate(&[1])
         .until("two", |c| c.manager(2).members().len() == 2);
     c.change(2, configuration(&[], ADDRESS)).unwrap();
-    // Each of the others forgets what it has seen itself.
+    // Restarting the other nodes makes each forget what it has seen itself.
     for id in [2, 3] {
         start(c.crash(id), id);
         c.pass(Duration::from_secs(2));

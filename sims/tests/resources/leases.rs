@@ -6,11 +6,11 @@ use std::time::Duration;
 use ringwright_node::Instant;
 use ringwright_node::manager::{Change, Event, wait_of};
 use ringwright_sims::script::Link;
-use ringwright_sims::{Cluster, Implementation, Settings, Setup, Step};
+use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, Step};
 
 use super::{ADDRESS, configuration, n, settled, start, started};
 
-fn running() -> Cluster {
+fn running() -> ScriptedCluster {
     let mut c = settled(3);
     c.change(2, configuration(&[], ADDRESS)).unwrap();
     c.until("placed", |c| {
@@ -22,10 +22,10 @@ fn running() -> Cluster {
 }
 
 /// Checks that the address ends up on node 2, and was never on two nodes.
-fn moves(mut c: Cluster) -> Cluster {
+fn moves(mut c: ScriptedCluster) -> ScriptedCluster {
     let lost_at = c.now();
     c.until("moved", |c| c.holders("ClusterIP") == [2]);
-    let lease = c.manager(2).lease().unwrap();
+    let lease = c.manager(2).longest_lease_length().unwrap();
     let token = Duration::from_secs(1);
     assert!(
         c.now().since(lost_at) < wait_of(lease) + token,
@@ -41,7 +41,7 @@ fn a_killed_nodes_lease_expires_before_failover() {
     let mut c = running();
     c.crash(1);
     let c = moves(c);
-    let waited = |event: &Event| matches!(event, Event::Waits { .. });
+    let waited = |event: &Event| matches!(event, Event::WaitingForLeases { .. });
     assert!(c.world().resource_events(2).any(waited));
 }
 
@@ -75,7 +75,7 @@ fn an_isolated_node_releases_its_address() {
 fn a_paused_member_costs_no_knet_node_its_lease() {
     let conf = crate::links::conf(&["10.0.0"], "  token: 1000\n  failure_detection: fast\n");
     let setup = Setup::from_conf(&conf, Implementation::Ringwright, &BTreeMap::new()).unwrap();
-    let mut c = Cluster::<Step>::started(Settings::from_setup(setup, 7).with_resources());
+    let mut c = ScriptedCluster::<Step>::started(Settings::from_setup(setup, 7).with_resources());
     c.until("settled", |c| c.is_settled() && c.manager(1).is_quorate());
     c.change(2, configuration(&[], ADDRESS)).unwrap();
     c.until("placed", |c| {
@@ -93,11 +93,11 @@ fn a_paused_member_costs_no_knet_node_its_lease() {
 #[test]
 fn leases_are_brief_only_while_the_other_managers_have_a_majority() {
     let mut c = running();
-    let brief = c.manager(1).hold_lease();
+    let brief = c.manager(1).own_lease_length();
     c.leave(3)
-        .until("longer", |c| c.manager(1).hold_lease() > brief);
+        .until("longer", |c| c.manager(1).own_lease_length() > brief);
     start(&mut c, 3);
-    c.until("brief", |c| c.manager(1).hold_lease() == brief);
+    c.until("brief", |c| c.manager(1).own_lease_length() == brief);
     // The long lease must be gone from the kernel by now.
     c.pass(Duration::from_millis(200)).isolate(&[1]);
     let took = c.until("moved", |c| c.holders("ClusterIP") == [2]);
@@ -107,7 +107,7 @@ fn leases_are_brief_only_while_the_other_managers_have_a_majority() {
     c.leave(3).pass(Duration::from_secs(5)).remove_manager(3);
     start(&mut c, 3);
     c.pass(Duration::from_secs(10));
-    assert!(c.manager(1).hold_lease() > brief);
+    assert!(c.manager(1).own_lease_length() > brief);
     c.isolate(&[1]);
     c.until("moved", |c| c.holders("ClusterIP") == [2]);
 }
@@ -146,7 +146,7 @@ fn disabling_leases_keeps_the_address() {
     assert!(!c.within(Duration::from_secs(10), lost));
     assert_eq!(c.manager(1).leases().count(), 0);
     let mut events = c.world().resource_events(1);
-    assert!(!events.any(|event| matches!(event, Event::Lapsed { .. })));
+    assert!(!events.any(|event| matches!(event, Event::LeaseExpired { .. })));
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn the_first_start_waits_for_an_absent_nodes_lease() {
 
 #[test]
 fn a_holder_survives_the_loss_of_another_node() {
-    let lose: [fn(&mut Cluster, u32); 2] = [
+    let lose: [fn(&mut ScriptedCluster, u32); 2] = [
         |c, id| {
             c.crash(id);
         },
@@ -180,7 +180,7 @@ fn a_holder_survives_the_loss_of_another_node() {
             c.until("two", |c| c.manager(1).members().len() == 2);
             c.pass(Duration::from_secs(5));
             let mut events = c.world().resource_events(1);
-            let lapsed = |event: &&Event| matches!(event, Event::Lapsed { .. });
+            let lapsed = |event: &&Event| matches!(event, Event::LeaseExpired { .. });
             assert_eq!(events.find(lapsed), None);
             assert_eq!(c.holders("ClusterIP"), [1]);
         }
@@ -283,7 +283,7 @@ fn a_dependent_service_survives_a_short_pause() {
 /// When a default source address is removed, the kernel also removes the host's routes. So it has no lease, and stays until its
 /// node is fenced.
 /// Runs a group with an address, and with `IPsrcaddr` for it if `is_source`. Returns its node.
-fn run_site(c: &mut Cluster, is_source: bool) -> u32 {
+fn run_site(c: &mut ScriptedCluster, is_source: bool) -> u32 {
     let parameter = |name: &str| {
         format!(
             "<instance_attributes id=\"{name}-a\"><nvpair id=\"{name}-b\" name=\"{name}\" value=\"10.0.0.9\"/></instance_attributes>"

@@ -1,7 +1,9 @@
-//! Resources on simulated clusters: where they run, and above all that no two nodes hold the same one.
+//! Tests of the resource manager on simulated clusters: where resources run, and above all that no two nodes hold the same one. This module
+//! has the helpers that the submodules share.
 
 mod backlog;
 mod changes;
+mod environment_faults;
 mod fence_requests;
 mod fencing;
 mod lasting;
@@ -13,21 +15,20 @@ mod patience;
 mod random;
 mod running;
 mod totals;
-mod troubles;
 mod watchdog;
 
 use ringwright_node::NodeId;
 use ringwright_node::manager::Change;
 use ringwright_node::ring::FailureDetection;
 use ringwright_node::ring::timing::{Timing, TimingKeys};
-use ringwright_sims::script::{Store, Verb};
-use ringwright_sims::{Cluster, Settings, Step};
+use ringwright_sims::script::{ScriptCommand, Store};
+use ringwright_sims::{ScriptedCluster, Settings, Step};
 
 fn n(id: u32) -> NodeId {
     NodeId(id)
 }
 
-/// Returns the settings of nodes 1 to `count`, with a token timeout of a second. The ring is fast whatever runs on it.
+/// Returns the settings of nodes 1 to `count`, with a token timeout of a second. Failure detection is `fast`, whatever resources run.
 fn settings(count: u32, seed: u64) -> Settings {
     let mut settings = Settings::new(count, seed).with_resources();
     settings.timing = timing(count, None);
@@ -46,7 +47,7 @@ fn timing(count: u32, detect_unreachable: Option<u32>) -> Timing {
 }
 
 /// Creates nodes 1 to `count`, all with a resource manager, on one settled ring.
-fn settled(count: u32) -> Cluster {
+fn settled(count: u32) -> ScriptedCluster {
     let mut cluster = started(count, &[]);
     cluster.until("settled", |c| c.is_settled() && c.manager(1).is_quorate());
     assert_eq!(cluster.manager(1).members().len(), count as usize);
@@ -54,25 +55,25 @@ fn settled(count: u32) -> Cluster {
 }
 
 /// Creates nodes, some of which only vote. They haven't settled yet.
-fn started(count: u32, voters: &[u32]) -> Cluster {
+fn started(count: u32, voters: &[u32]) -> ScriptedCluster {
     let mut settings = settings(count, 7);
     settings.managers.retain(|node| !voters.contains(&node.0));
-    Cluster::started(settings)
+    ScriptedCluster::started(settings)
 }
 
 /// Starts a node with the contents of its disk.
-fn start(cluster: &mut Cluster, id: u32) {
+fn start(cluster: &mut ScriptedCluster, id: u32) {
     cluster.start(id, Store::Kept);
 }
 
 /// Starts a node that isn't running, without processes that join groups.
-fn restart(cluster: &mut Cluster, id: u32) {
+fn restart(cluster: &mut ScriptedCluster, id: u32) {
     let (node, store) = (n(id), Store::Kept);
-    cluster.apply(&Verb::Start { node, store });
+    cluster.apply(&ScriptCommand::Start { node, store });
 }
 
 /// Returns all nodes, running or not.
-fn nodes(cluster: &Cluster) -> Vec<u32> {
+fn nodes(cluster: &ScriptedCluster) -> Vec<u32> {
     (1..).take(cluster.world().executors().count()).collect()
 }
 
@@ -82,7 +83,7 @@ fn actions(world: &Step) -> impl Iterator<Item = &String> {
 }
 
 /// Returns the requests that fence devices received.
-fn fencings(cluster: &Cluster) -> &[String] {
+fn fencings(cluster: &ScriptedCluster) -> &[String] {
     &cluster.world().environment().fenced
 }
 
@@ -104,7 +105,7 @@ fn configuration(options: &[(&str, &str)], resources: &str) -> Change {
     );
     Change::Replace {
         text: text.into(),
-        base: None,
+        based_on: None,
     }
 }
 

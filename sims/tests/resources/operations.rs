@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ringwright_node::manager::Change;
 use ringwright_node::resource::{ExitCode, Operation};
-use ringwright_sims::{Cluster, Step};
+use ringwright_sims::{ScriptedCluster, Step};
 
 use super::{actions, configuration, settled};
 
@@ -22,7 +22,7 @@ fn web(parameters: &[(&str, &str)], operations: &str) -> String {
 }
 
 /// Configures these resources, and returns the actions that follow, apart from monitors.
-fn after(c: &mut Cluster, resources: &str) -> String {
+fn after(c: &mut ScriptedCluster, resources: &str) -> String {
     for id in 1..=3 {
         c.executor(id).actions.clear();
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ringwright_node::manager::{Change, ChangeError, Event};
 use ringwright_node::resource::{ExitCode, Operation};
 use ringwright_sims::script::Store;
-use ringwright_sims::{Cluster, Step};
+use ringwright_sims::{ScriptedCluster, Step};
 
 use super::{ADDRESS, configuration, settled, start};
 
@@ -24,21 +24,28 @@ fn on(node: u32, resource: &str) -> Change {
 }
 
 fn on_with(node: u32, options: &[(&str, &str)], resource: &str) -> Change {
-    let Change::Replace { text, base } = configuration(options, resource) else {
+    let Change::Replace {
+        text,
+        based_on: base,
+    } = configuration(options, resource)
+    else {
         unreachable!("it is a whole configuration")
     };
     let location = format!(
         "<constraints><rsc_location id=\"l\" rsc=\"ClusterIP\" node=\"node{node}\" score=\"50\"/></constraints>"
     );
     let text = text.replace("<constraints/>", &location).into();
-    Change::Replace { text, base }
+    Change::Replace {
+        text,
+        based_on: base,
+    }
 }
 
 fn placed(c: &Step) -> bool {
     c.holders("ClusterIP").len() == 1 && c.is_whole()
 }
 
-fn running() -> Cluster {
+fn running() -> ScriptedCluster {
     let mut c = settled(3);
     c.change(2, configuration(&[], &address("10.0.0.56", "Started")))
         .unwrap();
@@ -54,7 +61,7 @@ fn starts(c: &Step, id: u32) -> Vec<&str> {
         .collect()
 }
 
-fn counted(c: &Cluster) -> Vec<String> {
+fn counted(c: &ScriptedCluster) -> Vec<String> {
     let nodes = c.manager(1).shared().nodes.values();
     nodes
         .flat_map(|node| node.attributes.keys().cloned())
@@ -180,24 +187,24 @@ fn an_unneeded_revocation_is_repaired() {
     assert_eq!(counted(&c), Vec::<String>::new());
 }
 
-/// Returns how many revocations a node has seen proven.
-fn proofs(c: &Cluster, id: u32) -> usize {
+/// Returns how many revocations a node has had confirmed.
+fn proofs(c: &ScriptedCluster, id: u32) -> usize {
     let events = c.world().resource_events(id);
     events
         .filter(|event| matches!(event, Event::Revoked { .. }))
         .count()
 }
 
-/// A stranger records every request, whether or not it arrives, and every proof.
+/// An attacker records every revocation request, whether or not it arrives, and every confirmation.
 #[test]
 fn recorded_revocations_do_nothing() {
-    type Fault = fn(&mut Cluster) -> &mut Cluster;
+    type Fault = fn(&mut ScriptedCluster) -> &mut ScriptedCluster;
     let faults: [(Fault, Fault, usize); 4] = [
-        (|c| c.isolate(&[1]), Cluster::heal, 0),
+        (|c| c.isolate(&[1]), ScriptedCluster::heal, 0),
         (|c| c.freeze(1), |c| c.resume(1), 1),
         (|c| c.crash(1), |c| c.start(1, Store::Kept), 1),
-        // The stranger has two proofs of this host by now, and the address must still wait.
-        (|c| c.isolate(&[1]), Cluster::heal, 0),
+        // The attacker has two confirmations of this host by now, and the address must still wait for the lease.
+        (|c| c.isolate(&[1]), ScriptedCluster::heal, 0),
     ];
     let mut c = settled(3);
     // A brief lease would end before the ring has given up a paused holder.
@@ -218,7 +225,7 @@ fn recorded_revocations_do_nothing() {
 }
 
 #[test]
-fn a_holder_replaces_its_ticket_all_the_time() {
+fn a_holder_replaces_its_revocation_nonce_all_the_time() {
     let mut c = running();
     let mut seen = BTreeSet::new();
     for _ in 0..5 {

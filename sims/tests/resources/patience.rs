@@ -1,12 +1,13 @@
-//! Leases follow the mode of the ring and its speed, and services make it patient.
+//! Tests that the length of leases adapts to the ring's failure detection mode and latency, and that services without a lease make the ring
+//! `patient`.
 
 use std::time::Duration;
 
 use ringwright_node::manager::Event;
 use ringwright_node::ring::{Cause, Mode, PhaseName};
 use ringwright_sims::narrate::{Detail, story};
-use ringwright_sims::script::{Link, Store, Verb};
-use ringwright_sims::{Cluster, Settings, Step, World};
+use ringwright_sims::script::{Link, ScriptCommand, Store};
+use ringwright_sims::{ScriptedCluster, Settings, Step, World};
 
 use super::{ADDRESS, actions, configuration, fencings, n, start};
 use crate::patience::{conf, settings};
@@ -23,7 +24,7 @@ pub(super) fn managed(nodes: u32, totem: &str, corosync: &[u32]) -> Settings {
 }
 
 /// Runs these resources; the address is on node 1.
-pub(super) fn run(c: &mut Cluster, resources: &str) {
+pub(super) fn run(c: &mut ScriptedCluster, resources: &str) {
     c.until_one_ring();
     c.until("settled", |c| c.is_settled() && c.manager(1).is_quorate());
     c.change(1, configuration(&[], resources)).unwrap();
@@ -33,16 +34,16 @@ pub(super) fn run(c: &mut Cluster, resources: &str) {
     c.pass(secs(5));
 }
 
-fn running(settings: Settings) -> Cluster {
-    let mut c = Cluster::started(settings);
+fn running(settings: Settings) -> ScriptedCluster {
+    let mut c = ScriptedCluster::started(settings);
     run(&mut c, ADDRESS);
     c
 }
 
 #[track_caller]
-pub(super) fn assert_held(c: &Cluster) {
+pub(super) fn assert_held(c: &ScriptedCluster) {
     let mut events = c.world().resource_events(1);
-    let has_lapsed = events.any(|it| matches!(it, Event::Lapsed { .. }));
+    let has_lapsed = events.any(|it| matches!(it, Event::LeaseExpired { .. }));
     assert!(
         !has_lapsed,
         "{}",
@@ -51,20 +52,20 @@ pub(super) fn assert_held(c: &Cluster) {
     assert_eq!(c.holders("ClusterIP"), [1]);
 }
 
-fn stall(c: &mut Cluster, node: u32, time: Duration) {
+fn stall(c: &mut ScriptedCluster, node: u32, time: Duration) {
     c.freeze(node).isolate(&[node]).pass(time);
     c.heal().resume(node).pass(secs(20));
 }
 
 #[test]
 fn services_sit_out_what_corosync_sits_out() {
-    let mut c = Cluster::started(managed(3, "transport: knet", &[]));
+    let mut c = ScriptedCluster::started(managed(3, "transport: knet", &[]));
     let group = format!(
         "<group id=\"site\">{ADDRESS}<primitive id=\"db\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\"/></group>\
          <primitive id=\"power\" class=\"stonith\" type=\"fence_x\"/>"
     );
     run(&mut c, &group);
-    let mode = |c: &Cluster| c.node(2).engine().ring().mode();
+    let mode = |c: &ScriptedCluster| c.node(2).engine().ring().mode();
     assert_eq!(mode(&c), Mode::Patient(n(1), Cause::Services));
     for (node, millis) in [(1, 500), (1, 3000), (1, 7500), (2, 7500)] {
         stall(&mut c, node, Duration::from_millis(millis));
@@ -87,7 +88,7 @@ fn a_holder_in_a_patient_ring_outlasts_its_own_pause_and_the_loss_of_another_nod
 }
 
 #[test]
-fn leases_follow_a_program_that_begins_to_follow() {
+fn leases_grow_when_a_client_needs_conservative_timeouts() {
     let mut c = running(managed(3, "transport: knet", &[]));
     c.set_followed(3, true).pass(Duration::from_millis(50));
     stall(&mut c, 1, secs(7));
@@ -105,9 +106,10 @@ fn leases_follow_a_reload() {
     let mut c = running(settings);
     for node in [1, 2, 3].map(n) {
         let name = "cloud".into();
-        c.apply(&Verb::File { node, name });
+        c.apply(&ScriptCommand::File { node, name });
     }
-    c.apply(&Verb::Reload(n(2))).pass(Duration::from_millis(50));
+    c.apply(&ScriptCommand::Reload(n(2)))
+        .pass(Duration::from_millis(50));
     stall(&mut c, 1, secs(60));
     assert_held(&c);
     c.isolate(&[1])
@@ -116,7 +118,7 @@ fn leases_follow_a_reload() {
 
 /// Node 1's file gives it all votes, while the others still count and announce theirs.
 #[test]
-fn a_minority_does_not_vouch_for_itself_after_a_reload() {
+fn a_minority_does_not_renew_its_own_lease_after_a_reload() {
     let mut settings = managed(5, "transport: udpu", &[]);
     let selfish = (2..=5).fold(conf(5, "transport: udpu"), |conf, node| {
         conf.replace(
@@ -127,19 +129,19 @@ fn a_minority_does_not_vouch_for_itself_after_a_reload() {
     let files = &mut settings.setup.as_mut().unwrap().files;
     files.insert("selfish".into(), selfish.into());
     let (mut c, node, name) = (running(settings), n(1), "selfish".into());
-    c.apply(&Verb::File { node, name })
-        .apply(&Verb::Reload(node));
+    c.apply(&ScriptCommand::File { node, name })
+        .apply(&ScriptCommand::Reload(node));
     c.pass(secs(5)).freeze(3).pass(Duration::from_millis(100));
-    let vouched = |c: &Cluster| c.manager(1).leases().next().and_then(|(_, until)| until);
-    let before = vouched(c.pass(Duration::from_millis(300)));
-    assert_eq!(vouched(c.pass(Duration::from_millis(1500))), before);
+    let lease_end = |c: &ScriptedCluster| c.manager(1).leases().next().and_then(|(_, until)| until);
+    let before = lease_end(c.pass(Duration::from_millis(300)));
+    assert_eq!(lease_end(c.pass(Duration::from_millis(1500))), before);
 }
 
 #[test]
 fn a_cut_while_a_host_changes_to_corosync_costs_no_address() {
     for nodes in [3, 4, 5] {
         let mut c = running(managed(nodes, "transport: udpu", &[]));
-        c.leave(2).pass(secs(1)).apply(&Verb::Install {
+        c.leave(2).pass(secs(1)).apply(&ScriptCommand::Install {
             node: n(2),
             implementation: ringwright_sims::Implementation::Corosync3_1_7,
         });
@@ -179,7 +181,7 @@ fn no_lease_ends_between_distant_sites_with_slow_disks() {
             let mut settings = managed(nodes, totem, &[]);
             settings.sync_time = secs(2);
             let (mut c, all) = (
-                Cluster::not_started(settings),
+                ScriptedCluster::not_started(settings),
                 (1..=nodes).collect::<Vec<_>>(),
             );
             c.link(&all, &all, distant(Duration::from_millis(one_way)));
@@ -202,7 +204,7 @@ fn no_lease_ends_between_distant_sites_with_slow_disks() {
 #[test]
 fn a_change_waits_until_a_slow_ring_has_counted_its_votes() {
     for (nodes, is_accepted) in [(3, true), (7, false)] {
-        let mut c = Cluster::not_started(managed(nodes, "transport: udpu", &[]));
+        let mut c = ScriptedCluster::not_started(managed(nodes, "transport: udpu", &[]));
         let running = [1, 2, 3];
         c.link(&running, &running, distant(Duration::from_millis(150)));
         for node in running {
@@ -223,8 +225,8 @@ fn a_change_waits_until_a_slow_ring_has_counted_its_votes() {
 }
 
 /// Returns a cluster in which a service on node 1 depends on the address.
-fn with_group(nodes: u32, conf: &str) -> Cluster {
-    let mut c = Cluster::started(settings(conf, &[], 7).with_resources());
+fn with_group(nodes: u32, conf: &str) -> ScriptedCluster {
+    let mut c = ScriptedCluster::started(settings(conf, &[], 7).with_resources());
     c.until_one_ring();
     c.until("settled", |c| {
         c.is_settled() && c.manager(nodes).is_quorate()
@@ -239,7 +241,7 @@ fn with_group(nodes: u32, conf: &str) -> Cluster {
 }
 
 #[track_caller]
-fn assert_undisturbed(c: &mut Cluster) {
+fn assert_undisturbed(c: &mut ScriptedCluster) {
     let done = &c.executor(1).actions;
     assert!(!done.iter().any(|it| it == "stop web"), "{done:?}");
     assert_eq!([c.holders("ClusterIP"), c.holders("web")], [[1], [1]]);
@@ -284,7 +286,7 @@ fn a_deleted_service_needs_patience_until_it_has_stopped() {
     let mut c = with_group(3, &conf(3, "transport: udpu"));
     c.environment().job_time = secs(5)..=secs(5);
     c.request(2, configuration(&[("stonith-enabled", "false")], ADDRESS));
-    let is_patient = |c: &Cluster| c.node(2).engine().ring().mode().is_patient();
+    let is_patient = |c: &ScriptedCluster| c.node(2).engine().ring().mode().is_patient();
     assert!(is_patient(c.pass(secs(3))));
     c.environment().job_time = Duration::from_millis(1)..=Duration::from_millis(1);
     assert!(!is_patient(c.pass(secs(30))));
@@ -294,10 +296,10 @@ fn a_deleted_service_needs_patience_until_it_has_stopped() {
 fn a_single_long_pause_leaves_leases_brief() {
     for millis in [3_000, 25_000] {
         let mut c = running(managed(3, "transport: udpu", &[]));
-        let brief = c.manager(1).hold_lease();
+        let brief = c.manager(1).own_lease_length();
         c.freeze(1).pass(Duration::from_millis(millis));
         c.resume(1).pass(secs(5));
-        assert_eq!(c.manager(1).hold_lease(), brief, "{millis} ms");
+        assert_eq!(c.manager(1).own_lease_length(), brief, "{millis} ms");
     }
 }
 

@@ -1,19 +1,20 @@
-//! Thousands of random schedules. No two nodes ever hold the same resource, and everything is placed in the end.
+//! Random schedules of faults and operator actions for the resource manager. No two nodes may ever hold the same resource, and all
+//! resources must run again in the end.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ringwright_faults::{FaultKind, Storm};
+use ringwright_faults::{FaultGenerator, FaultKind};
 use ringwright_node::manager::{Change, ChangeError, Manager};
 use ringwright_node::{Instant, Node};
 use ringwright_sims::schedule::script_of;
 use ringwright_sims::script::Link;
-use ringwright_sims::{Call, Cluster, Rng, Step, World};
+use ringwright_sims::{Call, Rng, ScriptedCluster, Step, World};
 
+use super::environment_faults::{EnvironmentFault, EnvironmentFaults};
 use super::totals::{Totals, lapses, starts};
-use super::troubles::{Trouble, Troubles};
 use super::{ADDRESS, configuration, is_down, n, nodes, restart, settings, timing};
 
 /// Number of schedules in this test. `RINGWRIGHT_SCHEDULES` sets another number, and `RINGWRIGHT_SEED` the first seed.
@@ -23,46 +24,54 @@ const SCHEDULES: u64 = 40;
 /// for it, and the time for agents, generously rounded up.
 const PLACEMENT_LIMIT: Duration = Duration::from_secs(90);
 
-/// The same without a cleanup: how long an operator would wait.
+/// The time within which everything must be placed if no operator runs a cleanup.
 const UNAIDED_LIMIT: Duration = Duration::from_secs(10);
 
-/// The time for which everything must then stay as it is, and the maximum number of starts meanwhile.
+/// The time for which the cluster must then stay quiet.
 const QUIET_TIME: Duration = Duration::from_secs(12);
+/// The maximum number of starts during [`QUIET_TIME`].
 const STARTS_MAX: usize = 30;
 
 /// The number of times that a change is retried without quorum.
 const RETRIES_MAX: u32 = 9;
 
-/// The faults of networks and of processes that go on, and the faults that end a process.
+/// The faults of networks and processes that leave the daemon alive.
 const INTERRUPTIONS: &[FaultKind] = &[
     FaultKind::Pause,
     FaultKind::Cut,
     FaultKind::Partition,
     FaultKind::ManyCuts,
 ];
+/// The faults that end a daemon.
 const ENDS: &[FaultKind] = &[FaultKind::Kill, FaultKind::Stop];
 
 /// A schedule, with a log of its events for debugging.
-struct Story {
+struct RandomRun {
+    /// The source of all choices.
     rng: Rng,
-    troubles: Troubles,
+    /// The environment faults of this schedule.
+    environment_faults: EnvironmentFaults,
     /// Lost datagrams per thousand.
     loss: u32,
+    /// What the schedule has done so far, one line for each fault or action.
     log: Vec<String>,
-    /// The end of the last fault, and the time at which everything was placed.
+    /// The end of the last fault.
     faults_end: Instant,
+    /// The time at which all resources were placed again.
     placed: Instant,
-    /// The numbers of expired leases and of starts after that.
+    /// The number of leases that expired during the quiet time.
     lost: usize,
+    /// The number of starts during the quiet time.
     started: usize,
 }
 
 /// Sets the longest time that agents, renewals and fence devices take.
-fn set_work(c: &mut Cluster, longest: Duration) {
+fn set_work(c: &mut ScriptedCluster, longest: Duration) {
     c.environment().job_time = Duration::from_micros(100)..=longest;
 }
 
-fn end_following(c: &mut Cluster) {
+/// Tells all running nodes that no client needs conservative timeouts any more.
+fn end_conservative_timeouts(c: &mut ScriptedCluster) {
     for id in nodes(c) {
         if !is_down(c.world(), id) && !c.world().is_paused(n(id)) {
             c.set_followed(id, false);
@@ -70,21 +79,23 @@ fn end_following(c: &mut Cluster) {
     }
 }
 
-impl Story {
-    fn start(seed: u64, troubles: BTreeSet<Trouble>) -> (Self, Cluster) {
+impl RandomRun {
+    fn start(seed: u64, environment_faults: BTreeSet<EnvironmentFault>) -> (Self, ScriptedCluster) {
         let mut rng = Rng::new(seed);
         let count = if rng.below(4) == 0 { 5 } else { 3 };
         let mut settings = settings(count, seed ^ 0x5eed);
         settings.clock_error = 10_000;
         // Without pings, leases are longer. Only during a long lease can a process announce an address that its host has released.
-        if seed.is_multiple_of(5) || troubles.contains(&Trouble::LateAnnouncements) {
+        if seed.is_multiple_of(5)
+            || environment_faults.contains(&EnvironmentFault::LateAnnouncements)
+        {
             settings.timing = timing(count, Some(0));
         }
-        let mut cluster = Cluster::not_started(settings);
+        let mut cluster = ScriptedCluster::not_started(settings);
         set_work(&mut cluster, Duration::from_millis(400));
         cluster.environment().reboot = Some(Duration::from_secs(3));
         let story = Self {
-            troubles: Troubles::cause(troubles, &mut cluster),
+            environment_faults: EnvironmentFaults::cause(environment_faults, &mut cluster),
             loss: u32::try_from(rng.below(60)).unwrap(),
             rng,
             log: Vec::new(),
@@ -112,20 +123,20 @@ impl Story {
         }
     }
 
-    fn restore_links(&self, c: &mut Cluster) {
+    fn restore_links(&self, c: &mut ScriptedCluster) {
         let all = nodes(c);
         c.link(&all, &all, self.link());
     }
 
     /// Draws this many faults, which begin within `time` from now.
-    fn draw_faults(&mut self, c: &mut Cluster, count: u64, time: Duration) {
-        let ends = if self.troubles.have(Trouble::NoRestarts) {
+    fn draw_faults(&mut self, c: &mut ScriptedCluster, count: u64, time: Duration) {
+        let ends = if self.environment_faults.have(EnvironmentFault::NoRestarts) {
             &[]
         } else {
             ENDS
         };
         let lengths = [2, 10, 40].map(Duration::from_secs);
-        let storm = Storm::new(
+        let storm = FaultGenerator::new(
             c.settings().nodes,
             &[INTERRUPTIONS, ends].concat(),
             Duration::ZERO..time,
@@ -137,16 +148,16 @@ impl Story {
         c.play(script_of(&faults, c.settings(), &self.link()));
     }
 
-    fn pick(&mut self, c: &Cluster) -> u32 {
+    fn pick(&mut self, c: &ScriptedCluster) -> u32 {
         *self.rng.pick(&nodes(c))
     }
 
-    /// Makes the ring patient if it is fast, and the other way round; then lets the change get a little way.
-    fn change_mode(&mut self, c: &mut Cluster) {
+    /// Switches the ring between `fast` and `patient` failure detection, and lets the change make some progress.
+    fn change_mode(&mut self, c: &mut ScriptedCluster) {
         let id = self.pick(c);
         if !is_down(c.world(), id) && !c.world().is_paused(n(id)) {
             let is_patient = c.node(id).engine().ring().mode().is_patient();
-            end_following(c);
+            end_conservative_timeouts(c);
             c.set_followed(id, !is_patient);
             self.log.push(format!(
                 "{}: node {id} is followed: {}",
@@ -158,7 +169,7 @@ impl Story {
     }
 
     /// Lets a kind of call block on one machine, or ends all blocking there.
-    fn block_calls(&mut self, c: &mut Cluster) {
+    fn block_calls(&mut self, c: &mut ScriptedCluster) {
         let id = self.pick(c);
         let call = *self
             .rng
@@ -170,8 +181,8 @@ impl Story {
             .push(format!("{}: {call:?} blocks on {id}: {blocks}", c.now()));
     }
 
-    /// Changes an option for leases; then lets the change get a little way.
-    fn change_option(&mut self, c: &mut Cluster) {
+    /// Changes an option for leases, and lets the change make some progress.
+    fn change_option(&mut self, c: &mut ScriptedCluster) {
         let (at, to) = (self.pick(c), self.pick(c));
         let (name, value) = *self.rng.pick(&[
             ("maintenance-mode", "true"),
@@ -179,13 +190,23 @@ impl Story {
             ("ringwright-lease", "20s"),
             ("ringwright-lease", "true"),
         ]);
-        let Change::Replace { text, base } = self.troubles.configuration(to, "Started") else {
+        let Change::Replace {
+            text,
+            based_on: base,
+        } = self.environment_faults.configuration(to, "Started")
+        else {
             unreachable!("the change replaces the whole configuration");
         };
         let set = "<cluster_property_set id=\"options\">";
         let pair = format!("{set}<nvpair id=\"changed\" name=\"{name}\" value=\"{value}\"/>");
         let text = text.replace(set, &pair).into();
-        c.request(at, Change::Replace { text, base });
+        c.request(
+            at,
+            Change::Replace {
+                text,
+                based_on: base,
+            },
+        );
         self.log
             .push(format!("{}: {name}={value} at {at}", c.now()));
         let longest = *self.rng.pick(&[3, 300]);
@@ -193,13 +214,13 @@ impl Story {
     }
 
     /// Lets an operator do something at random.
-    fn operate(&mut self, c: &mut Cluster) {
+    fn operate(&mut self, c: &mut ScriptedCluster) {
         let id = self.pick(c);
         let runs = !is_down(c.world(), id) && !c.world().is_paused(n(id));
-        let no_restarts = self.troubles.have(Trouble::NoRestarts);
+        let no_restarts = self.environment_faults.have(EnvironmentFault::NoRestarts);
         let verb = match self.rng.below(10) {
             0 | 2 | 9 if no_restarts => self.interrupt_start(c, id),
-            1 | 7 | 8 if !self.troubles.all.is_empty() => self.interrupt_start(c, id),
+            1 | 7 | 8 if !self.environment_faults.all.is_empty() => self.interrupt_start(c, id),
             6 if runs => {
                 c.remove_resources(id);
                 "remove the address from"
@@ -223,10 +244,10 @@ impl Story {
     }
 
     /// Requests a start of the address, and pauses the process that carries it out.
-    fn interrupt_start(&mut self, c: &mut Cluster, to: u32) -> &'static str {
+    fn interrupt_start(&mut self, c: &mut ScriptedCluster, to: u32) -> &'static str {
         let at = self.pick(c);
         if self.rng.below(2) == 0 {
-            c.request(at, self.troubles.configuration(to, "Stopped"));
+            c.request(at, self.environment_faults.configuration(to, "Stopped"));
             c.within(Duration::from_secs(2), |c| {
                 c.holders("ClusterIP").is_empty()
             });
@@ -243,7 +264,7 @@ impl Story {
                 hosts.find(|((_, host), before)| host.actions[**before..].iter().any(starts));
             found.map(|((id, _), _)| id)
         };
-        c.request(at, self.troubles.configuration(to, "Started"));
+        c.request(at, self.environment_faults.configuration(to, "Started"));
         c.within(Duration::from_secs(3), |c| starter(c).is_some());
         let Some(id) = starter(c.world()).filter(|id| !c.world().is_paused(n(*id))) else {
             return "fail to start the address on";
@@ -261,29 +282,39 @@ impl Story {
         "start the address on"
     }
 
-    fn run(&mut self, c: &mut Cluster) {
+    fn run(&mut self, c: &mut ScriptedCluster) {
         c.pass(Duration::from_secs(15));
-        let is_slow = self.troubles.all.is_empty();
+        let is_slow = self.environment_faults.all.is_empty();
         if is_slow {
             let at = self.pick(c);
             c.request(at, configuration(&[], ADDRESS));
         } else {
-            if self.troubles.have(Trouble::LateAnnouncements) {
+            if self
+                .environment_faults
+                .have(EnvironmentFault::LateAnnouncements)
+            {
                 // As fast as a kernel, since the new holder must be done before the last holder's lease ends.
                 set_work(c, Duration::from_millis(20));
             }
-            self.troubles.configure(c);
+            self.environment_faults.configure(c);
         }
         let (steps, pause_max) = (self.rng.below(14), if is_slow { 9_000 } else { 5_000 });
         self.draw_faults(c, steps / 2, Duration::from_millis(steps * pause_max / 2));
         for _ in 0..steps {
-            if self.troubles.have(Trouble::ChangingMode) {
+            if self.environment_faults.have(EnvironmentFault::ChangingMode) {
                 self.change_mode(c);
             }
-            if self.troubles.have(Trouble::BlockingCalls) && self.rng.chance(400) {
+            if self
+                .environment_faults
+                .have(EnvironmentFault::BlockingCalls)
+                && self.rng.chance(400)
+            {
                 self.block_calls(c);
             }
-            if self.troubles.have(Trouble::ChangingOptions) {
+            if self
+                .environment_faults
+                .have(EnvironmentFault::ChangingOptions)
+            {
                 self.change_option(c);
             }
             self.operate(c);
@@ -294,7 +325,7 @@ impl Story {
     }
 
     /// Ends all faults. Within the bound, everything must be placed, and the same everywhere.
-    fn end_faults(&mut self, c: &mut Cluster) {
+    fn end_faults(&mut self, c: &mut ScriptedCluster) {
         self.log.push(format!("{}: end of faults", c.now()));
         self.loss = 0;
         c.play(Vec::new()).environment().blocked.clear();
@@ -305,7 +336,7 @@ impl Story {
             c.resume(id);
             restart(c, id);
         }
-        // Leaving nodes go first.
+        // Nodes that are shutting down have to finish before they can be restarted.
         while let Some(id) = nodes(c).into_iter().find(|id| is_leaving(c.world(), *id)) {
             let gone = c.within(PLACEMENT_LIMIT, |c| !is_leaving(c, id));
             assert!(gone, "node {id} does not leave\n{}", self.log.join("\n"));
@@ -314,39 +345,42 @@ impl Story {
         for id in nodes(c) {
             restart(c, id);
         }
-        end_following(c);
+        end_conservative_timeouts(c);
         self.faults_end = c.now();
-        if self.troubles.all.is_empty() {
+        if self.environment_faults.all.is_empty() {
             clean_up(c);
         } else {
             // Repeats the last change, which may never have been accepted, after any delayed earlier one. There is no other manual
             // intervention.
             c.within(UNAIDED_LIMIT / 2, Step::is_whole);
             c.pass(Duration::from_millis(100));
-            self.troubles.request_until_accepted(c);
+            self.environment_faults.request_until_accepted(c);
             let ids = nodes(c);
-            c.within(UNAIDED_LIMIT, |c| self.troubles.is_placed(c, &ids));
+            c.within(UNAIDED_LIMIT, |c| {
+                self.environment_faults.is_placed(c, &ids)
+            });
         }
         self.placed = c.now();
         self.check_quiet(c);
     }
 
     /// Checks that the cluster stays quiet.
-    fn check_quiet(&mut self, c: &mut Cluster) {
+    fn check_quiet(&mut self, c: &mut ScriptedCluster) {
         // Everything may be placed before the last joined ring has completed, and before slow renewals have ended.
-        let is_slow = self.troubles.all.is_empty();
+        let is_slow = self.environment_faults.all.is_empty();
         c.pass(Duration::from_secs(if is_slow { 1 } else { 2 }));
         let before = (lapses(c), starts(c));
         c.pass(QUIET_TIME);
         self.lost = lapses(c) - before.0;
         self.started = starts(c) - before.1;
-        if self.troubles.never_settle() {
+        if self.environment_faults.never_settle() {
             // The last message may still be in transit.
             c.within(QUIET_TIME, share_state);
         }
     }
 
-    fn judge(&self, seed: u64, c: &mut Cluster) {
+    /// Checks all properties. On a violation, panics with the log and the variables that replay the schedule.
+    fn judge(&self, seed: u64, c: &mut ScriptedCluster) {
         let violation = c.verdict().err();
         let violation = violation.map(|it| (it.property, format!("{} at {}", it.details, it.at)));
         let mut properties = PROPERTIES.iter();
@@ -355,13 +389,16 @@ impl Story {
         if let Some((name, how)) = broken {
             if std::env::var("RINGWRIGHT_SCHEDULES").is_ok_and(|count| count == "1") {
                 for record in &c.world().history().records {
-                    println!("{} {} {:?}", record.at, record.life.node, record.kind);
+                    println!(
+                        "{} {} {:?}",
+                        record.at, record.incarnation.node, record.kind
+                    );
                 }
             }
-            let troubles = self.troubles.all.iter();
-            let names: Vec<_> = troubles.map(|it| format!("{it:?}")).collect();
+            let environment_faults = self.environment_faults.all.iter();
+            let names: Vec<_> = environment_faults.map(|it| format!("{it:?}")).collect();
             panic!(
-                "seed {seed}: {name}: {how}\n{}\nRINGWRIGHT_TROUBLES={} RINGWRIGHT_SEED={seed} RINGWRIGHT_SCHEDULES=1 replays it, with all events",
+                "seed {seed}: {name}: {how}\n{}\nRINGWRIGHT_ENVIRONMENT_FAULTS={} RINGWRIGHT_SEED={seed} RINGWRIGHT_SCHEDULES=1 replays it, with all events",
                 self.log.join("\n"),
                 names.join(","),
             );
@@ -375,7 +412,7 @@ fn is_leaving(world: &Step, id: u32) -> bool {
 }
 
 /// Cleans up like an operator once all faults are over.
-fn clean_up(c: &mut Cluster) {
+fn clean_up(c: &mut ScriptedCluster) {
     c.within(PLACEMENT_LIMIT / 2, Step::is_whole);
     // The schedule's first change may never have been accepted.
     retry_change(c, &configuration(&[], ADDRESS));
@@ -385,7 +422,7 @@ fn clean_up(c: &mut Cluster) {
 }
 
 /// Requests a change until it is accepted. A ring that breaks meanwhile, or hasn't noticed yet that it is broken, accepts none.
-fn retry_change(c: &mut Cluster, change: &Change) {
+fn retry_change(c: &mut ScriptedCluster, change: &Change) {
     for _ in 0..RETRIES_MAX {
         if c.change(1, change.clone()) != Err(ChangeError::NoQuorum) {
             return;
@@ -395,7 +432,10 @@ fn retry_change(c: &mut Cluster, change: &Change) {
 }
 
 /// A property of every schedule in addition to those of the checkers, and a function that describes a violation.
-type Property = (&'static str, fn(&Story, &Cluster) -> Option<String>);
+type Property = (
+    &'static str,
+    fn(&RandomRun, &ScriptedCluster) -> Option<String>,
+);
 
 const PROPERTIES: [Property; 7] = [
     ("no healthy node is fenced", |_, c| {
@@ -418,7 +458,7 @@ const PROPERTIES: [Property; 7] = [
     ("everything is placed in the end", |story, c| {
         let down = nodes(c).into_iter().find(|id| is_down(c.world(), *id));
         let down = down.map(|id| format!("node {id} isn't running"));
-        let mut expected = story.troubles.expected().into_iter();
+        let mut expected = story.environment_faults.expected().into_iter();
         let lost = expected.find(|it| c.holders(it).len() != 1);
         down.or_else(|| Some(format!("{} is on {:?}", lost?, c.holders(lost?))))
     }),
@@ -426,7 +466,7 @@ const PROPERTIES: [Property; 7] = [
         (!share_state(c.world())).then(|| "they differ".into())
     }),
     ("the cluster is idle in the end", |story, c| {
-        let done = c.world().is_settled() || story.troubles.never_settle();
+        let done = c.world().is_settled() || story.environment_faults.never_settle();
         (!done).then(|| "actions are still pending".into())
     }),
 ];
@@ -438,20 +478,20 @@ fn share_state(world: &Step) -> bool {
     folds.all(|shared| Some(shared) == first)
 }
 
-/// Returns the troubles of a schedule: those named in `RINGWRIGHT_TROUBLES`, or about half of all for every fourth seed.
-fn troubles_of(seed: u64) -> BTreeSet<Trouble> {
-    if let Ok(names) = std::env::var("RINGWRIGHT_TROUBLES") {
-        let named = |it: &Trouble| names.split(',').any(|name| name == format!("{it:?}"));
-        return Trouble::ALL.into_iter().filter(named).collect();
+/// Returns the environment faults of a schedule: those named in `RINGWRIGHT_ENVIRONMENT_FAULTS`, or about half of all for every fourth seed.
+fn environment_faults_of(seed: u64) -> BTreeSet<EnvironmentFault> {
+    if let Ok(names) = std::env::var("RINGWRIGHT_ENVIRONMENT_FAULTS") {
+        let named = |it: &EnvironmentFault| names.split(',').any(|name| name == format!("{it:?}"));
+        return EnvironmentFault::ALL.into_iter().filter(named).collect();
     }
     let mut rng = Rng::new(!seed);
-    let all = Trouble::ALL.into_iter().filter(|_| seed % 4 == 3);
+    let all = EnvironmentFault::ALL.into_iter().filter(|_| seed % 4 == 3);
     all.filter(|_| rng.below(2) == 0).collect()
 }
 
 /// Runs a schedule and checks it.
-fn run(seed: u64, troubles: BTreeSet<Trouble>) -> (Story, Cluster) {
-    let (mut story, mut cluster) = Story::start(seed, troubles);
+fn run(seed: u64, environment_faults: BTreeSet<EnvironmentFault>) -> (RandomRun, ScriptedCluster) {
+    let (mut story, mut cluster) = RandomRun::start(seed, environment_faults);
     story.run(&mut cluster);
     story.judge(seed, &mut cluster);
     (story, cluster)
@@ -469,7 +509,7 @@ fn no_schedule_violates_a_property() {
             if seed >= end {
                 return;
             }
-            let (story, cluster) = run(seed, troubles_of(seed));
+            let (story, cluster) = run(seed, environment_faults_of(seed));
             let mut totals = totals
                 .lock()
                 .expect("no thread panics while it holds the lock");
@@ -495,7 +535,13 @@ fn no_schedule_violates_a_property() {
 
 #[test]
 fn a_schedule_run_twice_gives_the_same_digest() {
-    let digest = |seed| run(seed, troubles_of(seed)).1.world().history().digest;
+    let digest = |seed| {
+        run(seed, environment_faults_of(seed))
+            .1
+            .world()
+            .history()
+            .digest
+    };
     for seed in 0..8 {
         assert_eq!(digest(seed), digest(seed), "seed {seed}");
     }
@@ -505,17 +551,18 @@ fn a_schedule_run_twice_gives_the_same_digest() {
 fn no_healthy_node_is_fenced_at_random() {
     let mut fenced = 0;
     for seed in 0..SCHEDULES / 3 {
-        let (_, cluster) = run(seed, [Trouble::FenceDevice].into());
+        let (_, cluster) = run(seed, [EnvironmentFault::FenceDevice].into());
         fenced += cluster.world().environment().fenced.len();
     }
     eprintln!("{fenced} nodes were fenced");
 }
 
-/// Hosts used to do this. Schedules that don't detect it wouldn't detect similar faults either.
+/// Real hosts once announced an address after releasing it. If the schedules didn't detect that, they wouldn't detect similar bugs either.
 #[test]
 fn an_announcement_after_a_release_is_detected() {
     let is_noticed = |seed| {
-        let (mut story, mut cluster) = Story::start(seed, [Trouble::LateAnnouncements].into());
+        let (mut story, mut cluster) =
+            RandomRun::start(seed, [EnvironmentFault::LateAnnouncements].into());
         story.run(&mut cluster);
         !cluster.world().environment().address_conflicts.is_empty()
     };

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use ringwright_node::manager::{Change, Event, StoredCib, UNPLUGGED};
 use ringwright_node::resource::{ExitCode, Operation};
-use ringwright_sims::{Cluster, Step};
+use ringwright_sims::{ScriptedCluster, Step};
 
 use super::{ADDRESS, actions, configuration, is_down, n, settled, start};
 
-fn running() -> Cluster {
+fn running() -> ScriptedCluster {
     let mut c = settled(3);
     c.change(2, configuration(&[], ADDRESS)).unwrap();
     c.until("placed", |c| {
@@ -17,7 +17,7 @@ fn running() -> Cluster {
     c
 }
 
-fn assert_same(c: &Cluster) {
+fn assert_same(c: &ScriptedCluster) {
     for id in 2..=3 {
         assert_eq!(c.manager(id).shared(), c.manager(1).shared(), "node {id}");
     }
@@ -89,7 +89,7 @@ fn a_failure_expires_in_every_spelling_of_its_timeout() {
         c.until("placed", |c| {
             c.holders("ClusterIP") == [2] && c.is_settled()
         });
-        let failed = |c: &Cluster| {
+        let failed = |c: &ScriptedCluster| {
             c.manager(3).shared().nodes[&n(1)]
                 .attributes
                 .contains_key("fail-count-ClusterIP#start_0")
@@ -119,7 +119,7 @@ fn a_leaving_node_hands_over_its_resources() {
     c.until("gone", |c| is_down(c, 1));
     assert_eq!(c.holders("ClusterIP"), [2]);
     c.until("settled", Step::is_settled);
-    let waited = |event: &Event| matches!(event, Event::Waits { .. });
+    let waited = |event: &Event| matches!(event, Event::WaitingForLeases { .. });
     assert!(!c.world().resource_events(2).any(waited));
 }
 
@@ -253,7 +253,7 @@ const SLOW: &str = "<primitive id=\"database\" class=\"ocf\" provider=\"pacemake
 </operations></primitive>";
 
 /// Creates an address on node 1, and a database on node 2 whose agent is carrying out this operation, which takes 20 s.
-fn beside_a_slow(operation: &str) -> Cluster {
+fn beside_a_slow(operation: &str) -> ScriptedCluster {
     let mut c = running();
     let slow = Duration::from_secs(20);
     let alone = [("stonith-enabled", "false")];
@@ -324,17 +324,26 @@ fn fail_count_in_configuration_causes_one_plan() {
     c.until("placed", |c| c.holders("web") == [1] && c.is_settled());
     let changed = "<instance_attributes id=\"a\"><nvpair id=\"b\" name=\"fake\" value=\"new\"/></instance_attributes>\
 <meta_attributes id=\"c\"><nvpair id=\"d\" name=\"is-managed\" value=\"false\"/></meta_attributes>";
-    let Change::Replace { text, base } =
-        configuration(&[("stonith-enabled", "false")], &web(changed))
+    let Change::Replace {
+        text,
+        based_on: base,
+    } = configuration(&[("stonith-enabled", "false")], &web(changed))
     else {
         unreachable!("the change replaces the whole configuration");
     };
     let counted = "<nodes><node id=\"1\" uname=\"node1\"><instance_attributes id=\"e\">\
 <nvpair id=\"f\" name=\"fail-count-web#start_0\" value=\"3\"/></instance_attributes></node></nodes>";
     let text = text.replace("<nodes/>", counted).into();
-    c.change(1, Change::Replace { text, base }).unwrap();
+    c.change(
+        1,
+        Change::Replace {
+            text,
+            based_on: base,
+        },
+    )
+    .unwrap();
     c.pass(Duration::from_secs(30));
-    assert_eq!(c.manager(1).impossible().next(), None);
+    assert_eq!(c.manager(1).planning_errors().next(), None);
     assert!(c.manager(1).is_idle());
 }
 
@@ -429,7 +438,7 @@ fn attributes_set_in_notifications_delay_no_action() {
     }
 }
 
-pub(super) fn unplug(c: &mut Cluster, node: u32, interfaces: Option<&str>) {
+pub(super) fn unplug(c: &mut ScriptedCluster, node: u32, interfaces: Option<&str>) {
     let change = Change::Attribute {
         node: format!("node{node}"),
         name: UNPLUGGED.into(),
@@ -463,10 +472,14 @@ fn an_address_leaves_an_unplugged_interface() {
     let alone = alone
         .replace("id=\"m\"", "id=\"m2\"")
         .replace("id=\"a\"", "id=\"a2\"");
-    let Change::Replace { text, base } = configuration(
+    let Change::Replace {
+        text,
+        based_on: base,
+    } = configuration(
         &[],
         &format!("{ip}{}", alone.replace("id=\"b\"", "id=\"b2\"")),
-    ) else {
+    )
+    else {
         unreachable!("the change replaces the whole configuration");
     };
     let only = (2..=3).map(|node| {
@@ -476,7 +489,14 @@ fn an_address_leaves_an_unplugged_interface() {
     });
     let only = format!("<constraints>{}</constraints>", only.collect::<String>());
     let text = text.replace("<constraints/>", &only).into();
-    c.change(1, Change::Replace { text, base }).unwrap();
+    c.change(
+        1,
+        Change::Replace {
+            text,
+            based_on: base,
+        },
+    )
+    .unwrap();
     c.until("placed", |c| c.holders("Alone") == [1] && c.is_settled());
     assert_ne!(c.holders("ClusterIP"), [1]);
     // No node can serve the address: it stays where it is.
@@ -493,7 +513,7 @@ const PROMOTABLE: &str = "<clone id=\"db-clone\"><meta_attributes id=\"m\"><nvpa
 <primitive id=\"db\" class=\"ocf\" provider=\"pacemaker\" type=\"Stateful\"/></clone>";
 
 /// Sets the promotion score, as agents do.
-fn score(c: &mut Cluster, node: u32, score: Option<&str>) {
+fn score(c: &mut ScriptedCluster, node: u32, score: Option<&str>) {
     let change = Change::Attribute {
         node: format!("node{node}"),
         name: "master-db".into(),
@@ -508,7 +528,7 @@ fn action_count(c: &Step, node: u32, act: &str) -> usize {
 }
 
 /// Starts a promotable clone, and an address elsewhere.
-fn with_a_primary(address: &str) -> Cluster {
+fn with_a_primary(address: &str) -> ScriptedCluster {
     let mut c = settled(3);
     let all = format!("{PROMOTABLE}{address}");
     c.change(1, configuration(&[("stonith-enabled", "false")], &all))

@@ -4,26 +4,26 @@ use std::fmt;
 use std::time::Duration;
 
 use ringwright_node::manager::Event;
-use ringwright_sims::{Cluster, RecordKind, World};
+use ringwright_sims::{RecordKind, ScriptedCluster, World};
 
 use super::actions;
 
 /// Counts the starts requested from agents.
-pub(super) fn starts(c: &Cluster) -> usize {
+pub(super) fn starts(c: &ScriptedCluster) -> usize {
     let starts = |act: &&String| act.starts_with("start") || act.starts_with("inherit");
     actions(c.world()).filter(starts).count()
 }
 
 /// Counts matching events on all nodes.
-fn count(c: &Cluster, is_it: fn(&Event) -> bool) -> usize {
+fn count(c: &ScriptedCluster, is_it: fn(&Event) -> bool) -> usize {
     let records = c.world().history().records.iter();
     let events =
         records.filter(|it| matches!(&it.kind, RecordKind::Resource(event) if is_it(event)));
     events.count()
 }
 
-pub(super) fn lapses(c: &Cluster) -> usize {
-    count(c, |event| matches!(event, Event::Lapsed { .. }))
+pub(super) fn lapses(c: &ScriptedCluster) -> usize {
+    count(c, |event| matches!(event, Event::LeaseExpired { .. }))
 }
 
 /// Summary of a run of schedules.
@@ -41,13 +41,13 @@ pub(super) struct Totals {
 
 impl Totals {
     /// Adds a schedule with the log of its faults, and the time from the last fault until everything was placed.
-    pub(super) fn add(&mut self, seed: u64, log: &[String], took: Duration, c: &Cluster) {
+    pub(super) fn add(&mut self, seed: u64, log: &[String], took: Duration, c: &ScriptedCluster) {
         self.schedules += 1;
         self.faults += log.len() - 1;
         let kills = log.iter().filter(|log| log.contains("kill"));
         self.kills += kills.count();
         self.lapses += lapses(c);
-        self.waits += count(c, |event| matches!(event, Event::Waits { .. }));
+        self.waits += count(c, |event| matches!(event, Event::WaitingForLeases { .. }));
         self.starts += starts(c);
         self.healing.0 += took;
         self.healing.1 = self.healing.1.max((took, seed));

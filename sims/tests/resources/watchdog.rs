@@ -1,13 +1,13 @@
-//! Self-fencing by watchdogs, without any fence device. `Cluster` checks that no service ever runs on two machines.
+//! Self-fencing by watchdogs, without any fence device. `ScriptedCluster` checks that no service ever runs on two machines.
 
 use std::time::Duration;
 
-use ringwright_faults::{FaultKind, Storm};
+use ringwright_faults::{FaultGenerator, FaultKind};
 use ringwright_node::manager::{Change, Presence};
 use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_sims::schedule::script_of;
 use ringwright_sims::script::Link;
-use ringwright_sims::{Cluster, Rng, Step};
+use ringwright_sims::{Rng, ScriptedCluster, Step};
 
 use super::fencing::{WEB, device};
 use super::{configuration, is_down, n, nodes, restart, settings};
@@ -23,7 +23,7 @@ fn seconds(count: u64) -> Duration {
 }
 
 /// Returns a patient cluster that runs `web`. Machines with an id above `armed` have no watchdog.
-fn cluster(count: u32, seed: u64, armed: u32) -> Cluster {
+fn cluster(count: u32, seed: u64, armed: u32) -> ScriptedCluster {
     let mut settings = settings(count, seed);
     let keys = TimingKeys {
         token: Some(1000),
@@ -32,7 +32,7 @@ fn cluster(count: u32, seed: u64, armed: u32) -> Cluster {
     };
     (settings.timing, settings.clock_error) =
         (Timing::resolve(&keys, count as usize).unwrap(), 10_000);
-    let mut c = Cluster::not_started(settings);
+    let mut c = ScriptedCluster::not_started(settings);
     c.environment().reboot = Some(seconds(8));
     for id in (1..=count).rev() {
         c.environment().watchdog = (id <= armed).then_some(TIMEOUT);
@@ -44,11 +44,11 @@ fn cluster(count: u32, seed: u64, armed: u32) -> Cluster {
     c
 }
 
-fn resets(c: &Cluster) -> &[u32] {
+fn resets(c: &ScriptedCluster) -> &[u32] {
     &c.world().environment().resets
 }
 
-fn until_moved(c: &mut Cluster) -> Duration {
+fn until_moved(c: &mut ScriptedCluster) -> Duration {
     c.until("moved", |c| c.holders("web").iter().any(|id| *id != 1))
 }
 
@@ -74,7 +74,7 @@ fn a_node_that_keeps_crashing_does_not_delay_the_wait_for_a_reset() {
 
 #[test]
 fn a_host_that_keeps_its_service_is_reset_first() {
-    let faults: [fn(&mut Cluster); 4] = [
+    let faults: [fn(&mut ScriptedCluster); 4] = [
         |c| _ = c.crash(1),
         |c| _ = c.freeze(1),
         |c| {
@@ -138,7 +138,7 @@ fn a_restart_or_an_orderly_stop_resets_nobody() {
     assert_eq!(resets(&c), []);
 }
 
-/// Its host goes on running the service, so the others must not take it for reset.
+/// The node's host goes on running the service, so the others must not assume that its watchdog has reset it.
 #[test]
 fn a_node_that_leaves_in_maintenance_withdraws_its_promise() {
     let mut c = cluster(3, 4, 3);
@@ -163,7 +163,7 @@ fn a_node_without_a_watchdog_is_not_taken_for_reset() {
     assert_eq!(c.manager(1).shared().nodes[&n(3)].presence, Presence::Lost);
 }
 
-/// The others have forgotten that it has none.
+/// After their restart, the others no longer know that the node has no watchdog.
 #[test]
 fn a_node_that_was_never_seen_is_not_taken_for_reset() {
     let mut c = cluster(3, 5, 0);
@@ -232,7 +232,7 @@ const KINDS: [FaultKind; 7] = [
 ];
 
 /// Lets an operator do something at random, or changes how long the service takes to stop.
-fn operate(c: &mut Cluster, rng: &mut Rng) {
+fn operate(c: &mut ScriptedCluster, rng: &mut Rng) {
     let id = *rng.pick(&nodes(c));
     let runs = !is_down(c.world(), id) && !c.world().is_paused(n(id));
     match rng.below(8) {
@@ -269,7 +269,7 @@ fn no_schedule_runs_a_service_twice() {
         let mut rng = Rng::new(seed);
         let count = *rng.pick(&[3, 3, 5]);
         let mut c = cluster(count, seed, count);
-        let mut storm = Storm::new(
+        let mut storm = FaultGenerator::new(
             count,
             &KINDS,
             seconds(0)..seconds(70),

@@ -1,12 +1,15 @@
-//! The testbed's hosts, for scripts and for trying things by hand.
+//! The program `hosts`, which makes the testbed's virtual hosts available on the command line.
+//!
+//! The scripts in `xtask/` use it, and it is handy for trying things by hand. Each call is a separate process, which works because all
+//! state is in the kernel and in files.
 
 use std::io::read_to_string;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 
-use ringwright_faults::{FaultKind, Rng, Storm};
-use ringwright_testbed::{HUB, Hosts};
+use ringwright_faults::{FaultGenerator, FaultKind, Rng};
+use ringwright_testbed::{HUB, NamespaceHosts};
 
 const USAGE: &str = "\
 Creates hosts on this machine, each with its own network, processes and directories. Needs root, iproute2 and iptables.
@@ -35,14 +38,14 @@ fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|panic| {
         eprintln!("hosts: {}", panic.payload_as_str().unwrap_or_default());
     }));
-    let hosts = Hosts::named(&std::env::var("LAB").unwrap_or_else(|_| "lab".into()));
+    let hosts = NamespaceHosts::named(&std::env::var("LAB").unwrap_or_else(|_| "lab".into()));
     let words: Vec<String> = std::env::args().skip(1).collect();
     let number = |word: &str| {
         if word == "hub" {
             HUB
         } else {
             word.parse()
-                .unwrap_or_else(|_| panic!("`{word}` is no number"))
+                .unwrap_or_else(|_| panic!("`{word}` is not a number"))
         }
     };
     match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
@@ -84,7 +87,8 @@ fn main() -> ExitCode {
             let lengths: Vec<_> = lengths.split(',').map(millis).collect();
             let count = u32::try_from(number(count)).expect("few hosts");
             assert!(count >= 2, "faults need at least two hosts");
-            let storm = Storm::new(count, &kinds, Duration::ZERO..millis(within), &lengths);
+            let storm =
+                FaultGenerator::new(count, &kinds, Duration::ZERO..millis(within), &lengths);
             print_faults(storm, number(seed) as u64, number(faults) as u64);
         }
         _ => {
@@ -95,9 +99,9 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn print_faults(mut storm: Storm, seed: u64, count: u64) {
+fn print_faults(mut storm: FaultGenerator, seed: u64, count: u64) {
     // Some faults hit several hosts at once.
-    storm.bunching = (300, Duration::from_millis(1));
+    storm.clustering = (300, Duration::from_millis(1));
     for fault in storm.overlapping(&mut Rng::new(seed), count) {
         let line = serde_json::json!({
             "kind": fault.kind.name(),

@@ -19,10 +19,10 @@ fn configured(name: &str, kinds: &str, quorum: &str) -> Lab {
 
 fn carry_out(lab: &Lab, actions: &str) {
     for action in actions.split(", ") {
-        let (verb, hosts) = action.split_once(' ').expect("a verb and hosts");
+        let (command, hosts) = action.split_once(' ').expect("a command and hosts");
         for host in hosts.split(' ') {
             let number = host.parse().unwrap();
-            match verb {
+            match command {
                 "start" => lab.start(number),
                 "stop" => lab.stop(number, "TERM"),
                 "cut" => lab.cut(number),

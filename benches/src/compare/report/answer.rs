@@ -1,4 +1,6 @@
-//! The first paragraphs of the report, which say who wins what. They are derived from the runs, whoever wins.
+//! The first paragraphs of the comparison's report, which say which protocol is faster in which scenario.
+//!
+//! The sentences are generated from the measurements, so they also name the scenarios in which ringwright loses.
 
 use ringwright_sims::convergence::{Profile, Scenario};
 use ringwright_trace::bench::convergence::Summary;
@@ -6,7 +8,7 @@ use ringwright_trace::bench::table;
 
 use super::document::Document;
 use super::runs::Runs;
-use crate::compare::plan::{Described, Results};
+use crate::compare::plan::{ProtocolInfo, Results};
 
 /// A protocol counts as better only if the other's figure is this many times its own.
 const MARGIN: f64 = 1.2;
@@ -48,7 +50,7 @@ pub(super) fn scenarios(document: &mut Document, nodes: u32, profile: Profile, r
     } else {
         "time until the healthy nodes agree"
     };
-    let has_ours = runs.protocols.iter().any(Described::is_ours);
+    let has_ours = runs.protocols.iter().any(ProtocolInfo::is_ours);
     let modes = if has_ours {
         " `fast` and `patient` are ringwright's two modes."
     } else {
@@ -75,7 +77,7 @@ pub(super) fn scenarios(document: &mut Document, nodes: u32, profile: Profile, r
 }
 
 /// Names the other program that beats `ours` in one scenario, with both times. Returns `None` if no program does.
-fn defeat(ours: &Described, runs: &Runs<'_>) -> Option<String> {
+fn defeat(ours: &ProtocolInfo, runs: &Runs<'_>) -> Option<String> {
     let own = median(&runs.of(ours).summary()?)?;
     let others = runs
         .by_protocol()
@@ -87,7 +89,7 @@ fn defeat(ours: &Described, runs: &Runs<'_>) -> Option<String> {
     (time * MARGIN < own).then(|| format!("{} {shown} against {own_shown}", best.name))
 }
 
-/// Says what the largest cluster that all protocols have costs.
+/// Reports the time and traffic at the largest cluster size that was measured for all protocols.
 pub(super) fn sizes(document: &mut Document, runs: &Runs<'_>) {
     let kills = runs
         .filter(|job| job.trial.scenario == Scenario::Kill)
@@ -104,8 +106,8 @@ pub(super) fn sizes(document: &mut Document, runs: &Runs<'_>) {
     }
 }
 
-/// Warns that rings and gossip don't promise the same.
-pub(super) fn promises(document: &mut Document, results: &Results) {
+/// Warns that Totem rings and gossip protocols give different guarantees.
+pub(super) fn guarantees(document: &mut Document, results: &Results) {
     if results.protocols.iter().any(|it| !it.is_ring) {
         document.text(
             "Gossip promises no agreement: its nodes may see changes in different orders, and their views only happen to become equal. \

@@ -1,4 +1,6 @@
-//! A report that can be shown both in a terminal and as an HTML page.
+//! The comparison's report as a list of blocks, independent of its format.
+//!
+//! The same blocks are printed on the terminal, and written as an HTML page, a text file and SVG charts.
 
 use std::io::{self, Write};
 use std::path::Path;

@@ -1,4 +1,6 @@
-//! Turns the runs into a report: the answer in words, and then a section with plots and tables for each study.
+//! Builds the report of the comparison from the results of its runs.
+//!
+//! The report begins with the answer in words (`answer`), followed by a section with plots and tables for each study (`sections`).
 
 mod answer;
 mod document;
@@ -32,7 +34,7 @@ pub(super) fn build(results: &Results) -> Document {
     for (_, runs) in &sizes {
         answer::sizes(&mut document, runs);
     }
-    answer::promises(&mut document, results);
+    answer::guarantees(&mut document, results);
     for (index, ((nodes, profile), runs)) in scenarios.iter().enumerate() {
         sections::scenarios(&mut document, (*nodes, *profile), runs, index == 0);
     }

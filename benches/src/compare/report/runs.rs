@@ -1,16 +1,16 @@
-//! Selects and groups runs.
+//! Filters and groups the runs of the comparison, for the tables and charts of its report.
 
 use std::collections::BTreeMap;
 
 use ringwright_trace::bench::convergence::Summary;
 
-use crate::compare::plan::{Described, Job, Results, Run};
+use crate::compare::plan::{Job, ProtocolInfo, Results, Run};
 
 /// A selection of the runs.
 #[derive(Clone)]
 pub(super) struct Runs<'a> {
     /// All protocols of the report, so that each has the same place and colour everywhere.
-    pub(super) protocols: &'a [Described],
+    pub(super) protocols: &'a [ProtocolInfo],
     /// The selected runs.
     runs: Vec<&'a Run>,
 }
@@ -45,7 +45,7 @@ impl<'a> Runs<'a> {
     }
 
     /// Returns the runs of one protocol.
-    pub(super) fn of(&self, protocol: &Described) -> Self {
+    pub(super) fn of(&self, protocol: &ProtocolInfo) -> Self {
         self.filter(|job| job.protocol == protocol.name)
     }
 
@@ -55,13 +55,13 @@ impl<'a> Runs<'a> {
     }
 
     /// Returns the statistics of each protocol that has runs.
-    pub(super) fn by_protocol(&self) -> Vec<(&'a Described, Summary)> {
+    pub(super) fn by_protocol(&self) -> Vec<(&'a ProtocolInfo, Summary)> {
         let summary = |protocol| Some((protocol, self.of(protocol).summary()?));
         self.protocols.iter().filter_map(summary).collect()
     }
 
     /// Returns the names of all protocols, for the legend of a chart.
     pub(super) fn names(&self) -> Vec<String> {
-        self.protocols.iter().map(Described::label).collect()
+        self.protocols.iter().map(ProtocolInfo::label).collect()
     }
 }

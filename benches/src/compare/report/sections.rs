@@ -1,4 +1,4 @@
-//! The sections of the report, one for each study.
+//! The sections of the comparison's report: the tables, charts and captions of each study.
 
 use ringwright_sims::convergence::{LASTING, Profile, Scenario};
 use ringwright_term::counted;
@@ -9,7 +9,7 @@ use ringwright_trace::bench::table::{self, Table};
 
 use super::document::{Block, Document};
 use super::runs::Runs;
-use crate::compare::plan::{Described, Results};
+use crate::compare::plan::{ProtocolInfo, Results};
 
 /// The ratio between real processes and their simulation beyond which a figure is marked, in either direction.
 const RATIO_MAX: f64 = 1.5;
@@ -184,7 +184,7 @@ fn panel(
     runs: &Runs<'_>,
     point: impl Fn(u32, &Summary) -> Option<Point>,
 ) -> Panel {
-    let line = |protocol: &Described| {
+    let line = |protocol: &ProtocolInfo| {
         let sizes = runs.of(protocol).split(|job| job.nodes).into_iter();
         sizes
             .filter_map(|(nodes, runs)| point(nodes, &runs.summary()?))
@@ -263,7 +263,8 @@ impl Checked {
         self.samples[0].median() / self.samples[1].median()
     }
 
-    /// The ratio is no number if both figures are zero, or both never converged. The simulation is right then, and this is false.
+    /// Returns true if the real and the simulated figure differ too much. If both are zero or both never converged, the ratio is NaN and
+    /// this is false, as it should be.
     fn is_off(&self) -> bool {
         self.ratio().max(1.0 / self.ratio()) > RATIO_MAX
     }

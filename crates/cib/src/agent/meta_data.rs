@@ -1,4 +1,6 @@
-//! Parses an agent's description: the XML of `meta-data`, for OCF and fence agents.
+//! Parses the XML with which an OCF or fence agent describes its parameters and actions, when it is called with `meta-data`.
+//!
+//! The command line uses the description to validate a new resource and to give it default operations.
 
 use std::time::Duration;
 
@@ -9,7 +11,7 @@ use crate::value::{Strictness, is_true, parse_duration};
 /// An agent's description.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetaData {
-    /// The name.
+    /// The agent's name.
     pub name: String,
     /// The version of the OCF API that the agent follows: `1.0`, `1.1`; empty if it names none.
     pub api_version: String,
@@ -28,15 +30,15 @@ pub struct MetaData {
 pub struct Parameter {
     /// The name.
     pub name: String,
-    /// The agent requires it.
+    /// True if the parameter must be set.
     pub required: bool,
-    /// The value must be unique among resources.
+    /// True if no two resources of this agent may have the same value.
     pub unique: bool,
-    /// The action `reload-agent` applies a new value.
+    /// True if the action `reload-agent` can apply a new value without a restart.
     pub reloadable: bool,
-    /// The older name of the parameter, which the agent still takes.
+    /// An older name of this parameter, which the agent still accepts.
     pub replaces: Option<String>,
-    /// `string`, `integer`, `boolean`, `select`, `time` …
+    /// The type of the value, such as `string`, `integer`, `boolean`, `select` or `time`.
     pub content: String,
     /// The possible values of a `select`.
     pub options: Vec<String>,
@@ -48,7 +50,7 @@ pub struct Parameter {
     pub long: String,
 }
 
-/// An action of an agent. The suggestions are returned unchanged, and needn't be followed.
+/// An action that an agent supports, with the settings that the agent suggests for it. A configuration may use other settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ActionHint {
     /// The name, such as `start` or `monitor`.
@@ -59,7 +61,8 @@ pub struct ActionHint {
     pub interval: Option<Duration>,
     /// The role that a promotable agent's monitor is meant for.
     pub role: Option<String>,
-    /// A fence agent's `on` that a node needs before it may use the resource that the device protects.
+    /// True for the action `on` of a fence agent that requires unfencing: each node must be switched on in the device before it may use the
+    /// protected resource.
     pub automatic: bool,
 }
 
@@ -67,13 +70,20 @@ pub struct ActionHint {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}, column {column}: {what}")]
 pub struct MetaDataError {
+    /// The line of the error, starting at 1.
     line: u32,
+    /// The column of the error, starting at 1.
     column: u32,
+    /// The description of the error.
     what: String,
 }
 
 impl MetaData {
     /// Parses the output of `meta-data`, or of a fence agent's `metadata`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the text isn't well-formed XML, if its root isn't `resource-agent`, or if the agent, a parameter or an action has no name.
     pub fn parse(xml: &str) -> Result<Self, MetaDataError> {
         let options = ParsingOptions {
             // Agents refer to OCF's DTD, which is not fetched.
@@ -138,6 +148,7 @@ impl MetaData {
     }
 }
 
+/// Returns an error at the position of `node`.
 fn at(node: Node<'_, '_>, what: &str) -> MetaDataError {
     let position = node.document().text_pos_at(node.range().start);
     MetaDataError {
@@ -147,6 +158,7 @@ fn at(node: Node<'_, '_>, what: &str) -> MetaDataError {
     }
 }
 
+/// Returns all elements called `name` inside the children of `root` that are called `group`.
 fn list<'a>(
     root: Node<'a, 'a>,
     group: &'static str,

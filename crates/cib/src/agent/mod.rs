@@ -1,4 +1,7 @@
-//! Agents: their names and, with the feature `meta-data`, their descriptions.
+//! Resource agents and fence agents: the programs that start, stop and monitor resources, or fence nodes.
+//!
+//! [`Agent`] is the validated name of an agent. With the feature `meta-data`, this module can also parse the description that an agent
+//! gives of itself, and check a resource's parameters against it. Running agents is the job of `ringwright-linux`.
 
 #[cfg(feature = "meta-data")]
 mod meta_data;

@@ -1,10 +1,12 @@
-//! Resource agents.
+//! The names of agents, such as `ocf:heartbeat:IPaddr2`, and what ringwright knows about certain agents.
+//!
+//! A name becomes part of a path and of a command line, so parsing rejects anything that could lead outside the agents' directory.
 
 use alloc::string::{String, ToString};
 use core::fmt;
 use core::str::FromStr;
 
-/// Standard that an agent follows.
+/// The standard that an agent follows, which determines how it is called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
     /// The Open Cluster Framework's resource agent interface. Agents have a provider.
@@ -68,8 +70,8 @@ impl Agent {
         }
     }
 
-    /// Returns true for a floating address, `ocf:heartbeat:IPaddr2`, which ringwright manages itself and holds on a lease.
-    /// Resources of all other agents remain when the node holding them dies.
+    /// Returns true for the floating IP address agent `ocf:heartbeat:IPaddr2`. ringwright implements this agent itself and holds the
+    /// address on a lease, so the address disappears if the node dies. What any other agent has started may keep running.
     #[must_use]
     pub fn is_address(&self) -> bool {
         self.class == Class::Ocf && self.provider == "heartbeat" && self.kind == "IPaddr2"
@@ -98,7 +100,7 @@ impl Agent {
         self.class == Class::Ocf && known.contains(&self.kind.as_str())
     }
 
-    /// Returns true for a fence agent. Its resource is a fence device, which runs nowhere.
+    /// Returns true for a fence agent. Its resource describes a fence device, and isn't started on any node.
     #[must_use]
     pub fn is_device(&self) -> bool {
         self.class == Class::Stonith
@@ -136,7 +138,7 @@ impl TryFrom<String> for Agent {
 }
 
 /// Error for a text that doesn't name an agent.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AgentError {
     /// The first part is not a known class.
     UnknownClass(String),
@@ -173,8 +175,6 @@ impl fmt::Display for AgentError {
         }
     }
 }
-
-impl core::error::Error for AgentError {}
 
 impl FromStr for Agent {
     type Err = AgentError;

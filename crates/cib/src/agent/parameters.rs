@@ -1,4 +1,4 @@
-//! Checks parameters against an agent's description.
+//! Checks the parameters of a resource against its agent's description, so that mistakes are found before the resource is created.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -29,7 +29,7 @@ pub enum InvalidReason {
     Value {
         /// The value.
         value: String,
-        /// The expected value.
+        /// A description of the values that are allowed.
         expected: String,
     },
 }
@@ -66,7 +66,7 @@ impl MetaData {
         let given = parameters.iter().filter_map(|(name, value)| {
             let reason = match known(name) {
                 Some(parameter) => invalid_value(parameter, value)?,
-                // The shell library of all agents reads these.
+                // The shell library that all agents include reads these parameters, so the agents don't list them.
                 None if ["OCF_CHECK_LEVEL", "trace_dir", "trace_file", "trace_ra"]
                     .contains(&name.as_str()) =>
                 {
@@ -107,8 +107,10 @@ impl MetaData {
     }
 }
 
-/// Returns an error if a value is invalid. If the agent's own default is invalid too, as `5s` of an `integer`, the type is
-/// wrong and every value is accepted. So is a word that the description names, as `safe` of a `boolean`.
+/// Returns the reason why `value` doesn't fit the parameter's type, or `None` if it does.
+///
+/// Agents often declare wrong types, so there are two exceptions. If the agent's own default doesn't fit (`5s` for an `integer`), every
+/// value is accepted. A word that occurs in the parameter's description (`safe` for a `boolean`) is accepted too.
 fn invalid_value(parameter: &Parameter, value: &str) -> Option<InvalidReason> {
     let default = parameter.default.as_deref().unwrap_or_default();
     let expected = expected(parameter, value)?;

@@ -1,4 +1,4 @@
-//! Finds settings that are valid, but don't do what their author expects.
+//! Finds settings that are valid but have no effect, either because ringwright ignores them or because they are in the wrong place.
 
 use alloc::format;
 use alloc::string::String;
@@ -8,7 +8,9 @@ use super::values::{Pair, meta, pairs};
 use crate::Cib;
 use crate::agent::Agent;
 use crate::options::{new_name, unused};
-use crate::primitive::{WithMeta, agent, is_managed_in_vain, meta as meta_value, primitives};
+use crate::primitive::{
+    WithMeta, agent, is_inside_unmanaged_parent, meta as meta_value, primitives,
+};
 use crate::value::{is_true, parse_bool};
 
 /// Meta-attributes that only a clone reads.
@@ -56,7 +58,7 @@ pub fn without_effect(cib: &Cib) -> Vec<String> {
         .into_iter()
         .chain(operations)
         .chain(pairs("operation defaults", &cib.op_defaults));
-    // Actions in progress are shown, as that value asks for.
+    // `record-pending=true` needs no warning, because ringwright always shows the actions in progress.
     let named = named.filter(|pair| pair.name != "record-pending" || !is_true(Some(pair.value)));
     lines.extend(named.filter_map(|Pair { of, name, .. }| {
         Some(format!("{of}: {name} has no effect: {}", unused(name)?))
@@ -69,7 +71,10 @@ pub fn without_effect(cib: &Cib) -> Vec<String> {
         }));
     }
     lines.extend(all.iter().flat_map(|it| in_operations(cib, it)));
-    for (primitive, _) in all.iter().filter(|(_, sets)| is_managed_in_vain(cib, sets)) {
+    for (primitive, _) in all
+        .iter()
+        .filter(|(_, sets)| is_inside_unmanaged_parent(cib, sets))
+    {
         let id = primitive.attrs.id();
         lines.push(format!(
             "{id} is neither started nor stopped: the group or clone around it is unmanaged"
@@ -111,7 +116,7 @@ fn in_operations(cib: &Cib, (primitive, sets): &WithMeta<'_>) -> Vec<String> {
             _ => None,
         };
         lines.extend(lacks.map(|why| format!("{of}: on-fail={why}")));
-        // crm gives the agent whatever it doesn't know itself.
+        // crmsh turns every option that it doesn't know into a parameter for the agent, so misspelt options end up here.
         let is_usual =
             |name: &str| ["OCF_CHECK_LEVEL", "depth"].contains(&name) || name.starts_with("trace_");
         let others = pairs(of, &op.params).filter(|it| !is_usual(it.name));

@@ -1,4 +1,4 @@
-//! Finds cycles of order constraints, whose resources can never start.
+//! Finds cycles among the order constraints and groups. The resources in a cycle wait for each other, so none of them ever starts.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -9,11 +9,14 @@ use crate::primitive::value;
 use crate::value::parse_bool;
 use crate::{Cib, Constraint, Order, Resource, ResourceSet};
 
-/// `first` starts before `then`, because of this constraint or group.
+/// A requirement that one primitive starts before another.
 #[derive(Clone, Copy)]
 struct Edge<'a> {
+    /// The id of the primitive that starts first.
     first: &'a str,
+    /// The id of the primitive that waits.
     then: &'a str,
+    /// The id of the constraint or group that requires this order.
     by: &'a str,
 }
 
@@ -29,7 +32,7 @@ pub fn loops(cib: &Cib) -> Option<String> {
             add_order(order, &parts, &mut edges);
         }
     }
-    // A resource for which nothing waits, or which waits for nothing, isn't part of a loop.
+    // Repeatedly remove the edges of resources that wait for nothing, or for which nothing waits. Only the cycles remain.
     loop {
         let firsts: BTreeSet<_> = edges.iter().map(|edge| edge.first).collect();
         let thens: BTreeSet<_> = edges.iter().map(|edge| edge.then).collect();
@@ -48,7 +51,7 @@ pub fn loops(cib: &Cib) -> Option<String> {
     })
 }
 
-/// Adds a resource's primitives under its id, and the order within a group.
+/// Records in `parts` which primitives the resource consists of, and adds an edge between consecutive members of an ordered group.
 fn add_resource<'a>(
     resource: &'a Resource,
     parts: &mut BTreeMap<&'a str, Vec<&'a str>>,
@@ -81,6 +84,7 @@ fn add_resource<'a>(
     parts.insert(id, own);
 }
 
+/// Adds the edges of an order constraint, if it orders start actions.
 fn add_order<'a>(
     order: &'a Order,
     parts: &BTreeMap<&str, Vec<&'a str>>,

@@ -1,4 +1,6 @@
-//! Finds mistakes in a configuration that its schema allows. Each is described in one line.
+//! Finds mistakes in a configuration that are valid according to its XML schema, such as order cycles and options without effect.
+//!
+//! Each function returns one line of text per mistake, for the caller to show to the operator.
 
 mod effect;
 mod loops;

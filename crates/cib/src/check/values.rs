@@ -1,4 +1,6 @@
-//! Checks the values of cluster options, meta-attributes and operations' options in a configuration.
+//! Finds invalid values of cluster options, meta-attributes, operations and fence devices in an existing configuration.
+//!
+//! The allowed values are defined in the module `options`.
 
 use alloc::format;
 use alloc::string::String;
@@ -11,8 +13,11 @@ use crate::{Cib, NvSet, Resource};
 
 /// A name-value pair, with the id of its owner.
 pub(super) struct Pair<'a> {
+    /// The id of the resource or node that has this pair, or a label such as "resource defaults".
     pub(super) of: &'a str,
+    /// The name of the option or attribute.
     pub(super) name: &'a str,
+    /// The configured value.
     pub(super) value: &'a str,
 }
 
@@ -51,7 +56,7 @@ fn without_plug(map: &str) -> Option<&str> {
     let mut parts = map.split([';', ' ', '\t']).filter(|part| !part.is_empty());
     parts.find(|part| {
         let pair = part.split_once([':', '=']);
-        // A backslash may be in front of any separator.
+        // A backslash can escape any separator, so a map with a backslash isn't checked.
         !map.contains('\\') && pair.is_none_or(|(node, plug)| node.is_empty() || plug.is_empty())
     })
 }
@@ -65,7 +70,7 @@ fn device_error(name: &str, value: &str) -> Option<String> {
                 "`{pair}` is not a node and its plug: write n1:1;n2:2"
             ))
         }
-        // The first may have a time for each node.
+        // `pcmk_delay_base` may be a list of `node:time` pairs, which isn't checked.
         "pcmk_delay_base" | "pcmk_delay_max"
             if !value.contains(':') && parse_duration(value, Strictness::Documented).is_none() =>
         {
@@ -75,7 +80,8 @@ fn device_error(name: &str, value: &str) -> Option<String> {
     }
 }
 
-/// Describes fence devices for unknown nodes; `seen` are the names of all nodes that were seen.
+/// Describes each fence device whose host list or host map names an unknown node. A node is known if it is in the configuration or in
+/// `seen`.
 pub fn unknown_hosts(cib: &Cib, seen: &[&str]) -> Vec<String> {
     let known = |name: &str| {
         let listed = cib.nodes.iter().filter_map(|node| node.attrs.get("uname"));

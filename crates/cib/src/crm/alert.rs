@@ -1,4 +1,5 @@
-//! Alerts: `alert ID PATH [attributes …] [meta …] [select …] [to [{] RECIPIENT [attributes …] [meta …] [}]]…`.
+//! Reads and writes crmsh's statement for alerts, which are programs that are run on cluster events: `alert ID PATH [attributes …] [meta …]
+//! [select …] [to [{] RECIPIENT [attributes …] [meta …] [}]]…`.
 
 use std::fmt::Write as _;
 
@@ -11,7 +12,7 @@ use crate::{Attrs, Element, NvSet, Text};
 
 const SELECTIONS: [&str; 3] = ["nodes", "fencing", "resources"];
 
-/// Reads what comes after the path.
+/// Reads the rest of an `alert` statement after its path, and adds the parts to `alert`.
 pub(super) fn read(
     words: &mut Words,
     alert: &mut Element,
@@ -52,6 +53,7 @@ pub(super) fn read(
     Ok(())
 }
 
+/// Reads a set of `attributes` or `meta` values, and adds it to the alert or recipient `of`.
 fn values(words: &mut Words, of: &mut Element, names: &mut Names) -> Result<(), EditError> {
     let kind = match words.next().as_deref() {
         Some("meta") => "meta_attributes",
@@ -70,6 +72,7 @@ fn values(words: &mut Words, of: &mut Element, names: &mut Names) -> Result<(), 
     Ok(())
 }
 
+/// Reads the kinds of events that follow `select`.
 fn select(words: &mut Words, id: &str, names: &mut Names) -> Element {
     let mut made = new("select");
     while let Some(word) = words.peek().map(str::to_owned) {

@@ -1,11 +1,12 @@
-//! The commands of `crm configure` that change elements instead of defining them.
+//! Executes the commands of `crm configure` that change existing elements, such as `delete` and `rename`. The statements that define
+//! elements are in the module `read`.
 
 use super::words::Words;
 use crate::edit::create::GroupPosition;
 use crate::edit::{EditError, constraint, group, operation, resource, tag};
 use crate::{Cib, Resource};
 
-/// Their names. Those of the last four only matter to an interactive session.
+/// The names of the commands. The last four only matter in an interactive session, and are accepted without effect.
 pub(super) const COMMANDS: [&str; 8] = [
     "modgroup", "monitor", "delete", "rename", "commit", "verify", "show", "end",
 ];
@@ -61,7 +62,7 @@ pub(super) fn change(cib: &mut Cib, command: &str, words: &mut Words) -> Result<
     }
 }
 
-/// Deletes an element. Unlike with pcs, the members of a group or a clone stay.
+/// Deletes a constraint, tag or resource. Unlike in pcs, deleting a group or clone keeps its members.
 fn delete(cib: &mut Cib, id: &str) -> Result<(), EditError> {
     let ids = [id.to_owned()];
     if cib.constraints.iter().any(|it| it.attrs().id() == id) {

@@ -1,4 +1,4 @@
-//! Sets of names and values, operations, and other parts that elements share.
+//! Reads and writes the parts that several crmsh statements have in common: sets of `NAME=VALUE` pairs, and operations.
 
 use std::fmt::Write as _;
 
@@ -9,10 +9,10 @@ use super::rule;
 use super::words::{Words, quoted};
 use crate::{Attrs, Element, NvSet, Operation, Text};
 
-/// Printed by crmsh in the place of passwords.
+/// The placeholder that `crm configure show` prints instead of a password.
 const HIDDEN_PASSWORD: &str = "******";
 
-/// Options of operations. Other pairs are parameters for the operation.
+/// The names that are options of an operation. Any other pair after `op` is a parameter for the agent.
 const OPTIONS: [&str; 9] = [
     "interval",
     "timeout",
@@ -100,7 +100,7 @@ pub(super) fn operation(
     }
 }
 
-/// Creates an element from the next pairs.
+/// Creates an element without children, whose attributes are the `NAME=VALUE` words that come next.
 pub(super) fn leaf(words: &mut Words, name: &str) -> Element {
     let mut attrs = Attrs::default();
     while let Some((name, value)) = words.pair(|_| true) {

@@ -1,14 +1,15 @@
-//! Generates ids like crmsh, for elements that have none in the text.
+//! Generates XML ids in the same way as crmsh, for the elements to which a crmsh text gives no id.
 
 use std::collections::BTreeSet;
 
 use crate::Attrs;
 
+/// The ids that have been used so far in the text that is being read.
 #[derive(Debug, Default)]
 pub(super) struct Names(BTreeSet<String>);
 
 impl Names {
-    /// Gives an id to an element that has none: `base_id`, or with a number.
+    /// Returns the id of an element. If it has none, it is first given `base_id`, with a number appended if that id is taken.
     pub(super) fn name(&mut self, attrs: &mut Attrs, base_id: &str) -> String {
         if attrs.get("id").is_none() {
             let numbered = (0..).map(|number| format!("{base_id}-{number}"));
@@ -20,7 +21,7 @@ impl Names {
         attrs.id().to_owned()
     }
 
-    /// Gives an id with a number, which crmsh counts from 0.
+    /// Gives an element without an id the first free id among `{of}-0`, `{of}-1` and so on.
     pub(super) fn number(&mut self, attrs: &mut Attrs, of: &str) {
         self.0.insert(of.to_owned());
         self.name(attrs, of);

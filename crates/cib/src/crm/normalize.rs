@@ -1,4 +1,6 @@
-//! Compares configurations, ignoring ids that no other element refers to.
+//! Compares configurations while ignoring generated ids and empty sets.
+//!
+//! The writer uses this to check that a statement reads back as the same element, and the reader to leave unchanged elements alone.
 
 use crate::Cib;
 
@@ -28,13 +30,13 @@ const SETS: [&str; 4] = [
     "operations",
 ];
 
-/// Returns the elements of a configuration, with their attributes in order.
+/// Returns one line for each XML element of a configuration, in a canonical form: attributes are sorted, and generated ids are left out.
 pub(super) fn normalized(cib: &Cib) -> Vec<String> {
     let xml = cib.to_xml();
     let is_relevant = |line: &&str| {
         let name = line.trim().trim_start_matches('<').split([' ', '/']).next();
         let is_set = name.is_some_and(|name| SETS.contains(&name));
-        // An element with an empty set has a separate end tag.
+        // End tags are dropped, because an element only has a separate end tag if it has children, which may just be empty sets.
         let is_end = line.trim().starts_with("</");
         !(is_end || is_set && line.ends_with("/>"))
     };
@@ -49,7 +51,7 @@ fn element(line: &str) -> String {
         .split("\" ")
         .map(|it| it.trim_end_matches('"'))
         .filter(|it| is_named || !it.starts_with("id="))
-        // This is the default.
+        // `and` is the default, so it makes no difference whether it is written.
         .filter(|it| *it != "boolean-op=\"and")
         .collect();
     attributes.sort_unstable();

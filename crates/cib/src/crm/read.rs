@@ -1,4 +1,7 @@
-//! Reads a configuration.
+//! Parses a text in crmsh's syntax, and adds the elements that it defines to a configuration.
+//!
+//! The text is split into statements by the module `words`. This module handles nodes, resources and options, and delegates constraints,
+//! rules and alerts to their own modules.
 
 use super::change::{COMMANDS, change};
 use super::names::Names;
@@ -24,7 +27,8 @@ const PACEMAKER_AGENTS: [&str; 9] = [
     "remote",
 ];
 
-/// Statements that are read after others, because they refer to resources.
+/// Kinds of statements that refer to other resources, in the order in which they are read. All other definitions are read before these, so
+/// that a text may use a resource before defining it.
 const DEFERRED: [&[&str]; 3] = [
     &["group"],
     &["clone", "ms", "master", "bundle"],
@@ -44,7 +48,7 @@ const DEFERRED: [&[&str]; 3] = [
 pub fn load(text: &str, cib: &mut Cib) -> Result<(), EditError> {
     let mut statements = statements(text);
     for statement in &mut statements {
-        // Guides show whole command lines.
+        // Text that is copied from a guide often has `crm configure` in front of each statement.
         let line = statement
             .text
             .strip_prefix("crm ")
@@ -59,7 +63,7 @@ pub fn load(text: &str, cib: &mut Cib) -> Result<(), EditError> {
     let is_in = |kinds: &[&str], statement: &Statement| {
         kinds.contains(&statement.text.split(' ').next().unwrap_or_default())
     };
-    // Commands keep their place.
+    // Only the definitions between two commands are reordered, because a command such as `delete` depends on what came before it.
     for definitions in statements.split_mut(|it| is_in(&COMMANDS, it)) {
         definitions.sort_by_key(|it| DEFERRED.iter().position(|kinds| is_in(kinds, it)));
     }
@@ -75,12 +79,16 @@ pub fn load(text: &str, cib: &mut Cib) -> Result<(), EditError> {
     Ok(())
 }
 
+/// The state of reading one text.
 struct Reader<'a> {
+    /// The configuration that is being changed.
     cib: &'a mut Cib,
+    /// Generates the missing ids.
     names: Names,
 }
 
 impl Reader<'_> {
+    /// Parses one statement and applies it to the configuration.
     fn statement(&mut self, text: &str) -> Result<(), EditError> {
         if let Some(xml) = text.strip_prefix("xml ") {
             return self.xml(xml);
@@ -212,8 +220,8 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Reads `params`, `meta` and a description of a group or clone.
-    fn shared(
+    /// Reads the `params`, `meta` and `description` of a group or clone. Returns the parameter sets and the meta-attribute sets.
+    fn params_and_meta(
         &mut self,
         words: &mut Words,
         attrs: &mut Attrs,
@@ -257,7 +265,8 @@ impl Reader<'_> {
                 _ => return Err(EditError::new(format!("`{id}` can't be in a group"))),
             }
         }
-        [made.params, made.meta] = self.shared(words, &mut made.attrs)?;
+        [made.params, made.meta] = self.params_and_meta(words, &mut made.attrs)?;
+        // Former members that the new definition doesn't list become top-level resources.
         self.cib
             .resources
             .extend(free.into_iter().map(Resource::Primitive));
@@ -270,10 +279,10 @@ impl Reader<'_> {
 
     fn clone(&mut self, words: &mut Words, master: bool) -> Result<(), EditError> {
         let id = words.expect_word("an id")?;
-        let place = release(self.cib, &id);
+        let place = dissolve(self.cib, &id);
         let mut made = Clone::new(&id, detach(self.cib, &words.expect_word("a resource")?)?);
         made.master = master;
-        [made.params, made.meta] = self.shared(words, &mut made.attrs)?;
+        [made.params, made.meta] = self.params_and_meta(words, &mut made.attrs)?;
         let all = &mut self.cib.resources;
         all.insert(place.min(all.len()), Resource::Clone(made));
         Ok(())
@@ -283,7 +292,7 @@ impl Reader<'_> {
         let mut made = Bundle::default();
         let id = words.expect_word("an id")?;
         made.attrs.set("id", &id);
-        let place = release(self.cib, &id);
+        let place = dissolve(self.cib, &id);
         while let Some(word) = words.next() {
             let part = match word.as_str() {
                 "docker" | "podman" | "rkt" => {
@@ -331,6 +340,7 @@ impl Reader<'_> {
         all.push(made);
     }
 
+    /// Reads `property`, `rsc_defaults` or `op_defaults`. If the set exists already, the new values are merged into it.
     fn options(&mut self, kind: &str, words: &mut Words) -> Result<(), EditError> {
         let (sets, first) = match kind {
             "property" => (&mut self.cib.crm_config, "cib-bootstrap-options"),
@@ -357,6 +367,7 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// Reads `fencing_topology`, which replaces all fencing levels. Levels that come before the first target apply to every node.
     fn levels(&mut self, words: &mut Words) {
         let nodes = self.cib.nodes.iter();
         let nodes = nodes.filter_map(|node| node.attrs.get("uname").map(str::to_owned));
@@ -415,7 +426,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Reads an element in XML.
+    /// Reads an `xml` statement, which contains an element for which crmsh has no syntax of its own.
     fn xml(&mut self, xml: &str) -> Result<(), EditError> {
         let name = |c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c);
         let element = xml
@@ -447,7 +458,7 @@ impl Reader<'_> {
             match resource {
                 Resource::Primitive(primitive) => put_primitive(cib, primitive),
                 resource => {
-                    release(cib, resource.attrs().id());
+                    dissolve(cib, resource.attrs().id());
                     let inside: Vec<String> =
                         resource.ids().into_iter().map(str::to_owned).collect();
                     cib.resources
@@ -511,14 +522,14 @@ fn put_primitive(cib: &mut Cib, made: Primitive) {
     }
     let mut all = cib.resources.iter_mut();
     match all.find_map(|it| find(it, made.attrs.id())) {
-        // Keep the ids of its parts if nothing changes.
+        // If the definition is equivalent, keep the old primitive, so that the ids of its sets and operations don't change.
         Some(known) if is_same(known, &made, |cib, it| cib.resources.push(it.into())) => {}
         Some(known) => *known = made,
         None => cib.resources.push(Resource::Primitive(made)),
     }
 }
 
-/// Takes a resource out of a configuration.
+/// Removes a top-level resource from the configuration and returns it, so that it can be put into a group, clone or bundle.
 fn detach(cib: &mut Cib, id: &str) -> Result<Resource, EditError> {
     if let Some(place) = cib.resources.iter().position(|it| it.attrs().id() == id) {
         return Ok(cib.resources.remove(place));
@@ -546,7 +557,7 @@ fn find_group<'a>(cib: &'a mut Cib, id: &str) -> Option<&'a mut Group> {
 }
 
 /// Dissolves a group, clone or bundle into its members. Returns its position, or `usize::MAX` if it doesn't exist.
-fn release(cib: &mut Cib, id: &str) -> usize {
+fn dissolve(cib: &mut Cib, id: &str) -> usize {
     let Some(place) = cib.resources.iter().position(|it| it.attrs().id() == id) else {
         return usize::MAX;
     };

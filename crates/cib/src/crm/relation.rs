@@ -1,4 +1,4 @@
-//! Constraints.
+//! Reads and writes crmsh's statements for constraints: `location`, `colocation`, `order` and `rsc_ticket`.
 
 use std::fmt::Write as _;
 
@@ -14,10 +14,13 @@ use crate::{Attrs, Colocation, Constraint, Location, Order, ResourceSet, Text, T
 /// A resource, and the role or action after its colon.
 type Member = (String, Option<String>);
 
-/// The attribute of sets and the attributes of two resources for roles or actions.
+/// The XML attributes in which a kind of constraint stores its resources, and their roles or actions.
 struct AttributeNames {
+    /// The attribute of a resource set that holds the role or action of its members.
     of_set: &'static str,
+    /// The attributes for the first resource: its id, and its role or action.
     first: [&'static str; 2],
+    /// The same for the second resource; empty if the constraint has only one.
     then: [&'static str; 2],
 }
 
@@ -68,8 +71,8 @@ pub(super) fn read(
         "order" => ORDER,
         _ => TICKET,
     };
-    let two = usize::from(!parts.then[0].is_empty()) + 1;
-    let sets = sets(words, names, &mut attrs, &parts, two)?;
+    let plain_count = usize::from(!parts.then[0].is_empty()) + 1;
+    let sets = sets(words, names, &mut attrs, &parts, plain_count)?;
     Ok(match kind {
         "colocation" => Constraint::Colocation(Colocation {
             attrs,
@@ -90,7 +93,7 @@ fn order_kind(head: &str) -> Result<&'static str, EditError> {
     let named = kinds
         .into_iter()
         .find(|kind| kind.eq_ignore_ascii_case(head));
-    // A score says whether the order must be kept.
+    // Old configurations have a score instead of a kind: 0 means optional, and anything else mandatory.
     let scored = rule::score(head).map(|score| {
         if score == "0" {
             "Optional"
@@ -103,13 +106,14 @@ fn order_kind(head: &str) -> Result<&'static str, EditError> {
         .ok_or_else(|| EditError::new(format!("`{head}:`: expected {}", kinds.join(", "))))
 }
 
-/// Reads resources and options. A few plain resources become attributes, others sets.
+/// Reads the resources and options of a constraint. If there are exactly `plain_count` resources and no brackets, they are stored in `attrs` and no
+/// sets are returned. Otherwise they become resource sets.
 fn sets(
     words: &mut Words,
     names: &mut Names,
     attrs: &mut Attrs,
     parts: &AttributeNames,
-    few: usize,
+    plain_count: usize,
 ) -> Result<Vec<ResourceSet>, EditError> {
     let mut sets: Vec<(ResourceSet, Option<String>)> = Vec::new();
     let mut plain: Vec<Member> = Vec::new();
@@ -131,7 +135,7 @@ fn sets(
                 let of_set = ["sequential", "require-all"].contains(&name);
                 has_brackets |= of_set;
                 match sets.last_mut().filter(|_| of_set) {
-                    // Defaults aren't written.
+                    // `true` is the default, which isn't written.
                     Some((set, _)) if value == "true" => set.attrs.remove(name),
                     Some((set, _)) => set.attrs.set(name, value),
                     None => attrs.set(name, value),
@@ -159,7 +163,7 @@ fn sets(
     if plain.is_empty() {
         return Err(EditError::new("resources are missing"));
     }
-    if !has_brackets && plain.len() == few {
+    if !has_brackets && plain.len() == plain_count {
         for ((id, how), [name, role]) in plain.iter().zip([parts.first, parts.then]) {
             attrs.set(name, id);
             if let Some(how) = how {
@@ -222,7 +226,7 @@ pub(super) fn write(constraint: &Constraint) -> Option<String> {
         Constraint::Colocation(it) => {
             let score = get("score").or(get("score-attribute")).unwrap_or("0");
             let members = members(attrs, &it.sets, &COLOCATION)?;
-            let more = more(
+            let more = format_option(
                 attrs,
                 &COLOCATION,
                 &["score", "score-attribute"],
@@ -240,12 +244,12 @@ pub(super) fn write(constraint: &Constraint) -> Option<String> {
                 (None, None) => String::new(),
             };
             let members = members(attrs, &it.sets, &ORDER)?;
-            let more = more(attrs, &ORDER, &["kind", "score"], "symmetrical")?;
+            let more = format_option(attrs, &ORDER, &["kind", "score"], "symmetrical")?;
             Some(format!("order {id}{kind}{members}{more}"))
         }
         Constraint::Ticket(it) => {
             let members = members(attrs, &it.sets, &TICKET)?;
-            let more = more(attrs, &TICKET, &["ticket"], "loss-policy")?;
+            let more = format_option(attrs, &TICKET, &["ticket"], "loss-policy")?;
             Some(format!(
                 "rsc_ticket {id} {}:{members}{more}",
                 get("ticket")?
@@ -254,8 +258,14 @@ pub(super) fn write(constraint: &Constraint) -> Option<String> {
     }
 }
 
-/// Formats the option that crmsh supports; `None` if there are others.
-fn more(attrs: &Attrs, parts: &AttributeNames, known: &[&str], option: &str) -> Option<String> {
+/// Formats the remaining attribute `option` of a constraint. Returns `None` if the constraint has any other attribute that isn't `known`,
+/// because crmsh has no syntax for it.
+fn format_option(
+    attrs: &Attrs,
+    parts: &AttributeNames,
+    known: &[&str],
+    option: &str,
+) -> Option<String> {
     let known = [&["id"], known, &parts.first, &parts.then].concat();
     let mut others = attrs
         .iter()
@@ -266,6 +276,7 @@ fn more(attrs: &Attrs, parts: &AttributeNames, known: &[&str], option: &str) -> 
         .then(|| pairs(attrs, &known))
 }
 
+/// Formats the resources of a constraint. Returns `None` if it has none.
 fn members(attrs: &Attrs, sets: &[ResourceSet], parts: &AttributeNames) -> Option<String> {
     let how = |how: Option<&str>| how.map(|how| format!(":{how}")).unwrap_or_default();
     let mut text = String::new();

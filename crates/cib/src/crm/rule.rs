@@ -1,11 +1,12 @@
-//! Rules: `rule [$id=ID] [$role=ROLE] [SCORE:] EXPRESSION`.
+//! Reads and writes rules in crmsh's syntax: `rule [$id=ID] [$role=ROLE] [SCORE:] EXPRESSION`. Rules occur in location constraints and in
+//! sets of attributes.
 
 use super::names::Names;
 use super::words::{Words, quoted};
 use crate::edit::EditError;
 use crate::{Attrs, DateExpression, Expression, Rule};
 
-/// Parts of dates and durations. Other pairs after them are values.
+/// The names that can be part of a date expression. The first pair with another name ends the expression, and belongs to the enclosing set.
 const DATES: [&str; 14] = [
     "start",
     "end",
@@ -69,6 +70,7 @@ pub(super) fn read(words: &mut Words, names: &mut Names, of: &str) -> Result<Rul
     Ok(rule)
 }
 
+/// Reads one test of a node attribute or of the date.
 fn term(words: &mut Words) -> Result<Expression, EditError> {
     let mut attrs = Attrs::default();
     let first = words.expect_word("an expression")?;
@@ -131,7 +133,7 @@ fn date(how: &str, words: &mut Words) -> Result<Expression, EditError> {
     Ok(Expression::Date(made))
 }
 
-/// Parses a score, also `inf`.
+/// Converts a score from crmsh's notation, which allows `inf`, to that of the XML. Returns `None` if the word isn't a score.
 pub(super) fn score(word: &str) -> Option<String> {
     let (sign, number) = match word.strip_prefix('-') {
         Some(number) => ("-", number),
@@ -147,7 +149,7 @@ pub(super) fn score(word: &str) -> Option<String> {
     is_number.then(|| format!("{sign}{number}"))
 }
 
-/// Formats a score for the place before a colon.
+/// Converts a score to crmsh's notation, in which `INFINITY` is `inf`.
 pub(super) fn short(score: &str) -> String {
     score.replace("INFINITY", "inf")
 }

@@ -1,9 +1,9 @@
-//! Statements and their words.
+//! The lexer for crmsh's syntax: splits a text into statements, and a statement into words. The parsers consume these through [`Words`].
 
 use crate::Attrs;
 use crate::edit::EditError;
 
-/// A line, with those that a backslash joins to it.
+/// One statement: a line, together with the following lines if it ends in a backslash.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Statement {
     /// The number of its first line.
@@ -40,9 +40,11 @@ pub fn statements(text: &str) -> Vec<Statement> {
     all
 }
 
-/// The words of a statement, and the number of words read.
+/// A cursor over the words of a statement.
 pub struct Words {
+    /// The words, without their quotation marks.
     words: Vec<String>,
+    /// The index of the next word.
     at: usize,
 }
 
@@ -100,14 +102,14 @@ impl Words {
         is_it
     }
 
-    /// Returns the next word without its trailing colon, if it has one.
+    /// If the next word ends in a colon, such as the score `100:`, consumes it and returns it without the colon.
     pub(super) fn head(&mut self) -> Option<String> {
         let head = self.peek()?.strip_suffix(':')?.to_owned();
         self.at += 1;
         Some(head)
     }
 
-    /// Returns the next word if it is `NAME=VALUE` and `is` accepts the name.
+    /// If the next word is `NAME=VALUE` and the predicate `is` accepts the name, consumes it and returns both parts.
     pub(super) fn pair(&mut self, is: impl Fn(&str) -> bool) -> Option<(String, String)> {
         let (name, value) = self.peek()?.split_once('=').filter(|(name, _)| is(name))?;
         let pair = (name.to_owned(), value.to_owned());
@@ -122,7 +124,7 @@ impl Words {
         }
     }
 
-    /// Refuses remaining words.
+    /// Fails if any words are left.
     pub(super) fn end(&self) -> Result<(), EditError> {
         match self.peek() {
             Some(word) => Err(EditError::new(format!("unexpected word `{word}`"))),

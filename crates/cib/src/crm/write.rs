@@ -1,4 +1,7 @@
-//! Writes a configuration.
+//! Formats a configuration in crmsh's syntax, like `crm configure show`.
+//!
+//! Each statement is checked by parsing it again. If that doesn't yield the same element, the element is written as an `xml` statement
+//! instead, so that nothing is lost.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -13,13 +16,16 @@ use crate::{
     Attrs, Bundle, Cib, Clone, Element, FencingLevel, Group, Node, NvSet, Primitive, Resource,
 };
 
-/// Returns one kind of options of a configuration.
+/// A function that selects one list of option sets in a configuration, such as the resource defaults.
 type Sets = fn(&mut Cib) -> &mut Vec<NvSet>;
 
-/// A statement, and a configuration that contains only this element.
+/// One element of the configuration that is to be written.
 struct Fragment {
+    /// The element as a crmsh statement; `None` if crmsh has no syntax for it.
     text: Option<String>,
+    /// The XML section that contains the element, such as `resources`.
     section: &'static str,
+    /// A configuration that contains only this element, for the round-trip check and the XML fallback.
     alone: Cib,
 }
 
@@ -32,6 +38,7 @@ pub fn write(cib: &Cib) -> String {
         .filter_map(|rest| rest.split('"').next())
         .map(str::to_owned)
         .collect();
+    // The resources in containers that are written as XML. That XML defines them, so they get no statement of their own.
     let mut inside = BTreeSet::new();
     let mut statements = Vec::new();
     for fragment in containers(cib, &named) {
@@ -68,6 +75,7 @@ impl Fragment {
         }
     }
 
+    /// Returns the crmsh statement if it is faithful, and otherwise the `xml` statement.
     fn statement(self) -> String {
         let text = self.text.clone().filter(|text| self.round_trips(text));
         text.unwrap_or_else(|| self.xml())
@@ -80,7 +88,7 @@ impl Fragment {
         for resource in &mut expected.resources {
             read.resources.extend(members(resource));
         }
-        // A primitive is not a member of itself.
+        // Only the members must exist beforehand. The statement itself defines the element.
         read.resources.retain(|it| {
             !self
                 .alone
@@ -111,7 +119,7 @@ impl Fragment {
     }
 }
 
-/// Reduces the members of a resource to their ids, and returns them.
+/// Replaces each member of a group, clone or bundle by a stub that only has its id, and returns these stubs.
 fn members(resource: &mut Resource) -> Vec<Resource> {
     let bare = |it: &Primitive| {
         let mut bare = Primitive::default();
@@ -148,7 +156,7 @@ fn members(resource: &mut Resource) -> Vec<Resource> {
     }
 }
 
-/// Returns nodes, templates and primitives.
+/// Returns the fragments for nodes, templates and primitives.
 fn singles(cib: &Cib, named: &[String]) -> Vec<Fragment> {
     let nodes = cib.nodes.iter().map(|it| {
         let fill = |alone: &mut Cib| alone.nodes.push(it.clone());
@@ -165,7 +173,7 @@ fn singles(cib: &Cib, named: &[String]) -> Vec<Fragment> {
     nodes.chain(templates).chain(primitives).collect()
 }
 
-/// Returns groups, then clones and bundles.
+/// Returns the fragments for groups, followed by those for clones and bundles.
 fn containers(cib: &Cib, named: &[String]) -> Vec<Fragment> {
     let (mut groups, mut others) = (Vec::new(), Vec::new());
     for resource in &cib.resources {
@@ -190,6 +198,7 @@ fn containers(cib: &Cib, named: &[String]) -> Vec<Fragment> {
     groups
 }
 
+/// Returns the fragments for tags, constraints, fencing levels, options, alerts and access control.
 fn others(cib: &Cib, named: &[String]) -> Vec<Fragment> {
     let mut all = Vec::new();
     for tag in &cib.tags {
@@ -284,7 +293,7 @@ fn primitive(kind: &str, it: &Primitive, named: &[String]) -> Option<String> {
         let pairs = pairs(&it.operations_attrs, &[]).replace(' ', " $");
         let _ = write!(text, " \\\n\toperations{pairs}");
     }
-    // Referenced operations are also included as a copy.
+    // With an `id-ref`, the model holds a copy of the referenced operations, which must not be written again.
     if it.operations_attrs.get("id-ref").is_none() {
         for operation in &it.operations {
             text += &write_operation(operation, named)?;
@@ -354,7 +363,7 @@ fn options(kind: &str, set: &NvSet, named: &[String]) -> Option<String> {
     Some(text)
 }
 
-/// Formats levels. Those of a target must be numbered from 1.
+/// Formats the fencing levels. The syntax has no level numbers, so it is only faithful if each target's levels are numbered from 1.
 fn levels(levels: &[FencingLevel]) -> Option<String> {
     let mut text = "fencing_topology".to_owned();
     let mut last = None;

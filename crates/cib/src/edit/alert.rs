@@ -1,22 +1,28 @@
-//! Alerts: programs that Pacemaker runs on cluster events, with the syntax of `pcs alert`.
+//! Creates, changes and deletes alerts and their recipients, with the syntax of `pcs alert`. An alert is a program that is run on cluster
+//! events.
 
 use super::ids::Ids;
 use super::pairs::{Pair, pair};
 use super::{EditResult, refuse};
 use crate::{Attrs, Cib, Element, Text};
 
-/// The words of an alert or a recipient: `NAME=VALUE… [options NAME=VALUE…] [meta NAME=VALUE…]`.
+/// The parsed arguments for an alert or a recipient: `NAME=VALUE… [options NAME=VALUE…] [meta NAME=VALUE…]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Words {
+    /// The attributes of the element itself: `id`, `description`, and `path` or `value`.
     own: Vec<Pair>,
+    /// The pairs after `options`, which become instance attributes.
     options: Vec<Pair>,
+    /// The pairs after `meta`, which become meta-attributes.
     meta: Vec<Pair>,
 }
 
-/// An element with a name and values of its own.
+/// Whether a command is about an alert or about one of its recipients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
+    /// An alert: the program to run.
     Alert,
+    /// A recipient: a value that is passed to the alert's program, such as a mail address.
     Recipient,
 }
 
@@ -81,6 +87,7 @@ impl Words {
     }
 }
 
+/// Sets `pairs` in the element's child set called `kind`, creating that set if necessary. An empty value removes its pair.
 fn put_all(element: &mut Element, kind: &str, pairs: &[Pair], ids: &mut Ids) {
     if pairs.is_empty() {
         return;
@@ -130,7 +137,7 @@ fn all(cib: &mut Cib) -> &mut Vec<Element> {
     &mut alerts.children
 }
 
-/// Finds an alert, or a recipient of any.
+/// Finds the alert or recipient with this id.
 fn find<'a>(cib: &'a mut Cib, kind: Kind, id: &str) -> EditResult<&'a mut Element> {
     let named = |it: &&mut Element| it.name == kind.element() && it.attrs.id() == id;
     let mut alerts = all(cib).iter_mut();
@@ -169,7 +176,7 @@ pub fn create(cib: &mut Cib, of: Option<&str>, given: &Words, force: bool) -> Ed
     check_once(alert, given, force)
 }
 
-/// Changes an alert or a recipient; an empty value removes one.
+/// Changes an alert or a recipient. An empty value removes the option.
 pub fn update(cib: &mut Cib, kind: Kind, id: &str, given: &Words, force: bool) -> EditResult {
     if given.get("id").is_some() {
         return refuse("an id can't be changed");
@@ -184,7 +191,7 @@ pub fn update(cib: &mut Cib, kind: Kind, id: &str, given: &Words, force: bool) -
         .try_for_each(|alert| check_once(alert, given, force))
 }
 
-/// Refuses a recipient that an alert has twice.
+/// Fails if the alert now has the given recipient twice, unless `force` is set.
 fn check_once(alert: &Element, given: &Words, force: bool) -> EditResult {
     let recipients = alert.named("recipient");
     let same = recipients.filter(|it| it.attrs.get("value") == given.get("value"));

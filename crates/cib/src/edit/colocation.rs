@@ -1,4 +1,4 @@
-//! Colocation constraints, with the syntax of `pcs constraint colocation`.
+//! Adds and deletes colocation constraints, which keep resources together or apart, with the syntax of `pcs constraint colocation`.
 
 use super::constraint::add;
 use super::pairs::take_options;
@@ -50,7 +50,7 @@ pub fn colocation(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
         return refuse("expected [ROLE] RESOURCE with [ROLE] RESOURCE [SCORE]");
     };
     let (resource, mut with) = (&words[..place], &words[place + 1..]);
-    // A role may precede the resource, and a score may follow it and becomes part of the id.
+    // The last word may be a score. pcs also uses the score in the constraint's id.
     let mut strength = "INFINITY";
     if let [target @ .., last] = with
         && !target.is_empty()
@@ -76,6 +76,7 @@ pub fn colocation(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
     add(cib, Constraint::Colocation(made), &options, &id, force)
 }
 
+/// Parses `[ROLE] RESOURCE`, and checks that a constraint may name the resource.
 fn in_role<'a>(
     cib: &Cib,
     words: &[&'a str],

@@ -1,4 +1,5 @@
-//! Constraints of all kinds: adds, deletes and finds them.
+//! What the edits of all kinds of constraints share: adding one without creating a duplicate, deleting one, and keeping constraints
+//! consistent when a resource is deleted or renamed.
 
 use super::ids::Ids;
 use super::pairs::Pair;
@@ -92,7 +93,7 @@ fn identity(constraint: &Constraint) -> (Vec<Option<&str>>, Vec<&[Text]>) {
     (attrs.collect(), sets.collect())
 }
 
-/// Appends to the id of a constraint on sets the first and last letters of the first three members, as pcs does.
+/// Returns the id that pcs gives a constraint on sets: `base_id`, followed by the first and last letter of each of the first three members.
 fn id_with_members(base_id: &str, sets: &[ResourceSet]) -> String {
     let members = sets.iter().flat_map(|set| &set.members).take(3);
     let ends = members.flat_map(|id| id.chars().next().into_iter().chain(id.chars().last()));
@@ -117,7 +118,7 @@ pub fn delete(cib: &mut Cib, ids: &[String]) -> EditResult {
     Ok(())
 }
 
-/// Deletes a rule, and its constraint if that has no other. Returns false if there is no such rule.
+/// Deletes a rule, and also its location constraint if no other rule is left in it. Returns false if there is no such rule.
 pub(super) fn delete_rule(cib: &mut Cib, id: &str) -> bool {
     let mut found = false;
     cib.constraints.retain_mut(|constraint| {
@@ -133,7 +134,8 @@ pub(super) fn delete_rule(cib: &mut Cib, id: &str) -> bool {
     found
 }
 
-/// Removes a resource from the constraints that `of` accepts, and returns the ids of the constraints that are deleted.
+/// Removes the resource `id` from every constraint for which the predicate `of` is true. A constraint that names the resource directly, or
+/// whose sets become empty, is deleted. Returns the ids of the deleted constraints.
 pub(super) fn remove_references(
     cib: &mut Cib,
     id: &str,
@@ -160,7 +162,7 @@ pub(super) fn remove_references(
     gone
 }
 
-/// Removes resources from the constraints that `of` accepts. Fails if no such constraint names them.
+/// Removes the resources `ids` from every constraint for which the predicate `of` is true. Fails if no such constraint names any of them.
 pub(super) fn delete_constraints_of(
     cib: &mut Cib,
     ids: &[&str],

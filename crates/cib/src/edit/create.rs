@@ -1,18 +1,21 @@
-//! Creates resources, with the syntax of `pcs resource create`.
+//! Creates resources and fence devices, with the syntax of `pcs resource create`.
+//!
+//! [`Create::read`] parses the arguments. [`create`] checks them against the agent's description, adds the operations that the agent
+//! suggests, and inserts the resource into the configuration.
 
 use std::collections::BTreeMap;
 
 use crate::value::{Strictness, parse_duration};
 
 use super::ids::Ids;
-use super::operation::{self, written};
+use super::operation::{self, format_duration};
 use super::pairs::{Pair, check_duplicates, pair, put};
 use super::{EditResult, find, meta, refuse};
 use crate::agent::{ActionHint, Agent, InvalidReason, MetaData};
 use crate::primitive::agent_of;
 use crate::{Cib, Clone, Group, NvSet, Operation, Primitive, Resource, near};
 
-/// Parameters of a fence device for Pacemaker's fencer itself, in addition to three for each action.
+/// Parameters of a fence device that are read by Pacemaker's fencer, not by the agent. There are three more for each of [`FENCER_ACTIONS`].
 const FENCER_PARAMETERS: [&str; 7] = [
     "pcmk_action_limit",
     "pcmk_delay_base",
@@ -32,27 +35,39 @@ const AUTOMATIC_PARAMETERS: [&str; 4] = ["action", "nodename", "plug", "port"];
 /// Agent actions that are not operations of a resource.
 const NO_OPERATIONS: [&str; 4] = ["meta-data", "validate-all", "status", "monitor-all"];
 
-/// The requested resource.
+/// The parsed arguments of `resource create`: a description of the resource to add.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Create {
+    /// The id of the new resource.
     pub id: String,
+    /// The agent that runs it.
     pub agent: Agent,
+    /// The parameters for the agent.
     pub params: Vec<Pair>,
+    /// The operations given with `op`, each with its name and options.
     pub operations: Vec<(String, Vec<Pair>)>,
+    /// The meta-attributes of the primitive.
     pub meta: Vec<Pair>,
+    /// If set, the primitive is wrapped in a clone.
     pub clone: Option<CloneOptions>,
+    /// If set, the primitive is added to this group.
     pub group: Option<GroupPosition>,
+    /// True to create the resource with `target-role=Stopped`.
     pub disabled: bool,
-    /// Skips the checks against the agent's description.
+    /// True to skip the checks against the agent's description.
     pub force: bool,
+    /// True to add all operations that the agent suggests. Otherwise only its monitors are added.
     pub default_operations: bool,
 }
 
-/// Makes the resource a clone.
+/// The settings of the clone that wraps a resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CloneOptions {
+    /// The id of the clone; by default the resource's id followed by `-clone`.
     pub id: Option<String>,
+    /// True if the clone was requested with the word `promotable` or `master`.
     pub promotable: bool,
+    /// The meta-attributes of the clone.
     pub meta: Vec<Pair>,
 }
 
@@ -65,8 +80,11 @@ impl CloneOptions {
 /// A group and a position in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupPosition {
+    /// The id of the group.
     pub group: String,
+    /// The member before which to insert.
     pub before: Option<String>,
+    /// The member after which to insert. Without `before` and `after`, the resource is appended.
     pub after: Option<String>,
 }
 
@@ -91,7 +109,8 @@ impl Create {
         Self::read_as(id, agent_word, words, false)
     }
 
-    /// Like [`Create::read`]. With `future`, as with that option of pcs 0.12, `meta` after `clone` or `promotable` is the clone's.
+    /// Like [`Create::read`]. If `future` is set, as by that option of pcs, a `meta` after `clone` or `promotable` applies to the clone
+    /// instead of the primitive.
     pub fn read_as(id: &str, agent_word: &str, words: &[String], future: bool) -> EditResult<Self> {
         let mut create = Self {
             id: id.to_owned(),
@@ -183,6 +202,7 @@ impl Create {
         Ok(())
     }
 
+    /// Adds an argument that isn't a keyword to the part of the command that is being parsed.
     fn word(&mut self, part: Part, word: &str) -> EditResult {
         match (part, self.operations.last_mut()) {
             (Part::Params, _) => self.params.push(option(word)?),
@@ -212,11 +232,16 @@ impl Create {
     }
 }
 
+/// The part of the arguments that is being parsed, as selected by the last keyword.
 #[derive(Clone, Copy, Debug)]
 enum Part {
+    /// The parameters of the agent, at the beginning or after `params`.
     Params,
+    /// The operations, after `op`.
     Operations,
+    /// The meta-attributes, after `meta`.
     Meta,
+    /// The id and meta-attributes of the clone, after `clone` or `promotable`.
     Clone,
 }
 
@@ -331,7 +356,8 @@ pub fn check_unique(
     Ok(())
 }
 
-/// Checks the parameters against the agent's description; required ones may be missing unless `all` is set.
+/// Checks the parameters against the agent's description. `all` is true if `params` are all parameters of the resource, so that missing
+/// required ones are an error, and false for an update.
 pub fn check_parameters(
     id: &str,
     name: &Agent,
@@ -400,6 +426,7 @@ fn check_fencer_parameter(name: &str, value: &str) -> Option<String> {
     expected.map(|expected| format!("  {name}={value}: expected {expected}"))
 }
 
+/// Builds the primitive with its parameters, meta-attributes and operations.
 fn primitive(
     wanted: &Create,
     described: Option<&MetaData>,
@@ -463,8 +490,11 @@ fn defaults(
         let mut option = |name: &str, value: Option<String>| {
             options.extend(value.map(|value| (name.to_owned(), value)));
         };
-        option("timeout", hint.timeout.map(written));
-        option("role", hint.role.as_deref().map(operation::role_now));
+        option("timeout", hint.timeout.map(format_duration));
+        option(
+            "role",
+            hint.role.as_deref().map(operation::modern_role_name),
+        );
         let operation = operation::new(&wanted.id, &hint.name, &options, Some(hint), ids);
         primitive
             .operations
@@ -480,7 +510,7 @@ fn defaults(
     }
 }
 
-/// Sets an operation's interval; each monitor needs a different one.
+/// Gives an operation the interval that the agent suggests, and an id that contains this interval.
 fn with_interval(
     mut operation: Operation,
     hint: &ActionHint,
@@ -490,7 +520,7 @@ fn with_interval(
     let Some(interval) = hint.interval.filter(|interval| !interval.is_zero()) else {
         return operation;
     };
-    let interval = written(interval);
+    let interval = format_duration(interval);
     if operation.attrs.get("interval") != Some(&*interval) {
         let base_id = format!("{id}-{}-interval-{interval}", hint.name);
         operation.attrs.set("interval", &interval);

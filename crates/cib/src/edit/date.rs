@@ -1,4 +1,4 @@
-//! Dates in rules. Pacemaker ignores invalid ones, so they are refused here.
+//! Validates the dates, date specifications and durations in rules. Pacemaker silently ignores invalid ones, so they are refused on entry.
 
 use std::ops::RangeInclusive;
 
@@ -10,7 +10,7 @@ use super::pairs::Pair;
 use super::{EditResult, refuse};
 use crate::near;
 
-/// Parts of a date, with their values.
+/// The fields that a `date-spec` can test, each with its valid range.
 const SPEC: [(&str, RangeInclusive<u32>); 10] = [
     ("seconds", 0..=59),
     ("minutes", 0..=59),

@@ -1,4 +1,4 @@
-//! Defaults of resources and operations, with the syntax of `pcs resource defaults`.
+//! Changes the defaults for the meta-attributes of all resources or all operations, with the syntax of `pcs resource defaults`.
 
 use super::ids::Ids;
 use super::pairs::{Pair, pair, pairs, put_options, take_options};
@@ -9,7 +9,9 @@ use crate::{Cib, NvSet};
 /// The kind of defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DefaultsKind {
+    /// The defaults for resources, in the section `rsc_defaults`.
     Resources,
+    /// The defaults for operations, in the section `op_defaults`.
     Operations,
 }
 
@@ -22,6 +24,7 @@ impl DefaultsKind {
         }
     }
 
+    /// Returns the id that pcs gives the first set of these defaults.
     fn first(self) -> &'static str {
         match self {
             Self::Resources => "rsc_defaults-meta_attributes",
@@ -101,7 +104,7 @@ fn apply(cib: &mut Cib, of: DefaultsKind, words: &[&str]) -> EditResult<Vec<Pair
 
 /// Changes values of a set, which may have a rule.
 fn update(set: &mut NvSet, ids: &mut Ids, given: &[Pair]) {
-    // New values would go into another set, without a rule.
+    // Take the rule off for a moment, because `put_options` never adds a value to a set with a rule.
     let rule = set.rule.take();
     let mut alone = vec![std::mem::take(set)];
     let id = alone[0].attrs.id().to_owned();

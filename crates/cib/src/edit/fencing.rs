@@ -1,10 +1,13 @@
-//! Fencing levels, with the syntax of `pcs stonith level`.
+//! Adds, removes and lists fencing levels, with the syntax of `pcs stonith level`.
+//!
+//! A level is a list of fence devices that must all succeed to fence a node. The levels of a node are tried in ascending order until one
+//! succeeds.
 
 use super::ids::Ids;
 use super::{EditResult, find, refuse};
 use crate::{Attrs, Cib, FencingLevel, near};
 
-/// The nodes of a level: attributes with their values.
+/// The XML attributes that select the nodes to which a level applies, with their values.
 type Target = Vec<(&'static str, String)>;
 
 /// Parses the target of a level: a node's name, also after `%` or `node%`, `regexp%PATTERN` or `attrib%NAME=VALUE`.
@@ -23,18 +26,20 @@ fn target(word: &str) -> EditResult<Target> {
     }
 }
 
-/// Levels to remove: those that match all of these.
+/// A filter for fencing levels. A level matches if it agrees with every field that is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Levels {
+    /// The number of the level.
     index: Option<String>,
+    /// The nodes to which the level applies; empty matches any.
     target: Target,
-    /// All devices of the level.
+    /// The complete list of the level's devices, separated by commas.
     devices: Option<String>,
 }
 
 impl Levels {
-    /// Parses `[target TARGET] [stonith DEVICE…]`, or without these keywords a target, devices, or both. As in pcs, the first
-    /// meaning that matches any level applies.
+    /// Parses `[target TARGET] [stonith DEVICE…]`. Without these keywords, the first word may be a target or a device, so both
+    /// interpretations are returned. As in pcs, the caller uses the first one that matches any level.
     pub fn read(index: Option<u32>, words: &[String]) -> EditResult<Vec<Self>> {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let meanings = match &words[..] {
@@ -70,8 +75,7 @@ impl Levels {
     }
 }
 
-/// Adds a level: fencing the node takes all of its devices, and levels with lower numbers are tried first. Devices added to the same
-/// level later are needed as well.
+/// Adds the level `index` with these devices for the target `word`. With `force`, the node and the devices needn't exist.
 pub fn add_level(
     cib: &mut Cib,
     index: u32,
@@ -79,7 +83,7 @@ pub fn add_level(
     devices: &[String],
     force: bool,
 ) -> EditResult {
-    // pcs accepts higher ones, and Pacemaker's fencer ignores them.
+    // pcs accepts levels above 9, but Pacemaker's fencer ignores them.
     if !(1..10).contains(&index) {
         return refuse(format!("level {index}: expected a number from 1 to 9"));
     }
@@ -145,7 +149,7 @@ pub(super) fn remove_references(cib: &mut Cib, device: &str) -> Vec<String> {
     gone
 }
 
-/// Removes the levels that match the first of these meanings that matches any; returns their number.
+/// Removes the levels that match one of the filters `meanings`, using the first filter that matches any. Returns how many were removed.
 pub fn remove_levels(cib: &mut Cib, meanings: &[Levels]) -> usize {
     let count = cib.fencing_topology.len();
     for levels in meanings {

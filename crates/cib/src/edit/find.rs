@@ -1,13 +1,17 @@
-//! Finds resources and nodes by name.
+//! Looks up resources and nodes by name for the edits. If a name is unknown, the error suggests similar ones.
 
 use super::{EditResult, refuse};
 use crate::{Bundle, Cib, Clone, Group, NvSet, Primitive, Resource, near};
 
 /// A mutable reference to a resource of any kind.
 pub(super) enum ResourceMut<'a> {
+    /// A primitive, at the top level or inside another resource.
     Primitive(&'a mut Primitive),
+    /// A group, at the top level or inside a clone.
     Group(&'a mut Group),
+    /// A clone.
     Clone(&'a mut Clone),
+    /// A bundle.
     Bundle(&'a mut Bundle),
 }
 

@@ -1,4 +1,4 @@
-//! Puts resources into groups and clones, and takes them out.
+//! Puts resources into groups and clones, and takes them out again, like `pcs resource group`, `clone` and `unclone`.
 
 use super::constraint::{self, rename};
 use super::create::{CloneOptions, GroupPosition, cloned, join};
@@ -29,7 +29,7 @@ pub fn add(cib: &mut Cib, members: &[String], place: &GroupPosition) -> EditResu
     check_emptied(cib, members, name)?;
     let mut taken = Vec::new();
     for id in members {
-        // Keep the group while its members move.
+        // The target group must survive even if all its members are taken out to be reordered.
         taken.push(detach(cib, id, Some(name))?);
     }
     // Insert them one after another, to keep their order.
@@ -44,7 +44,8 @@ pub fn add(cib: &mut Cib, members: &[String], place: &GroupPosition) -> EditResu
     Ok(())
 }
 
-/// Refuses to take all members out of a group that a constraint names, as that would be deleted with the group.
+/// Fails if moving the resources `moved` would empty a group that a constraint names, because the constraint would be deleted with the
+/// group.
 fn check_emptied(cib: &Cib, moved: &[String], kept_group: &str) -> EditResult {
     let is_emptied = |members: &[&str]| members.iter().all(|id| moved.iter().any(|it| it == id));
     let emptied = list(cib)
@@ -79,7 +80,7 @@ fn members(group: &Group) -> (&str, Vec<&str>) {
     (group.attrs.id(), members.collect())
 }
 
-/// Takes members out of a group, or all.
+/// Takes the given members out of a group, or all members if none are given. They become top-level resources.
 pub fn remove(cib: &mut Cib, name: &str, members: &[String]) -> EditResult {
     let ResourceMut::Group(group) = find::resource(cib, name)? else {
         return refuse(format!("`{name}` is not a group"));
@@ -133,7 +134,7 @@ pub fn clone(cib: &mut Cib, id: &str, wanted: &CloneOptions) -> EditResult {
     {
         return refuse(format!("`{id}` is already cloned"));
     }
-    // The ids include that of the resource itself, which the clone can't have.
+    // Collect the ids before the resource is removed, so that the clone can't take the resource's own id.
     let mut ids = Ids::new(cib);
     let child = match cib
         .resources

@@ -1,16 +1,17 @@
-//! Ids for new elements.
+//! Allocates XML ids for the elements that an edit adds. Ids must be unique in the whole configuration, and follow the pattern that pcs
+//! uses.
 
 use std::collections::BTreeSet;
 
 use super::{EditResult, refuse};
 use crate::{Cib, Status};
 
-/// All ids of a document.
+/// All ids that are in use in a configuration.
 #[derive(Debug)]
 pub(super) struct Ids(BTreeSet<String>);
 
 impl Ids {
-    /// Collects the ids of the configuration. The status may still name a resource that was just deleted.
+    /// Collects the ids of the configuration. The status is left out, because it may still name a resource that was just deleted.
     pub(super) fn new(cib: &Cib) -> Self {
         let configuration = Cib {
             status: Status::default(),

@@ -1,4 +1,5 @@
-//! Location constraints, with the syntax of `pcs constraint location`.
+//! Adds and deletes location constraints, which give a resource a preference for or against nodes, with the syntax of
+//! `pcs constraint location`.
 
 use super::constraint::{delete, delete_rule};
 use super::ids::Ids;
@@ -7,7 +8,7 @@ use super::rule::{self, score};
 use super::{EditResult, find, refuse, set};
 use crate::{Cib, Constraint, Location};
 
-/// The resource of a constraint: the name of its attribute, and the value.
+/// The XML attribute that selects a constraint's resources (`rsc` or `rsc-pattern`), and its value.
 type Target<'a> = (&'static str, &'a str);
 
 /// Adds location constraints: `RESOURCE prefers|avoids NODE[=SCORE]…`, `RESOURCE rule …` or `add ID RESOURCE NODE SCORE`.
@@ -58,6 +59,7 @@ fn target<'a>(cib: &Cib, word: &'a str, force: bool) -> EditResult<Target<'a>> {
     }
 }
 
+/// Adds a constraint that gives the target `score` on `node`.
 fn add(
     cib: &mut Cib,
     id: Option<&str>,
@@ -69,7 +71,7 @@ fn add(
     if !force {
         find::node(cib, node)?;
     }
-    // A resource has one score per node: the last one set. As in pcs, a given id may be that of the constraint to replace.
+    // As in pcs, the new constraint replaces an earlier one for the same resource and node, and one with the given id.
     cib.constraints.retain(|it| match it {
         Constraint::Location(old) => {
             let attrs = &old.attrs;

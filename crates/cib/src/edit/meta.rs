@@ -1,4 +1,4 @@
-//! Meta attributes. Pacemaker ignores invalid values, so they are refused here.
+//! Validates the meta-attributes that a command sets. Pacemaker silently ignores invalid values, so they are refused on entry.
 
 use super::pairs::Pair;
 use super::{EditResult, refuse};

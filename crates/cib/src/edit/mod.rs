@@ -1,4 +1,7 @@
-//! Edits to a configuration. These are pure functions that change a cluster information base, or fail without changing it.
+//! The edits that `ringwright`'s commands make to a configuration, with the same syntax and generated ids as pcs.
+//!
+//! Each edit is a function that changes a [`Cib`](crate::Cib) in memory and does no I/O. Some edits fail after they have made part of their
+//! change, so the caller must discard the configuration after an error.
 
 pub mod alert;
 pub mod colocation;
@@ -27,7 +30,7 @@ mod tests;
 pub mod ticket;
 pub mod value;
 
-/// The reason for refusing an edit, or a text of crmsh.
+/// The reason why an edit or a crmsh text was rejected, as a message for the user.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct EditError(String);

@@ -1,4 +1,4 @@
-//! Standby and maintenance mode of nodes, their attributes and capacities.
+//! Changes the permanent settings of nodes, like `pcs node`: standby and maintenance mode, attributes, and capacities.
 
 use super::ids::Ids;
 use super::pairs::{Pair, put, put_all};
@@ -51,7 +51,7 @@ pub enum Values {
     Utilization,
 }
 
-/// Sets values of a node; an empty value removes one.
+/// Sets attributes or capacities of a node. An empty value removes the attribute or capacity.
 pub fn set(cib: &mut Cib, name: &str, values: Values, pairs: &[Pair]) -> EditResult {
     let mut ids = Ids::new(cib);
     let (sets, set) = sets_of(cib, name, values)?;

@@ -1,4 +1,5 @@
-//! Changes the operations of existing resources, with the syntax of `pcs resource op`.
+//! Adds, changes and deletes the operations of resources, with the syntax of `pcs resource op`. An operation configures an action of the
+//! agent, such as the interval and timeout of `monitor`.
 
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ const NAMES: [&str; 10] = [
     "reload-agent",
 ];
 
-/// Options, with their values if only some are accepted.
+/// The options of an operation, each with its allowed values. An empty list means that the value isn't one of a fixed set.
 const OPTIONS: [(&str, &[&str]); 11] = [
     ("interval", &[]),
     ("timeout", &[]),
@@ -64,7 +65,7 @@ pub(super) fn check_name(name: &str) -> EditResult {
     refuse(format!("no operation named `{name}`{near}"))
 }
 
-/// Returns the option of operations that `name` nearly is: it begins alike, and is about as long.
+/// Returns the option of which `name` is probably a misspelling: they share the first four letters, and differ in length by at most one.
 pub fn misspelt(name: &str) -> Option<&'static str> {
     let mut known = OPTIONS.iter().map(|(known, _)| *known);
     let is_near = |known: &&str| {
@@ -130,7 +131,7 @@ pub(super) fn new(
         Some((_, value)) => value.clone(),
         None if name == "monitor" => hint
             .and_then(|hint| hint.interval)
-            .map_or_else(|| MONITOR_DEFAULT.to_owned(), written),
+            .map_or_else(|| MONITOR_DEFAULT.to_owned(), format_duration),
         None => "0s".to_owned(),
     };
     let mut operation = Operation::new(name, &interval);
@@ -161,11 +162,12 @@ pub(super) fn is_same(one: &Operation, other: &Operation) -> bool {
 }
 
 /// Converts role names of older Pacemaker versions, which agents still use.
-pub(super) fn role_now(name: &str) -> String {
+pub(super) fn modern_role_name(name: &str) -> String {
     role(name).map_or_else(|_| name.to_owned(), str::to_owned)
 }
 
-pub(super) fn written(time: Duration) -> String {
+/// Formats a duration for the configuration, in seconds if possible and otherwise in milliseconds.
+pub(super) fn format_duration(time: Duration) -> String {
     if time.subsec_nanos() == 0 {
         format!("{}s", time.as_secs())
     } else {
@@ -193,7 +195,7 @@ pub fn add(cib: &mut Cib, id: &str, name: &str, options: &[Pair], force: bool) -
     let mut new = new(id, name, options, None, &mut ids);
     let op = new.attrs.id().to_owned();
     for set in &mut new.params {
-        // pcs gives them other ids here than in a new resource.
+        // pcs generates other ids for these sets in `op add` than in `resource create`.
         set.attrs.set("id", &format!("params-{op}"));
         for pair in &mut set.pairs {
             let (name, value) = (pair.get("name"), pair.get("value"));
@@ -248,7 +250,8 @@ pub fn update(cib: &mut Cib, id: &str, name: &str, options: &[Pair]) -> EditResu
     add(cib, id, name, options, true)
 }
 
-/// Deletes operations with this name, limited to those with exactly these options if there are any, or the one with the id `name`.
+/// Deletes the operation whose id is `name`, or the operations with that name. If `options` are given, only operations with exactly these
+/// options are deleted.
 pub fn delete(cib: &mut Cib, id: &str, name: &str, options: &[Pair]) -> EditResult {
     let operations = &mut primitive(cib, id)?.operations;
     let count = operations.len();

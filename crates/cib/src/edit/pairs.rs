@@ -1,4 +1,4 @@
-//! Pairs of names and values, on the command line and in the configuration.
+//! Parses `NAME=VALUE` arguments, and stores them in the configuration's sets of name-value pairs. Nearly every edit uses these helpers.
 
 use super::ids::Ids;
 use super::{EditResult, refuse};
@@ -101,8 +101,8 @@ pub(super) fn put_options(sets: &mut Vec<NvSet>, ids: &mut Ids, set_id: &str, pa
     }
 }
 
-/// Sets a value where it is already set, otherwise in the first unconditional set; removes it if there is no value. `set_id` is
-/// the id for a new set.
+/// Sets `name` to `value` in a list of sets. An existing pair is updated; otherwise a pair is added to the first set without a rule. If
+/// there is no such set, one is created with the id `set_id`. A missing or empty value removes the pair.
 pub(super) fn put(
     sets: &mut Vec<NvSet>,
     ids: &mut Ids,

@@ -1,4 +1,7 @@
-//! Deletes, enables, disables and moves existing resources.
+//! Edits existing resources, like `pcs resource`: deletes, renames, enables, disables, updates and moves them.
+//!
+//! Moving and banning work as in Pacemaker: they add location constraints with the ids `cli-prefer-…` and `cli-ban-…`, which [`clear`]
+//! removes.
 
 use super::ids::Ids;
 use super::pairs::{Pair, put, put_all};
@@ -27,7 +30,8 @@ pub fn delete(cib: &mut Cib, id: &str) -> EditResult<Vec<String>> {
     Ok(gone)
 }
 
-/// Gives a resource another id, also in constraints and tags. If it runs, the cluster stops it under the old one and starts it again.
+/// Changes the id of a resource, also in constraints and tags. If the resource is running, the cluster will stop it under the old id and
+/// start it under the new one.
 pub fn rename(cib: &mut Cib, old: &str, new: &str) -> EditResult {
     Ids::new(cib).take(new)?;
     match find::resource(cib, old)? {
@@ -48,7 +52,8 @@ pub fn rename(cib: &mut Cib, old: &str, new: &str) -> EditResult {
     Ok(())
 }
 
-/// Returns the resource without the member `id`, or `None` if nothing remains.
+/// Removes the resource `id` from the tree `resource`, and returns what is left of the tree. A group or clone that becomes empty is removed
+/// too. The ids of everything removed are added to `gone`.
 pub(super) fn without(
     mut resource: Resource,
     id: &str,
@@ -127,7 +132,7 @@ pub fn target_role(cib: &mut Cib, id: &str) -> EditResult<String> {
     Ok(role.unwrap_or_default().to_owned())
 }
 
-/// Sets meta attributes; an empty value removes one.
+/// Sets meta-attributes of a resource. An empty value removes the attribute.
 pub fn set_meta(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
     find::check_exists(cib, id)?;
     meta::check(pairs)?;
@@ -174,7 +179,7 @@ pub fn set_managed(cib: &mut Cib, id: &str, managed: bool, monitor: bool) -> Edi
     Ok(())
 }
 
-/// Sets the capacities that a resource needs; an empty value removes one.
+/// Sets how much of each capacity a resource needs. An empty value removes the requirement.
 pub fn set_utilization(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
     let mut ids = Ids::new(cib);
     let find::ResourceMut::Primitive(primitive) = find::resource(cib, id)? else {
@@ -191,7 +196,7 @@ pub fn set_utilization(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
     Ok(())
 }
 
-/// Sets parameters, and for a clone meta attributes like pcs; an empty value removes one.
+/// Sets the parameters of a primitive or, as pcs does, the meta-attributes of a clone. An empty value removes the pair.
 pub fn update(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
     find::check_exists(cib, id)?;
     match find::resource(cib, id)? {
@@ -216,21 +221,23 @@ pub fn update(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
     Ok(())
 }
 
-/// A resource to move or ban.
+/// The arguments of a request to move a resource, or to ban it from a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Relocation<'a> {
+    /// The id of the resource.
     pub resource: &'a str,
+    /// The node to move to or ban from. `None` bans the resource from the node where it runs.
     pub node: Option<&'a str>,
-    /// Applies only to promoted instances.
+    /// True if the request only concerns the promoted role.
     pub promoted: bool,
-    /// The nodes it currently runs on, or is promoted on.
+    /// The nodes on which the resource currently runs or, with `promoted`, is promoted.
     pub current_nodes: &'a [String],
     /// When the constraint expires, as in `2026-12-22 00:00:10Z`; `None` if it remains until [`clear`].
     pub until: Option<&'a str>,
 }
 
 impl<'a> Relocation<'a> {
-    /// Describes a permanent one for all roles.
+    /// Creates a request that doesn't expire and applies to all roles.
     pub fn new(resource: &'a str, node: Option<&'a str>) -> Self {
         Self {
             resource,
@@ -245,6 +252,7 @@ impl<'a> Relocation<'a> {
         if self.promoted { "Promoted" } else { "Started" }
     }
 
+    /// Adds the location constraint `id`, replacing an earlier one with that id.
     fn constrain(&self, cib: &mut Cib, id: &str, rsc: &str, node: &str, score: i32) {
         cib.constraints.retain(|c| c.attrs().id() != id);
         let mut location = Location::new(rsc, node, score)
@@ -384,7 +392,7 @@ pub fn clear(cib: &mut Cib, resource: &str, node: Option<&str>) -> EditResult<Ve
     })
 }
 
-/// Restores the constraints of [`move_to`] and [`ban`] that a resource had in `before`, and removes its others.
+/// Undoes a move or ban: gives the resource the same `cli-prefer` and `cli-ban` constraints that it had in `before`.
 pub fn restore_relocations(cib: &mut Cib, resource: &str, before: &Cib) -> EditResult {
     clear(cib, resource, None)?;
     let ids = clear(&mut before.clone(), resource, None)?;
@@ -413,7 +421,7 @@ fn clear_if(
 ) -> EditResult<Vec<String>> {
     find::check_exists(cib, resource)?;
     let rsc = find::constraint_target(cib, resource);
-    // The resource may have been cloned since.
+    // The resource may have been cloned after it was moved, so the constraint may carry either id.
     let is_of = |id: &str| {
         [resource, &rsc].iter().any(|name| {
             id == format!("cli-prefer-{name}") || id.starts_with(&format!("cli-ban-{name}-on-"))

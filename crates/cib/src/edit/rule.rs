@@ -1,5 +1,7 @@
-//! Rules of location constraints and of defaults, with the syntax of `pcs constraint location RESOURCE rule` and
-//! `pcs resource defaults set create`.
+//! Parses rule expressions such as `#uname eq n1 and date gt 2027-01-01`, in the syntax of pcs.
+//!
+//! Rules make location constraints and sets of defaults conditional. This is a recursive descent parser; the ids of the XML elements are
+//! assigned afterwards.
 
 use super::date::{check_duration, check_spec, date};
 use super::ids::Ids;
@@ -34,8 +36,9 @@ pub(super) enum RuleTarget {
 
 /// The parsed expression of a rule, before its parts have ids.
 enum ParsedExpression {
-    /// All (`and`) or one (`or`) of these.
+    /// Several expressions joined by the given operator, `and` or `or`.
     Join(&'static str, Vec<ParsedExpression>),
+    /// A single test.
     Term(Expression),
 }
 
@@ -124,8 +127,10 @@ fn read(words: &[&str], of: RuleTarget) -> EditResult<ParsedExpression> {
     }
 }
 
-/// Splits an expression into its words and parentheses. pcs 0.12 wants it as one word, with quotes around values that contain blanks. As
-/// in pcs 0.11, one of several words of a location rule may contain blanks.
+/// Splits the arguments of an expression into tokens: words and parentheses.
+///
+/// pcs 0.12 takes the whole expression as one argument, with quotes around values that contain spaces. pcs 0.11 takes a location rule as
+/// several arguments, each of which is one word even if it contains spaces. Both forms are accepted.
 fn split<'a>(words: &[&'a str], of: RuleTarget) -> Vec<&'a str> {
     if of == RuleTarget::Location && words.len() > 1 {
         return words.iter().copied().flat_map(at_parentheses).collect();
@@ -159,7 +164,7 @@ fn at_parentheses(word: &str) -> Vec<&str> {
     parts.filter(|part| !part.is_empty()).collect()
 }
 
-/// Returns true if two rules test the same.
+/// Returns true if two rules have the same expressions, ignoring ids and scores.
 pub(super) fn is_same(one: &Rule, other: &Rule) -> bool {
     fn bare(rule: &Rule) -> Rule {
         let mut attrs = Attrs::default();
@@ -235,7 +240,7 @@ fn rule(attrs: Attrs, expression: ParsedExpression, ids: &mut Ids) -> Rule {
     };
     for part in parts {
         made.expressions.push(match part {
-            ParsedExpression::Term(term) => identified(term, &id, ids),
+            ParsedExpression::Term(term) => with_ids(term, &id, ids),
             join @ ParsedExpression::Join(..) => {
                 let mut attrs = Attrs::default();
                 attrs.set("id", &ids.fresh(&format!("{id}-rule")));
@@ -247,7 +252,8 @@ fn rule(attrs: Attrs, expression: ParsedExpression, ids: &mut Ids) -> Rule {
     made
 }
 
-fn identified(mut term: Expression, rule: &str, ids: &mut Ids) -> Expression {
+/// Assigns ids to a test and its children, derived from the id of its rule.
+fn with_ids(mut term: Expression, rule: &str, ids: &mut Ids) -> Expression {
     let mut named = |attrs: &mut Attrs, names: &[&str], base_id: &str| {
         let parts = names.iter().filter_map(|name| attrs.get(name));
         let base_id = parts.fold(format!("{rule}-{base_id}"), |id, part| {
@@ -276,10 +282,13 @@ fn identified(mut term: Expression, rule: &str, ids: &mut Ids) -> Expression {
     term
 }
 
-/// The words of an expression, and the number of words read.
+/// The parser's cursor over the tokens of an expression.
 struct Words<'a> {
+    /// All tokens.
     all: Vec<&'a str>,
+    /// The index of the next token.
     at: usize,
+    /// What the rule is for, which determines the tests that are allowed.
     of: RuleTarget,
 }
 
@@ -320,6 +329,7 @@ impl<'a> Words<'a> {
         }
         let term = match (self.next(), self.next(), self.of) {
             (Some("date-spec"), Some(_), _) => {
+                // The second token already belongs to the specification, so put it back.
                 self.at -= 1;
                 let spec = self.pairs(check_spec)?;
                 Expression::Date(DateExpression {

@@ -1,4 +1,5 @@
-//! Sections of a configuration, with the names of `pcs cluster cib scope=`.
+//! Extracts, replaces and merges the top-level sections of a configuration, such as `resources` and `constraints`. The sections have the
+//! names that `pcs cluster cib scope=` uses.
 
 use super::{EditResult, refuse};
 use crate::{Cib, near};
@@ -45,7 +46,8 @@ pub fn copy(section: &str, from: &Cib, to: &mut Cib) {
     }
 }
 
-/// Applies the changes between two configurations to a third one. Refuses sections that have also changed there.
+/// A three-way merge: copies each section that differs between `before` and `after` into `cib`. Fails if `cib` has a different change in
+/// the same section.
 pub fn merge(before: &Cib, after: &Cib, cib: &mut Cib) -> EditResult {
     let is_same = |section: &str, one: &Cib, other: &Cib| {
         let mut copied = other.clone();

@@ -1,4 +1,5 @@
-//! Sets of resources in constraints: `set RESOURCE… [NAME=VALUE…] [set …] [setoptions NAME=VALUE…]`.
+//! Parses the resource sets of order, colocation and ticket constraints, in the syntax of pcs: `set RESOURCE… [NAME=VALUE…] [set …]
+//! [setoptions NAME=VALUE…]`.
 
 use super::pairs::{Pair, take_options};
 use super::rule::{role, score};
@@ -11,7 +12,9 @@ const BOOLEANS: [&str; 2] = ["true", "false"];
 
 /// The supported options of sets and of their constraint.
 pub(super) struct SetOptions<'a> {
+    /// The option names that are allowed after the members of a set.
     pub(super) set: &'a [&'a str],
+    /// The option names that are allowed after `setoptions`.
     pub(super) constraint: &'a [&'a str],
 }
 

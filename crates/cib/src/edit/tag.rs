@@ -1,4 +1,5 @@
-//! Tags, which name several resources at once, with the syntax of `pcs tag`.
+//! Creates, changes and deletes tags, with the syntax of `pcs tag`. A tag is a named list of resources, which commands and constraints can
+//! use in their place.
 
 use super::ids::Ids;
 use super::{EditResult, constraint, find, refuse};
@@ -7,11 +8,13 @@ use crate::{Attrs, Cib, Tag, Text, near};
 /// Changes to the members of a tag.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Change {
+    /// The resources to add, or to move if they are members already.
     pub add: Vec<String>,
+    /// The resources to remove.
     pub remove: Vec<String>,
-    /// Insert new members before this one.
+    /// The member before which the added resources are inserted.
     pub before: Option<String>,
-    /// Insert new members after this one.
+    /// The member after which the added resources are inserted.
     pub after: Option<String>,
 }
 
@@ -116,7 +119,7 @@ pub fn named(cib: &Cib, id: &str) -> EditResult<usize> {
     }
 }
 
-/// Returns the first tag that one of these resources has, and the resource.
+/// Finds the first tag that contains one of the resources `ids`. Returns the ids of the tag and of that resource.
 pub(super) fn naming<'a>(cib: &'a Cib, ids: &'a [String]) -> Option<(&'a str, &'a str)> {
     cib.tags.iter().find_map(|tag| {
         let mut ids = ids.iter().map(String::as_str);

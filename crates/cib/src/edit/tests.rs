@@ -66,7 +66,7 @@ fn the_tutorial_command_works_unchanged() {
             "</primitive>",
         ]
     );
-    // The agent in the format of `pcs status`.
+    // The agent may also be written with a doubled colon, as `pcs status` prints it.
     let doubled = line.replace("ocf:", "ocf::");
     assert_eq!(added(make(&doubled)), added(make(line)));
 }
@@ -332,7 +332,7 @@ fn ids_of_existing_options_stay() {
     let short = "\"cib-bootstrap-options-cluster-recheck-inte\"";
     let xml = cib.to_xml();
     assert!(xml.contains(short), "{xml}");
-    // Pacemaker and crmsh don't shorten them.
+    // Pacemaker and crmsh don't shorten ids as pcs does, and such an id must be kept.
     let mut cib = Cib::parse("cib", &xml.replace(short, whole)).unwrap().cib;
     property::set(&mut cib, &option("join-integration-timeout"), false).unwrap();
     let xml = cib.to_xml();

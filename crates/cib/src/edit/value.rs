@@ -1,4 +1,5 @@
-//! Values that agents store in the configuration with `crm_attribute`.
+//! Reads and writes a single cluster option or node attribute, as `crm_attribute` does. Agents use that command to store their own values
+//! in the configuration.
 
 use super::ids::Ids;
 use super::node::{Values, sets_of};
@@ -9,24 +10,31 @@ use crate::{Cib, NvSet};
 /// The owner of a value.
 #[derive(Clone, Copy, Debug)]
 pub enum Owner<'a> {
+    /// The value is a cluster option.
     Cluster,
+    /// The value is an attribute or capacity of the node with this name.
     Node(&'a str, Values),
 }
 
 /// The location of a value.
 #[derive(Clone, Copy, Debug)]
 pub struct ValueLocation<'a> {
+    /// Whether the value belongs to the cluster or to a node.
     pub owner: Owner<'a>,
-    /// The id of the set; without it, any set that has the value, or else the first.
+    /// The id of the set that holds the value. If `None`, any set that has the value is used, and a new value goes into the first set.
     pub set: Option<&'a str>,
+    /// The name of the value.
     pub name: &'a str,
 }
 
-/// A value, with the ids of itself and of its set.
+/// A value that was found in the configuration.
 #[derive(Clone, Debug)]
 pub struct StoredValue {
+    /// The id of the `nvpair` element.
     pub id: String,
+    /// The id of the set that contains it.
     pub set: String,
+    /// The value.
     pub value: String,
 }
 

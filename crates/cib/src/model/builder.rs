@@ -1,4 +1,7 @@
-//! Builds a cluster information base in Rust.
+//! [`CibBuilder`], which builds a cluster information base in Rust instead of parsing XML.
+//!
+//! It is for applications that embed the scheduler, and for tests. It can describe the status of nodes and resources as well as the
+//! configuration.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -23,6 +26,7 @@ pub const FEATURE_SET: &str = "3.16.1";
 /// Builds a [`Cib`] step by step; see [`Cib::builder`].
 #[derive(Clone, Debug)]
 pub struct CibBuilder {
+    /// The result so far. Missing ids are only assigned by `build`.
     cib: Cib,
 }
 
@@ -64,7 +68,7 @@ impl CibBuilder {
         self.attribute("have-quorum", if quorum { "1" } else { "0" })
     }
 
-    /// Sets the time to decide for, in seconds since the epoch.
+    /// Sets the time at which the scheduler evaluates rules and timeouts, in seconds since the Unix epoch.
     #[must_use]
     pub fn at(self, seconds: i64) -> Self {
         self.attribute("execution-date", &seconds.to_string())
@@ -344,7 +348,7 @@ impl CibBuilder {
     }
 }
 
-/// Fills in missing fields of an entry.
+/// Fills in the fields that a real history entry would have: its id, operation key, call id and transition key.
 fn completed(mut entry: HistoryEntry, resource: &str, node: &str, call: usize) -> HistoryEntry {
     let key = format!("{resource}_{}_{}", entry.operation, entry.interval_ms);
     if entry.call_id == 0 {
@@ -352,6 +356,7 @@ fn completed(mut entry: HistoryEntry, resource: &str, node: &str, call: usize) -
     }
     if entry.transition_key.is_none() {
         let probe = &*entry.operation == "monitor" && entry.interval_ms == 0;
+        // A probe expects OCF's "not running" (7), and every other operation expects success (0).
         let expected = if probe { 7 } else { 0 };
         entry.transition_key = Some(Text::from(&*format!("1:1:{expected}:{CONTROLLER}")));
     }

@@ -1,4 +1,6 @@
-//! Constraints between resources and nodes, tags and fencing levels.
+//! The model of constraints, which restrict where and in which order resources run, and of tags and fencing levels.
+//!
+//! These types only store the XML attributes. The scheduler interprets them.
 
 use alloc::vec::Vec;
 
@@ -8,13 +10,13 @@ use crate::xml::{Attrs, Text};
 /// A constraint.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Constraint {
-    /// `rsc_location`.
+    /// `rsc_location`: where a resource may run.
     Location(Location),
-    /// `rsc_colocation`.
+    /// `rsc_colocation`: which resources run together or apart.
     Colocation(Colocation),
-    /// `rsc_order`.
+    /// `rsc_order`: which action waits for which.
     Order(Order),
-    /// `rsc_ticket`.
+    /// `rsc_ticket`: which ticket a resource needs.
     Ticket(Ticket),
 }
 
@@ -33,7 +35,7 @@ impl Constraint {
 /// A constraint on the nodes where a resource can or should run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Location {
-    /// `id`, `rsc` or `rsc-pattern`, `node`, `score`, `role`, `resource-discovery`.
+    /// The XML attributes: `id`, `rsc` or `rsc-pattern`, `node`, `score`, `role`, `resource-discovery`.
     pub attrs: Attrs,
     /// Rules that select nodes, instead of `node`.
     pub rules: Vec<Rule>,
@@ -65,7 +67,7 @@ pub struct Order {
     pub lifetime: Option<Rule>,
 }
 
-/// The ticket that a resource needs.
+/// A constraint that lets a resource run only while the cluster is granted a ticket.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Ticket {
     /// `id`, `rsc`, `rsc-role`, `ticket`, `loss-policy`.
@@ -83,16 +85,16 @@ pub struct ResourceSet {
     pub members: Vec<Text>,
 }
 
-/// A named set of ids.
+/// A tag: a named list of resources, which a constraint can name in their place.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Tag {
-    /// `id`.
+    /// The XML attributes, of which only `id` is used.
     pub attrs: Attrs,
     /// Ids of its `obj_ref`s.
     pub members: Vec<Text>,
 }
 
-/// A `fencing-level`.
+/// A `fencing-level`: devices that together fence a node. A node's levels are tried in the order of their `index`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FencingLevel {
     /// `id`, `target` (or `target-pattern`, `target-attribute` and `target-value`), `index`, `devices`.

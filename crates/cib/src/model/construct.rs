@@ -1,4 +1,4 @@
-//! Constructors for the parts of a cluster information base.
+//! Constructors and chained setters for the parts of a cluster information base, for use with [`CibBuilder`](super::CibBuilder).
 //!
 //! Sets, pairs, operations, rules and constraints don't need an id: [`CibBuilder::build`](super::CibBuilder::build) assigns one.
 
@@ -113,7 +113,7 @@ impl Node {
         self
     }
 
-    /// Adds capacity.
+    /// Gives the node `amount` units of the capacity `name`, such as `memory`.
     #[must_use]
     pub fn capacity(mut self, name: &str, amount: u32) -> Self {
         add(&mut self.utilization, name, &format!("{amount}"));
@@ -148,7 +148,7 @@ impl Primitive {
         self
     }
 
-    /// Adds a requirement for node capacity.
+    /// Makes the resource use `amount` units of its node's capacity `name`.
     #[must_use]
     pub fn needs(mut self, name: &str, amount: u32) -> Self {
         add(&mut self.utilization, name, &format!("{amount}"));
@@ -257,7 +257,7 @@ impl Rule {
         }
     }
 
-    /// Creates a rule of which one expression must pass.
+    /// Creates a rule that passes if at least one of its expressions does.
     pub fn any(expressions: impl IntoIterator<Item = Expression>) -> Self {
         Self::all(expressions).set("boolean-op", "or")
     }
@@ -314,7 +314,7 @@ impl Location {
 }
 
 impl Colocation {
-    /// Places `resource` relative to `with`.
+    /// Creates a constraint that places `resource` on the same node as `with` if `score` is positive, or on another node if it is negative.
     pub fn new(resource: &str, with: &str, score: Score) -> Self {
         let score = score::text(score);
         let parts = [("rsc", resource), ("with-rsc", with), ("score", &score)];
@@ -335,7 +335,7 @@ impl Colocation {
 }
 
 impl Order {
-    /// `first` starts before `then`, and stops after it.
+    /// Creates a constraint that starts `first` before `then`, and stops it after `then`.
     pub fn new(first: &str, then: &str) -> Self {
         Self {
             attrs: attrs(&[("first", first), ("then", then)]),

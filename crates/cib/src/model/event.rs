@@ -1,28 +1,33 @@
-//! Injects events into the status to answer "what if" questions, like `crm_simulate`.
+//! Simulates events such as the loss of a node by changing the status section, like `crm_simulate`.
+//!
+//! Running the scheduler on the changed [`Cib`] then shows how the cluster would react.
 
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::fmt;
 
 use super::construct::add;
 use super::{Cib, HistoryEntry, HistoryResource, NodeState, NvSet, Primitive, RareFields};
 use crate::value;
 use crate::xml::{Attrs, Text};
 
-/// Why an event is impossible. Nothing has changed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The reason why an event can't be simulated. The [`Cib`] is left unchanged.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EventError {
     /// There is no node with this name.
+    #[error("there is no node `{0}`")]
     UnknownNode(String),
     /// There is no primitive with this name, either on its own or in a group or clone.
+    #[error("there is no primitive `{0}`")]
     UnknownResource(String),
     /// The resource does not run anywhere, or not on the given node.
+    #[error("`{0}` does not run there")]
     NotRunning(String),
     /// The resource runs on several nodes, and none was given.
+    #[error("`{resource}` runs on {}: use `{resource}@NODE`", nodes.join(", "))]
     Ambiguous {
         /// The resource.
         resource: String,
@@ -31,22 +36,7 @@ pub enum EventError {
     },
 }
 
-impl fmt::Display for EventError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::UnknownNode(name) => write!(f, "there is no node `{name}`"),
-            Self::UnknownResource(id) => write!(f, "there is no primitive `{id}`"),
-            Self::NotRunning(id) => write!(f, "`{id}` does not run there"),
-            Self::Ambiguous { resource, nodes } => {
-                let nodes = nodes.join(", ");
-                write!(f, "`{resource}` runs on {nodes}: use `{resource}@NODE`")
-            }
-        }
-    }
-}
-
-impl core::error::Error for EventError {}
-
+/// The attributes of the `node_state` of an online member.
 const UP: [(&str, &str); 4] = [
     ("in_ccm", "true"),
     ("crmd", "online"),
@@ -54,6 +44,7 @@ const UP: [(&str, &str); 4] = [
     ("expected", "member"),
 ];
 
+/// The attributes of the `node_state` of a node that has shut down cleanly.
 const DOWN: [(&str, &str); 4] = [
     ("in_ccm", "false"),
     ("crmd", "offline"),
@@ -61,6 +52,7 @@ const DOWN: [(&str, &str); 4] = [
     ("expected", "down"),
 ];
 
+/// The attributes of the `node_state` of a node that has vanished from the membership, but is still expected to be a member.
 const LOST: [(&str, &str); 4] = [
     ("in_ccm", "false"),
     ("crmd", "online"),
@@ -124,7 +116,7 @@ impl Cib {
     /// Fails if there is no such primitive or node, if the primitive does not run there, or if it runs on several nodes and none
     /// is given.
     pub fn fail(&mut self, resource: &str, node: Option<&str>, now: i64) -> Result<(), EventError> {
-        let interval_ms = self.monitored(resource)?;
+        let interval_ms = self.monitor_interval_ms(resource)?;
         let name = match node {
             Some(name) => name.to_string(),
             None => self.sole_node(resource)?,
@@ -185,8 +177,8 @@ impl Cib {
         Ok(())
     }
 
-    /// Forgets the failures of a primitive on all nodes, like a cleanup whose probes find it only where it still runs. Returns
-    /// false if there were none.
+    /// Forgets the failures of a primitive on all nodes, as a cleanup would. Its history is only kept on nodes where it is still running.
+    /// Returns false if there were no failures.
     pub fn clean_up(&mut self, resource: &str) -> bool {
         let mut failed = false;
         for state in &mut self.status.nodes {
@@ -210,7 +202,7 @@ impl Cib {
     }
 
     /// Returns the shortest monitor interval of a primitive, in milliseconds; 10 s if it has no monitor.
-    fn monitored(&self, resource: &str) -> Result<u32, EventError> {
+    fn monitor_interval_ms(&self, resource: &str) -> Result<u32, EventError> {
         let mut found: Option<&Primitive> = None;
         for r in &self.resources {
             let mut show = |p| {
@@ -231,23 +223,24 @@ impl Cib {
         Ok(intervals.filter(|ms| *ms > 0).min().unwrap_or(10_000))
     }
 
+    /// Returns the only node on which the resource runs.
     fn sole_node(&self, resource: &str) -> Result<String, EventError> {
         let here = |s: &&NodeState| {
             s.history
                 .iter()
                 .any(|r| belongs_to(&r.id, resource) && runs(r))
         };
-        let homes = self.status.nodes.iter().filter(here);
-        let homes: Vec<String> = homes
+        let running_on = self.status.nodes.iter().filter(here);
+        let running_on: Vec<String> = running_on
             .filter_map(|s| s.attrs.get("uname"))
             .map(String::from)
             .collect();
-        match &homes[..] {
+        match &running_on[..] {
             [] => Err(EventError::NotRunning(resource.to_string())),
-            [home] => Ok(home.clone()),
+            [node] => Ok(node.clone()),
             _ => Err(EventError::Ambiguous {
                 resource: resource.to_string(),
-                nodes: homes,
+                nodes: running_on,
             }),
         }
     }
@@ -332,12 +325,13 @@ fn runs(r: &HistoryResource) -> bool {
     let newest = r.ops.iter().max_by_key(|op| op.call_id);
     newest.is_some_and(|op| match &*op.operation {
         "stop" => false,
+        // The OCF exit codes are 0 for running, 7 for not running, and 8 for running promoted.
         "monitor" if op.interval_ms > 0 => op.rc != 7,
         _ => matches!(op.rc, 0 | 8),
     })
 }
 
-/// Returns true if an attribute counts or dates failures of the resource.
+/// Returns true if a node attribute is the `fail-count` or `last-failure` of the resource.
 fn records_failure(pair: &Attrs, resource: &str) -> bool {
     let name = pair.get("name").unwrap_or_default();
     let counted = name
@@ -351,6 +345,7 @@ fn has_failed(op: &HistoryEntry) -> bool {
     op.id.ends_with("_last_failure_0") || stopped || !matches!(op.rc, 0 | 7 | 8)
 }
 
+/// Returns the history entry of a recurring monitor that has failed with a generic error.
 fn failure(id: &str, interval_ms: u32, call: i32, now: i64) -> HistoryEntry {
     let key = format!("{id}_monitor_{interval_ms}");
     HistoryEntry {

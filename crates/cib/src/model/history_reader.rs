@@ -1,4 +1,7 @@
-//! Reads history entries, which make up most of a large file.
+//! Parses the `lrm_rsc_op` elements, which record the results of operations.
+//!
+//! They make up most of a large file, so this reader is optimised: consecutive entries usually have the same attributes and similar values,
+//! and it reuses the work done for the previous entry.
 
 use alloc::vec::Vec;
 
@@ -6,29 +9,50 @@ use super::status::HistoryEntry;
 use crate::value::{interval_ms, leading_integer};
 use crate::xml::{Attrs, Diagnostic, Interner, Reader, Text};
 
-/// Identifies an attribute.
+/// The known attributes of `lrm_rsc_op`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Field {
+    /// `id`.
     Id,
+    /// `operation`: the action, such as `start`.
     Operation,
+    /// `operation_key`: resource, action and interval in one text.
     Key,
+    /// `interval`, in milliseconds.
     Interval,
+    /// `call-id`, which orders the operations on a node.
     CallId,
+    /// `rc-code`: the agent's exit code.
     Rc,
+    /// `op-status`: whether the agent could be run.
     Status,
+    /// `transition-key`, which includes the expected exit code.
     TransitionKey,
+    /// `transition-magic`: status, exit code and transition key in one text.
     TransitionMagic,
+    /// `last-rc-change`, in seconds since the Unix epoch.
     LastRcChange,
+    /// `exec-time`, in milliseconds.
     ExecTime,
+    /// `queue-time`, in milliseconds.
     QueueTime,
+    /// `on_node`: the node that ran the operation.
     OnNode,
+    /// `exit-reason`: the agent's explanation of a failure.
     ExitReason,
+    /// `migrate_source`: the node that a live migration leaves.
     MigrateSource,
+    /// `migrate_target`: the node that a live migration goes to.
     MigrateTarget,
+    /// `op-digest`: a hash of the parameters.
     Digest,
+    /// `op-restart-digest`: a hash of the parameters that can't be reloaded.
     RestartDigest,
+    /// `op-force-restart`: the names of the parameters that can't be reloaded.
     ForceRestart,
+    /// `crm_feature_set`: the version of the controller that wrote the entry.
     FeatureSet,
+    /// Any other attribute.
     Extra,
 }
 
@@ -62,14 +86,18 @@ impl Field {
 
 /// An attribute of the previous entry: most entries have the same attributes in the same order, and many values repeat.
 struct PreviousAttribute<'a> {
+    /// The attribute's name.
     name: &'a str,
+    /// The field that the name stands for.
     field: Field,
+    /// The attribute's last value, which is shared if the next entry has the same.
     value: Text,
 }
 
 /// Reads entries, using the previous one to speed up the next.
 #[derive(Default)]
 pub(super) struct EntryReader<'a> {
+    /// The attributes of the previous entry, by position.
     seen: Vec<PreviousAttribute<'a>>,
 }
 
@@ -99,7 +127,7 @@ impl<'a> EntryReader<'a> {
                 }
             }
         }
-        // Entries from old controllers lack the fields contained in the magic.
+        // Entries written by old controllers have the status, exit code and key only inside `transition-magic`.
         if let Some(magic) = magic {
             if !(has_status && has_rc && entry.transition_key.is_some()) {
                 fill_from_magic(&mut entry, magic, has_status, has_rc);
@@ -119,6 +147,7 @@ impl<'a> EntryReader<'a> {
         Ok(entry)
     }
 
+    /// Returns the field for the attribute `name` at position `index`, avoiding the lookup if the previous entry had the same name there.
     fn field(&mut self, index: usize, name: &'a str, empty: &Text) -> Field {
         match self.seen.get(index) {
             // The reader usually returns the same name again, so comparing pointers is enough.
@@ -136,6 +165,7 @@ impl<'a> EntryReader<'a> {
         field
     }
 
+    /// Returns `value` as a shared text, reusing the previous entry's text if it is equal.
     fn shared(&mut self, index: usize, value: &str, interner: &mut Interner) -> Text {
         let last = &mut self.seen[index].value;
         if **last != *value {
@@ -153,9 +183,9 @@ fn number(entry: &mut HistoryEntry, field: Field, v: &str) -> bool {
             entry.interval_ms =
                 u32::try_from(leading_integer(v)).unwrap_or_else(|_| interval_ms(Some(v)));
         }
-        Field::CallId => entry.call_id = small(v),
-        Field::Rc => entry.rc = small(v),
-        Field::Status => entry.status = small(v),
+        Field::CallId => entry.call_id = parse_i32(v),
+        Field::Rc => entry.rc = parse_i32(v),
+        Field::Status => entry.status = parse_i32(v),
         Field::LastRcChange => entry.last_rc_change = Some(leading_integer(v)),
         Field::ExecTime => entry.exec_time = count(),
         Field::QueueTime => entry.queue_time = count(),
@@ -190,10 +220,10 @@ fn fill_from_magic(entry: &mut HistoryEntry, magic: &str, has_status: bool, has_
         return;
     };
     if !has_status {
-        entry.status = small(status);
+        entry.status = parse_i32(status);
     }
     if !has_rc {
-        entry.rc = small(rc);
+        entry.rc = parse_i32(rc);
     }
     if entry.transition_key.is_none() {
         entry.transition_key = Some(Text::from(key));
@@ -215,6 +245,7 @@ fn is_implied(entry: &HistoryEntry, magic: &str) -> bool {
     same(status, entry.status) && same(rc, entry.rc)
 }
 
-fn small(v: &str) -> i32 {
+/// Parses an `i32`; a number that is out of range becomes −1.
+fn parse_i32(v: &str) -> i32 {
     i32::try_from(leading_integer(v)).unwrap_or(-1)
 }

@@ -1,4 +1,6 @@
-//! Assigns ids to elements that were created without one.
+//! Checks the ids in a configuration, and generates those that are missing.
+//!
+//! `CibBuilder::build` calls [`assign`], because the XML schema requires a unique id on nearly every element.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -64,14 +66,14 @@ pub(super) fn assign(cib: &mut Cib) -> Result<(), BuildError> {
 
 pub(super) fn unprintable<'a>(cib: &'a Cib) -> Vec<&'a str> {
     let mut found = Vec::new();
-    let mut look = |attrs: &'a Attrs| {
+    let mut visit = |attrs: &'a Attrs| {
         let names = ["id", "uname"]
             .into_iter()
             .filter_map(|name| attrs.get(name));
         found.extend(names.filter(|name| name.contains(char::is_control)));
     };
-    for_each(cib, &mut look);
-    cib.nodes.iter().for_each(|node| look(&node.attrs));
+    for_each(cib, &mut visit);
+    cib.nodes.iter().for_each(|node| visit(&node.attrs));
     found
 }
 
@@ -85,22 +87,24 @@ pub(super) fn duplicates(cib: &Cib) -> BTreeSet<&str> {
     twice
 }
 
-/// Visits all elements with an id that others refer to.
-fn for_each<'a>(cib: &'a Cib, look: &mut dyn FnMut(&'a Attrs)) {
+/// Calls `visit` with the attributes of every resource, template, constraint and tag.
+fn for_each<'a>(cib: &'a Cib, visit: &mut dyn FnMut(&'a Attrs)) {
     cib.resources
         .iter()
-        .for_each(|resource| resource.visit(&mut *look));
+        .for_each(|resource| resource.visit(&mut *visit));
     cib.templates
         .iter()
-        .for_each(|template| look(&template.attrs));
+        .for_each(|template| visit(&template.attrs));
     cib.constraints
         .iter()
-        .for_each(|constraint| look(constraint.attrs()));
-    cib.tags.iter().for_each(|tag| look(&tag.attrs));
+        .for_each(|constraint| visit(constraint.attrs()));
+    cib.tags.iter().for_each(|tag| visit(&tag.attrs));
 }
 
+/// The state of assigning ids.
 #[derive(Default)]
 struct Ids {
+    /// All ids that are taken.
     used: BTreeSet<String>,
 }
 
@@ -131,22 +135,22 @@ impl Ids {
         }
     }
 
-    /// Returns an id based on `wish`, with a number appended if it is taken.
-    fn unique_id(&mut self, wish: &str) -> String {
+    /// Reserves and returns the id `preferred`, with invalid characters replaced and a number appended if it is taken.
+    fn unique_id(&mut self, preferred: &str) -> String {
         let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
-        let wish = wish.replace(|c| !allowed(c), "_");
-        let mut id = wish.clone();
+        let preferred = preferred.replace(|c| !allowed(c), "_");
+        let mut id = preferred.clone();
         let mut number = 2;
         while !self.used.insert(id.clone()) {
-            id = format!("{wish}-{number}");
+            id = format!("{preferred}-{number}");
             number += 1;
         }
         id
     }
 
-    fn assign_id(&mut self, attrs: &mut Attrs, wish: &str) {
+    fn assign_id(&mut self, attrs: &mut Attrs, preferred: &str) {
         if attrs.get("id").is_none() && attrs.get("id-ref").is_none() {
-            attrs.insert_first("id", &self.unique_id(wish));
+            attrs.insert_first("id", &self.unique_id(preferred));
         }
     }
 
@@ -158,8 +162,8 @@ impl Ids {
                 self.rule(rule, &id);
             }
             for pair in &mut set.pairs {
-                let wish = format!("{id}-{}", pair.get("name").unwrap_or("nvpair"));
-                self.assign_id(pair, &wish);
+                let preferred = format!("{id}-{}", pair.get("name").unwrap_or("nvpair"));
+                self.assign_id(pair, &preferred);
             }
         }
     }
@@ -167,18 +171,18 @@ impl Ids {
     fn rule(&mut self, rule: &mut Rule, owner: &str) {
         self.assign_id(&mut rule.attrs, &format!("{owner}-rule"));
         let id = rule.attrs.id().to_string();
-        let wish = format!("{id}-expression");
+        let preferred = format!("{id}-expression");
         for expression in &mut rule.expressions {
             match expression {
                 Expression::Rule(inner) => self.rule(inner, &id),
                 Expression::Attribute(attrs)
                 | Expression::Resource(attrs)
-                | Expression::Operation(attrs) => self.assign_id(attrs, &wish),
+                | Expression::Operation(attrs) => self.assign_id(attrs, &preferred),
                 Expression::Date(date) => {
-                    self.assign_id(&mut date.attrs, &wish);
+                    self.assign_id(&mut date.attrs, &preferred);
                     let parts = [&mut date.duration, &mut date.spec];
                     for part in parts.into_iter().flatten() {
-                        self.assign_id(part, &wish);
+                        self.assign_id(part, &preferred);
                     }
                 }
             }
@@ -218,8 +222,8 @@ impl Ids {
 
     fn operation(&mut self, op: &mut Operation, owner: &str) {
         let part = |name| op.attrs.get(name).unwrap_or("0").to_string();
-        let wish = format!("{owner}-{}-{}", part("name"), part("interval"));
-        self.assign_id(&mut op.attrs, &wish);
+        let preferred = format!("{owner}-{}-{}", part("name"), part("interval"));
+        self.assign_id(&mut op.attrs, &preferred);
         let id = op.attrs.id().to_string();
         self.sets(&mut op.meta, &id, "-meta");
         self.sets(&mut op.params, &id, "-params");
@@ -233,8 +237,8 @@ impl Ids {
             Constraint::Ticket(c) => ("ticket", &mut c.attrs, &mut c.sets),
         };
         let about = ["rsc", "first"].iter().find_map(|name| attrs.get(name));
-        let wish = format!("{kind}-{}", about.unwrap_or("set"));
-        self.assign_id(attrs, &wish);
+        let preferred = format!("{kind}-{}", about.unwrap_or("set"));
+        self.assign_id(attrs, &preferred);
         let id = attrs.id().to_string();
         for set in sets {
             self.assign_id(&mut set.attrs, &format!("{id}-set"));

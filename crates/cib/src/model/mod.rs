@@ -1,7 +1,8 @@
-//! The cluster information base: configuration and status in their original form.
+//! The data model of the cluster information base: the configuration and the status, close to their XML form.
 //!
-//! Every element keeps its attributes as they were read ([`Attrs`], including the position) alongside typed children. Unknown
-//! content is therefore preserved, and an element that refers to another one (`id-ref`) holds a copy of its content.
+//! Every element keeps its XML attributes as they were read ([`Attrs`], including the position), next to its typed children. Unknown
+//! content is preserved. An element that refers to another by `id-ref` holds a copy of that element's content, so that readers needn't
+//! resolve references.
 
 mod builder;
 mod constraint;
@@ -37,7 +38,20 @@ pub use writer::escaped;
 
 use crate::xml::{Attrs, Diagnostic, Element, Text};
 
-/// A cluster information base.
+/// A cluster information base (CIB): the configuration of a cluster's resources, and their current status.
+///
+/// Create one with [`Cib::parse`] or [`Cib::builder`].
+///
+/// # Examples
+///
+/// ```
+/// let xml = r#"<cib validate-with="pacemaker-3.9"><configuration><resources>
+///     <primitive id="web" class="systemd" type="nginx"/>
+/// </resources></configuration></cib>"#;
+/// let cib = ringwright_cib::Cib::parse("cib.xml", xml)?.cib;
+/// assert_eq!(cib.resources[0].attrs().id(), "web");
+/// # Ok::<(), ringwright_cib::Diagnostic>(())
+/// ```
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Cib {
     /// Attributes of the root: `have-quorum`, `dc-uuid`, `execution-date`, `validate-with` …
@@ -58,7 +72,7 @@ pub struct Cib {
     pub op_defaults: Vec<NvSet>,
     /// The devices that fence each node, by level.
     pub fencing_topology: Vec<FencingLevel>,
-    /// Named sets of ids.
+    /// The tags, each of which is a named list of resources.
     pub tags: Vec<Tag>,
     /// Access control; preserved, without effect on placement.
     pub acls: Option<Element>,
@@ -111,7 +125,7 @@ pub struct Node {
     pub attrs: Attrs,
     /// Permanent attributes.
     pub attributes: Vec<NvSet>,
-    /// Capacity.
+    /// The node's capacities, such as its memory, which limit the resources that fit on it.
     pub utilization: Vec<NvSet>,
 }
 

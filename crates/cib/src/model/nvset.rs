@@ -1,18 +1,19 @@
-//! Sets of names and values.
+//! [`NvSet`], a set of name-value pairs. Pacemaker stores all options, parameters and attributes in such sets.
 
 use alloc::vec::Vec;
 
 use super::rule::Rule;
 use crate::xml::Attrs;
 
-/// `cluster_property_set`, `instance_attributes`, `meta_attributes` or `utilization`.
+/// A set of name-value pairs: the XML element `cluster_property_set`, `instance_attributes`, `meta_attributes` or `utilization`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NvSet {
-    /// `id`, `score`, or `id-ref` (then the rest is a copy of that set).
+    /// The XML attributes `id` and `score`. If there is an `id-ref` instead, the other fields are a copy of the set that it names.
     pub attrs: Attrs,
     /// The set applies only if this rule passes.
     pub rule: Option<Rule>,
-    /// Pairs in document order: `id`, `name` and `value` of each, or `id-ref` with a copy.
+    /// The XML attributes of each pair (`id`, `name` and `value`), in document order. A pair with an `id-ref` has a copy of its target's
+    /// name and value.
     pub pairs: Vec<Attrs>,
 }
 

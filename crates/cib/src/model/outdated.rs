@@ -1,4 +1,5 @@
-//! Rejects what schema 4.0 no longer allows; in older configurations, it is upgraded or removed.
+//! Rejects the elements and options that Pacemaker's schema 4.0 has removed. This only applies to a configuration that declares that
+//! schema; see the module `upgrade` for older ones.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -25,7 +26,10 @@ const NAMES: [&str; 7] = [
     "role_after_failure",
 ];
 
+/// Checks an element and all its descendants.
+///
 /// # Errors
+///
 /// Fails at the first outdated part, and names it.
 pub(super) fn reject(file: &str, e: &Element) -> Result<(), Diagnostic> {
     if let Some(what) = outdated(e) {

@@ -1,4 +1,7 @@
-//! Converts elements to the model.
+//! Parses the XML of a cluster information base into the model; this implements [`Cib::parse`].
+//!
+//! The `configuration` section is first read as a tree of elements, so that old schemas can be upgraded and `id-ref`s resolved. The much
+//! larger `status` section is read directly from the XML stream by `status_reader`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -16,7 +19,7 @@ use crate::xml::{Attrs, Diagnostic, Element, Markup, Place, Reader, Text};
 /// Maximum length of `id-ref` chains and depth of nested rules.
 const NESTING_MAX: usize = 20;
 
-/// Maximum number of elements copied by all `id-ref`s together.
+/// Maximum number of elements that all `id-ref`s together may copy. Without a limit, a small file could expand exponentially.
 const COPIES_MAX: usize = 1_000_000;
 
 pub(crate) fn parse(file: &str, text: &str) -> Result<Parsed, Diagnostic> {
@@ -31,14 +34,14 @@ pub(crate) fn parse(file: &str, text: &str) -> Result<Parsed, Diagnostic> {
         ..Cib::default()
     };
     let mut configuration = None;
-    let mut stray = Vec::new();
+    let mut unknown_elements = Vec::new();
     while reader.next()? == Markup::Start {
         match reader.name {
             "configuration" if configuration.is_none() => configuration = Some(reader.element()?),
-            "status" => status_reader::read(&mut reader, &mut cib, &mut stray)?,
+            "status" => status_reader::read(&mut reader, &mut cib, &mut unknown_elements)?,
             _ => {
                 let element = reader.element()?;
-                stray.push(Unknown::within("cib", "", element));
+                unknown_elements.push(Unknown::within("cib", "", element));
             }
         }
     }
@@ -53,7 +56,7 @@ pub(crate) fn parse(file: &str, text: &str) -> Result<Parsed, Diagnostic> {
     let warnings = upgrade::upgrade(file, &mut cib.attrs, &mut configuration)?;
     let mut model = ModelReader::new(file, &configuration);
     model.warnings = warnings;
-    for unknown in stray {
+    for unknown in unknown_elements {
         model.keep(unknown);
     }
     model.configuration(&mut cib, &configuration)?;
@@ -65,16 +68,21 @@ pub(crate) fn parse(file: &str, text: &str) -> Result<Parsed, Diagnostic> {
     })
 }
 
+/// Converts the element tree of the `configuration` section to the model.
 pub(super) struct ModelReader<'a> {
+    /// The file name, for diagnostics.
     file: &'a str,
+    /// The root of the tree, in which `id-ref`s are looked up.
     configuration: &'a Element,
-    /// Elements by name and id, as an `id-ref` refers to an element with the same name; `None` until the first reference.
+    /// An index of all elements by name and id, to resolve `id-ref`s. It is built at the first reference.
     ids: Option<BTreeMap<(&'a str, &'a str), &'a Element>>,
+    /// The unknown elements found so far.
     unknown: Vec<Unknown>,
-    /// Positions of unknown elements already seen: the target of an `id-ref` is read more than once.
+    /// The positions of the elements in `unknown`. This avoids duplicates, because the target of an `id-ref` is read more than once.
     seen: BTreeSet<Place>,
-    /// Number of elements copied so far.
+    /// The number of elements that `id-ref`s have copied so far.
     copies: Cell<usize>,
+    /// The warnings so far.
     warnings: Vec<Diagnostic>,
 }
 
@@ -99,6 +107,7 @@ impl<'a> ModelReader<'a> {
         self.keep(Unknown::within(&within.name, within.attrs.id(), e.clone()));
     }
 
+    /// Preserves an unknown element, and warns about it once.
     fn keep(&mut self, unknown: Unknown) {
         let Unknown {
             within, element, ..
@@ -304,7 +313,7 @@ impl<'a> ModelReader<'a> {
         }
         let content = self.referred(e)?;
         let mut rule = Rule {
-            attrs: completed(&e.attrs, &content.attrs),
+            attrs: with_referenced_attrs(&e.attrs, &content.attrs),
             expressions: Vec::new(),
         };
         for child in &content.children {
@@ -324,13 +333,16 @@ impl<'a> ModelReader<'a> {
     }
 
     fn expression(&mut self, e: &'a Element) -> Result<Attrs, Diagnostic> {
-        Ok(completed(&self.leaf(e), &self.referred(e)?.attrs))
+        Ok(with_referenced_attrs(
+            &self.leaf(e),
+            &self.referred(e)?.attrs,
+        ))
     }
 
     fn date_expression(&mut self, e: &'a Element) -> Result<DateExpression, Diagnostic> {
         let content = self.referred(e)?;
         let mut date = DateExpression {
-            attrs: completed(&e.attrs, &content.attrs),
+            attrs: with_referenced_attrs(&e.attrs, &content.attrs),
             ..DateExpression::default()
         };
         for child in &content.children {
@@ -524,7 +536,7 @@ impl<'a> ModelReader<'a> {
                 "resource_set" => {
                     let set = self.referred(child)?;
                     sets.push(ResourceSet {
-                        attrs: completed(&child.attrs, &set.attrs),
+                        attrs: with_referenced_attrs(&child.attrs, &set.attrs),
                         members: self.refs(set, "resource_ref"),
                     });
                 }
@@ -578,7 +590,7 @@ impl<'a> ModelReader<'a> {
 }
 
 /// Returns the attributes of an element, plus those of the element it refers to, except for the `id`.
-fn completed(own: &Attrs, content: &Attrs) -> Attrs {
+fn with_referenced_attrs(own: &Attrs, content: &Attrs) -> Attrs {
     let mut attrs = own.clone();
     if attrs.get("id-ref").is_some() {
         for (name, value) in content.iter().filter(|(n, _)| *n != "id") {

@@ -1,4 +1,5 @@
-//! Configured resources.
+//! The model of configured resources. A primitive is one service or address that an agent controls; groups, clones and bundles combine
+//! primitives.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -81,10 +82,10 @@ impl Resource {
     }
 }
 
-/// A `primitive`, or a `template`.
+/// A `primitive`: a resource that is controlled by one agent. A `template` has the same form.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Primitive {
-    /// `id`, `class`, `provider`, `type`, or `template`.
+    /// The XML attributes: `id`, and either the agent (`class`, `provider`, `type`) or a `template`.
     pub attrs: Attrs,
     /// Parameters of the agent.
     pub params: Vec<NvSet>,
@@ -98,7 +99,7 @@ pub struct Primitive {
     pub operations_attrs: Attrs,
 }
 
-/// An `op`.
+/// An `op`: the settings for one action of a primitive's agent, such as a recurring monitor.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Operation {
     /// `id`, `name`, `interval`, `timeout`, `role`, `on-fail`, `enabled`, `start-delay`, `interval-origin` …
@@ -109,10 +110,10 @@ pub struct Operation {
     pub params: Vec<NvSet>,
 }
 
-/// A `group`.
+/// A `group`: primitives that run on the same node, and start in order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Group {
-    /// `id`.
+    /// The XML attributes, such as `id`.
     pub attrs: Attrs,
     /// Parameters that members inherit.
     pub params: Vec<NvSet>,
@@ -122,12 +123,12 @@ pub struct Group {
     pub members: Vec<Primitive>,
 }
 
-/// A `clone`, or the older `master`.
+/// A `clone`, or the older `master`: a primitive or group of which several instances run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Clone {
-    /// `id`.
+    /// The XML attributes, such as `id`.
     pub attrs: Attrs,
-    /// The element is written as `master`: the clone is promotable.
+    /// True if the element is written as `master`, which makes the clone promotable.
     pub master: bool,
     /// Parameters that instances inherit.
     pub params: Vec<NvSet>,
@@ -137,10 +138,10 @@ pub struct Clone {
     pub child: Box<Resource>,
 }
 
-/// A `bundle`.
+/// A `bundle`: replicas of a container, optionally with a primitive inside each.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Bundle {
-    /// `id`.
+    /// The XML attributes, such as `id`.
     pub attrs: Attrs,
     /// Meta attributes.
     pub meta: Vec<NvSet>,

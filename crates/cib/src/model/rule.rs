@@ -1,4 +1,5 @@
-//! Rules, stored as expressions until they are evaluated.
+//! The model of rules, which make a constraint or a set of options depend on node attributes, the date, or the resource. The scheduler
+//! evaluates them.
 
 use alloc::vec::Vec;
 

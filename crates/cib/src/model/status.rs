@@ -1,4 +1,6 @@
-//! The status section: nodes, tickets and operation history.
+//! The model of the `status` section: which nodes are online, which tickets are granted, and the results of past operations.
+//!
+//! The status doesn't say directly where a resource runs. The scheduler derives that from each node's history of operations.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -15,9 +17,9 @@ use crate::xml::{Attrs, Text};
 pub struct Status {
     /// The state of every node that has ever been seen, in document order.
     pub nodes: Vec<NodeState>,
-    /// Tickets.
+    /// The state of each ticket.
     pub tickets: Vec<TicketState>,
-    /// Capacity that lasts until the node leaves, by the node's id.
+    /// The transient capacities of each node, by node id. They last until the node leaves.
     pub capacity: BTreeMap<Text, Vec<NvSet>>,
 }
 
@@ -28,14 +30,15 @@ pub struct TicketState {
     pub attrs: Attrs,
 }
 
-/// A `node_state`.
+/// A `node_state`: the membership state, transient attributes and operation history of one node.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NodeState {
     /// `id`, `uname`, `in_ccm`, `crmd`, `join`, `expected`, `remote_node`, `node_fenced` …
     pub attrs: Attrs,
     /// Attributes that last until the node leaves.
     pub transient: Vec<NvSet>,
-    /// The history of resource agents on the node. Shared, as one configuration after another has mostly the same.
+    /// The operation history of each resource on the node. The entries are shared, because successive versions of a status mostly have the
+    /// same.
     pub history: Vec<Arc<HistoryResource>>,
 }
 
@@ -59,19 +62,19 @@ pub struct HistoryResource {
 /// An `lrm_rsc_op`: the last outcome of one operation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HistoryEntry {
-    /// `id`.
+    /// `id`, such as `web_last_0`. A newer result with the same id replaces the entry.
     pub id: Text,
-    /// `operation`.
+    /// `operation`: the action, such as `start` or `monitor`.
     pub operation: Text,
-    /// `operation_key`, if written.
+    /// `operation_key`: the resource, action and interval, as in `web_monitor_10000`.
     pub key: Option<Text>,
     /// `interval` in milliseconds.
     pub interval_ms: u32,
-    /// `call-id`; −1 while pending.
+    /// `call-id`, which orders the operations on a node; −1 while the operation is pending.
     pub call_id: i32,
-    /// `rc-code`, as OCF defines it.
+    /// `rc-code`: the agent's exit code, as defined by OCF.
     pub rc: i32,
-    /// `op-status`: −1 pending, 0 done, 4 error ….
+    /// `op-status`: whether the agent could be run, such as −1 for pending, 0 for done, and 4 for an error.
     pub status: i32,
     /// `transition-key`: ACTION:TRANSITION:EXPECTED:UUID.
     pub transition_key: Option<Text>,
@@ -81,11 +84,11 @@ pub struct HistoryEntry {
     pub exec_time: Option<u32>,
     /// `queue-time`, milliseconds.
     pub queue_time: Option<u32>,
-    /// `on_node`.
+    /// `on_node`: the node that ran the operation.
     pub on_node: Option<Text>,
-    /// `op-digest`.
+    /// `op-digest`: a hash of the operation's parameters, by which a change of the configuration is detected.
     pub digest: Option<Text>,
-    /// `crm_feature_set`.
+    /// `crm_feature_set`: the version of the controller that wrote the entry.
     pub feature_set: Option<Text>,
     /// Rarely used fields.
     pub rare: Option<Box<RareFields>>,
@@ -98,13 +101,13 @@ pub struct HistoryEntry {
 pub struct RareFields {
     /// `transition-magic`, if it differs from STATUS:RC;KEY as given by the entry's fields.
     pub transition_magic: Option<Text>,
-    /// `exit-reason`.
+    /// `exit-reason`: the agent's explanation of a failure.
     pub exit_reason: Option<Text>,
-    /// `migrate_source`.
+    /// `migrate_source`: the node that a live migration leaves.
     pub migrate_source: Option<Text>,
-    /// `migrate_target`.
+    /// `migrate_target`: the node that a live migration goes to.
     pub migrate_target: Option<Text>,
-    /// `op-restart-digest`.
+    /// `op-restart-digest`: a hash of the parameters whose change requires a restart instead of a reload.
     pub restart_digest: Option<Text>,
     /// `op-force-restart`: parameter names separated by spaces.
     pub force_restart: Option<Text>,
@@ -144,22 +147,22 @@ impl HistoryEntry {
         self.rare.get_or_insert_default()
     }
 
-    /// `migrate_source`.
+    /// Returns the node that a live migration leaves, if this entry is part of one.
     pub fn migrate_source(&self) -> Option<&str> {
         self.rare.as_ref()?.migrate_source.as_deref()
     }
 
-    /// `migrate_target`.
+    /// Returns the node that a live migration goes to, if this entry is part of one.
     pub fn migrate_target(&self) -> Option<&str> {
         self.rare.as_ref()?.migrate_target.as_deref()
     }
 
-    /// `op-restart-digest`.
+    /// Returns the hash of the parameters whose change requires a restart.
     pub fn restart_digest(&self) -> Option<&str> {
         self.rare.as_ref()?.restart_digest.as_deref()
     }
 
-    /// `op-force-restart`: parameter names separated by spaces.
+    /// Returns the names of the parameters whose change requires a restart, separated by spaces.
     pub fn force_restart(&self) -> Option<&str> {
         self.rare.as_ref()?.force_restart.as_deref()
     }

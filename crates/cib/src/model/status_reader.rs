@@ -1,4 +1,5 @@
-//! Reads the status section without keeping its elements, as it makes up most of a large file.
+//! Parses the `status` section directly from the XML stream into the model. It makes up most of a large file, so no element tree is built
+//! for it.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -9,19 +10,21 @@ use super::status::{HistoryResource, NodeState, TicketState};
 use super::{Cib, Unknown};
 use crate::xml::{Attrs, Diagnostic, Element, Interner, Markup, Reader, Text};
 
-type Stray = Vec<Unknown>;
+/// The unknown elements that have been found. They are preserved, and reported as warnings.
+type UnknownElements = Vec<Unknown>;
 
+/// Reads the `status` element that has just started into `cib`.
 pub(super) fn read(
     reader: &mut Reader<'_>,
     cib: &mut Cib,
-    stray: &mut Stray,
+    unknown_elements: &mut UnknownElements,
 ) -> Result<(), Diagnostic> {
     let mut entries = EntryReader::default();
     while reader.next()? == Markup::Start {
         match reader.name {
             "node_state" => {
                 let mut capacity = Vec::new();
-                let node = node_state(reader, &mut entries, &mut capacity, stray)?;
+                let node = node_state(reader, &mut entries, &mut capacity, unknown_elements)?;
                 if !capacity.is_empty() {
                     let id = Text::from(node.attrs.id());
                     cib.status.capacity.insert(id, capacity);
@@ -32,14 +35,14 @@ pub(super) fn read(
                 for ticket in reader.element()?.children {
                     if &*ticket.name == "ticket_state" {
                         cib.status.tickets.push(TicketState {
-                            attrs: leaf(ticket, stray),
+                            attrs: leaf(ticket, unknown_elements),
                         });
                     } else {
-                        stray.push(Unknown::within("tickets", "", ticket));
+                        unknown_elements.push(Unknown::within("tickets", "", ticket));
                     }
                 }
             }
-            _ => stray.push(Unknown::within("status", "", reader.element()?)),
+            _ => unknown_elements.push(Unknown::within("status", "", reader.element()?)),
         }
     }
     Ok(())
@@ -49,44 +52,47 @@ fn node_state<'a>(
     reader: &mut Reader<'a>,
     entries: &mut EntryReader<'a>,
     capacity: &mut Vec<NvSet>,
-    stray: &mut Stray,
+    unknown_elements: &mut UnknownElements,
 ) -> Result<NodeState, Diagnostic> {
     let mut node = NodeState {
         attrs: reader.leaf().attrs,
         ..NodeState::default()
     };
-    let before = stray.len();
+    let before = unknown_elements.len();
     while reader.next()? == Markup::Start {
         match reader.name {
             "transient_attributes" => {
                 for set in reader.element()?.children {
                     match &*set.name {
-                        "instance_attributes" => node.transient.push(nvset(set, stray)),
-                        "utilization" => capacity.push(nvset(set, stray)),
-                        _ => stray.push(Unknown::within("transient_attributes", "", set)),
+                        "instance_attributes" => node.transient.push(nvset(set, unknown_elements)),
+                        "utilization" => capacity.push(nvset(set, unknown_elements)),
+                        _ => {
+                            unknown_elements.push(Unknown::within("transient_attributes", "", set));
+                        }
                     }
                 }
             }
             "lrm" => {
                 while reader.next()? == Markup::Start {
                     match reader.name {
-                        "lrm_resources" => resources(reader, entries, &mut node, stray)?,
-                        _ => stray.push(Unknown::within("lrm", "", reader.element()?)),
+                        "lrm_resources" => resources(reader, entries, &mut node, unknown_elements)?,
+                        _ => unknown_elements.push(Unknown::within("lrm", "", reader.element()?)),
                     }
                 }
             }
-            _ => stray.push(Unknown::within("node_state", "", reader.element()?)),
+            _ => unknown_elements.push(Unknown::within("node_state", "", reader.element()?)),
         }
     }
     let id: Text = Text::from(node.attrs.id());
-    for unknown in &mut stray[before..] {
+    for unknown in &mut unknown_elements[before..] {
         unknown.node = Text::clone(&id);
     }
     Ok(node)
 }
 
-/// Reads a set of transient attributes, which have neither rules nor references, but sometimes a wrapper.
-fn nvset(e: Element, stray: &mut Stray) -> NvSet {
+/// Reads a set of transient attributes. Such a set has neither rules nor references, but its pairs may be wrapped in an `attributes`
+/// element.
+fn nvset(e: Element, unknown_elements: &mut UnknownElements) -> NvSet {
     let mut set = NvSet {
         attrs: e.attrs,
         ..NvSet::default()
@@ -97,23 +103,23 @@ fn nvset(e: Element, stray: &mut Stray) -> NvSet {
     });
     for child in children {
         if &*child.name == "nvpair" {
-            set.pairs.push(leaf(child, stray));
+            set.pairs.push(leaf(child, unknown_elements));
         } else {
-            stray.push(Unknown::within(&e.name, set.attrs.id(), child));
+            unknown_elements.push(Unknown::within(&e.name, set.attrs.id(), child));
         }
     }
     set
 }
 
 /// Reads an element that only has attributes.
-fn leaf(e: Element, stray: &mut Stray) -> Attrs {
+fn leaf(e: Element, unknown_elements: &mut UnknownElements) -> Attrs {
     let Element {
         name,
         attrs,
         children,
     } = e;
     let unknown = |child| Unknown::within(&name, attrs.id(), child);
-    stray.extend(children.into_iter().map(unknown));
+    unknown_elements.extend(children.into_iter().map(unknown));
     attrs
 }
 
@@ -121,11 +127,11 @@ fn resources<'a>(
     reader: &mut Reader<'a>,
     entries: &mut EntryReader<'a>,
     node: &mut NodeState,
-    stray: &mut Stray,
+    unknown_elements: &mut UnknownElements,
 ) -> Result<(), Diagnostic> {
     while reader.next()? == Markup::Start {
         if reader.name != "lrm_resource" {
-            stray.push(Unknown::within("lrm_resources", "", reader.element()?));
+            unknown_elements.push(Unknown::within("lrm_resources", "", reader.element()?));
             continue;
         }
         let mut resource = history_resource(reader, node.history.last().map(|last| &**last));
@@ -133,12 +139,16 @@ fn resources<'a>(
             if reader.name == "lrm_rsc_op" {
                 let entry = entries.read(reader)?;
                 while reader.next()? == Markup::Start {
-                    stray.push(Unknown::within("lrm_rsc_op", &entry.id, reader.element()?));
+                    unknown_elements.push(Unknown::within(
+                        "lrm_rsc_op",
+                        &entry.id,
+                        reader.element()?,
+                    ));
                 }
                 resource.ops.push(entry);
             } else {
                 let element = reader.element()?;
-                stray.push(Unknown::within("lrm_resource", &resource.id, element));
+                unknown_elements.push(Unknown::within("lrm_resource", &resource.id, element));
             }
         }
         resource.ops.shrink_to_fit();
@@ -156,7 +166,7 @@ fn history_resource(reader: &mut Reader<'_>, last: Option<&HistoryResource>) -> 
         provider: None,
         kind: empty,
         extra: Attrs::at(reader.place),
-        // Most have one entry.
+        // Most resources have only one history entry on a node.
         ops: Vec::with_capacity(1),
     };
     let intern = &mut reader.interner;
@@ -175,6 +185,7 @@ fn history_resource(reader: &mut Reader<'_>, last: Option<&HistoryResource>) -> 
     r
 }
 
+/// Returns `v` as a shared text, reusing `last` if it is equal.
 fn reuse(last: Option<&Text>, v: &str, intern: &mut Interner) -> Text {
     match last {
         Some(last) if **last == *v => Text::clone(last),

@@ -1,7 +1,6 @@
-//! Converts configurations of Pacemaker 1.0 to 2.x to the current format, like `cibadmin --upgrade`.
+//! Converts configurations of Pacemaker 1.0 to 2.x to the current format while they are parsed, like `cibadmin --upgrade`.
 //!
-//! Two things changed: version 2.0 changed the format of access control, and 3.0 the names and places of options that had already
-//! been superseded.
+//! Schema 2.0 changed the format of access control. Schema 3.0 renamed, moved or removed options that had already been deprecated.
 
 use alloc::format;
 use alloc::string::String;
@@ -104,11 +103,15 @@ const OLD_LAYERS: &[&str] = &[
 /// Replacement for an option.
 #[derive(Clone, Copy)]
 enum Replacement {
+    /// The option now has this name.
     Named(&'static str),
+    /// The option becomes the resource default with this name.
     RscDefault(&'static str),
+    /// The option becomes the operation default with this name.
     OpDefault(&'static str),
     /// −INFINITY becomes a migration threshold of 1 in the resource defaults; other values have no effect.
     Threshold,
+    /// The option no longer has any effect, and is removed.
     Removed,
 }
 
@@ -116,6 +119,7 @@ enum Replacement {
 enum SchemaVersion {
     /// 4.0, which no longer allows some elements.
     V4,
+    /// 3.x, which needs no upgrade.
     V3,
     /// Before 3.0.
     V2,
@@ -194,8 +198,11 @@ fn schema_version(file: &str, cib: &Attrs) -> Result<SchemaVersion, Diagnostic> 
     }
 }
 
+/// The state of an upgrade.
 struct Upgrade<'a> {
+    /// The file name, for diagnostics.
     file: &'a str,
+    /// One warning for each setting that was removed.
     warnings: Vec<Diagnostic>,
 }
 
@@ -339,7 +346,8 @@ fn replacement_of(pair: &Element) -> Option<Replacement> {
         .map(|(_, now)| *now)
 }
 
-/// Adds pairs to the first set of defaults without a rule, unless they already have a default.
+/// Adds the former cluster options `moved` to the first set of defaults in `section` that has no rule. A name that already has a default is
+/// skipped.
 fn defaults(configuration: &mut Element, section: &str, mut moved: Vec<Element>) {
     for existing in configuration.named(section).flat_map(|e| &e.children) {
         let names: Vec<&str> = pairs(existing)

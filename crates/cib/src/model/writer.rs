@@ -1,5 +1,5 @@
-//! Converts the model back to XML. Everything that was read is written again, except for comments and the relative order of
-//! elements of different kinds.
+//! Converts the model back to XML; this implements [`Cib::to_xml`]. Everything that was read is written again, except for comments and the
+//! relative order of elements of different kinds.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -32,15 +32,19 @@ pub(super) fn write(cib: &Cib) -> String {
     w.out
 }
 
-/// Unknown elements by node, name and id of their parent. They are removed when written, because several elements without an id
-/// may match as the parent.
+/// The unknown elements, keyed by the id of their `node_state` and the name and id of their parent. Each list is emptied when it is
+/// written, because several parents without an id may have the same key.
 type UnknownElements<'a> = BTreeMap<(&'a str, &'a str, &'a str), Cell<Vec<&'a Element>>>;
 
+/// The state of writing a document.
 struct Writer<'a> {
+    /// The XML written so far.
     out: String,
+    /// The current nesting depth, for indentation.
     depth: usize,
     /// The `id` of the `node_state` being written.
     node: &'a str,
+    /// The unknown elements, which are written back into their parents.
     unknown: &'a UnknownElements<'a>,
 }
 
@@ -68,7 +72,8 @@ impl<'a> Writer<'a> {
         self.element(name, attrs.id(), attrs, |_| ());
     }
 
-    /// Writes a reference to another element: its own attributes can no longer be distinguished from the copied ones.
+    /// Writes an element as an `id-ref` to `id`, with only the attributes in `keep`. The others are omitted, because the model can't tell
+    /// the element's own attributes from those copied from the target.
     fn reference(&mut self, name: &str, id: &str, keep: &[(&str, Option<&str>)]) {
         self.start(name);
         self.attribute("id-ref", id);
@@ -80,6 +85,7 @@ impl<'a> Writer<'a> {
         self.content(name, "", |_| ());
     }
 
+    /// Writes a preserved element with all its descendants.
     fn tree(&mut self, e: &Element) {
         self.start(&e.name);
         self.attributes(&e.attrs);

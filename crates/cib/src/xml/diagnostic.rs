@@ -1,4 +1,4 @@
-//! Errors and warnings about a file, with their positions.
+//! The errors and warnings that parsing a cluster information base produces, each with its position in the file.
 
 use alloc::string::String;
 use core::fmt;
@@ -8,7 +8,7 @@ use super::{Place, Text};
 /// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// No result is possible.
+    /// The file can't be used.
     Error,
     /// Something has no effect, or not the expected one.
     Warning,
@@ -26,7 +26,8 @@ impl fmt::Display for Severity {
 /// A finding: the problem, what is allowed, and the position.
 ///
 /// The `Display` output is one line, `cib.xml:12:5: error: …`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{file}:{place}: {severity}: {message}")]
 pub struct Diagnostic {
     /// The severity.
     pub severity: Severity,
@@ -68,18 +69,3 @@ impl Diagnostic {
         }
     }
 }
-
-impl fmt::Display for Diagnostic {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            severity,
-            message,
-            file,
-            place,
-            ..
-        } = self;
-        write!(f, "{file}:{place}: {severity}: {message}")
-    }
-}
-
-impl core::error::Error for Diagnostic {}

@@ -1,14 +1,16 @@
-//! XML elements in their original form.
+//! Generic XML elements and attributes. The model keeps each element's [`Attrs`] as they were read, and preserves unknown content as
+//! [`Element`]s.
 
 use alloc::vec::Vec;
 
 use core::fmt;
 use thin_vec::ThinVec;
 
-/// A shared text.
+/// An immutable, reference-counted string, which is cheap to clone.
 pub type Text = arcstr::ArcStr;
 
-/// Converts a word that many histories repeat. The usual ones share static memory, which saves placement a cache miss for each.
+/// Converts a word that is repeated in many history entries, such as `monitor`, to a [`Text`]. The most common words share static memory,
+/// which saves the scheduler a cache miss for each entry.
 #[must_use]
 pub fn shared_text(word: &str) -> Text {
     static USUAL: [Text; 8] = [
@@ -43,11 +45,12 @@ impl fmt::Display for Place {
 
 /// The attributes of an element in document order, and the element's position.
 ///
-/// Two are equal if their names and values are; the position is ignored.
+/// Equality compares the names and values, and ignores the position.
 #[derive(Clone, Debug, Default)]
 pub struct Attrs {
     /// The position of the element.
     pub place: Place,
+    /// The names and values, in document order.
     list: ThinVec<(Text, Text)>,
 }
 

@@ -1,4 +1,5 @@
-//! Interns texts that occur often.
+//! String interning for the XML reader. A large status repeats the same names and values thousands of times, so equal strings share one
+//! allocation.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -15,15 +16,19 @@ const SLOTS_MIN: usize = 1024;
 /// Histories of different nodes name the same resources in the same order. Each text is therefore first compared with the one
 /// that followed the previous text last time, which usually avoids hashing.
 pub(crate) struct Interner {
-    texts: Vec<Known>,
+    /// The interned texts, in the order in which they were first seen.
+    texts: Vec<InternedText>,
+    /// The shared empty text.
     empty: Text,
-    /// Index of the last text.
+    /// The index in `texts` of the text that was returned last.
     last: usize,
-    /// Hash and index in `texts`.
+    /// The hash table. Each used slot has the hash of a text and its index in `texts`.
     slots: Vec<Option<(u32, u32)>>,
 }
 
-struct Known {
+/// An interned text.
+struct InternedText {
+    /// The text itself.
     text: Text,
     /// Index of the text that followed it last time.
     next: u32,
@@ -43,6 +48,7 @@ impl Interner {
         Text::clone(&self.empty)
     }
 
+    /// Returns a shared copy of `s`.
     pub(crate) fn text(&mut self, s: &str) -> Text {
         if s.is_empty() {
             return self.empty();
@@ -72,7 +78,7 @@ impl Interner {
             };
             self.slots[slot] = Some((hash, place));
             let (text, next) = (Text::from(s), place);
-            self.texts.push(Known { text, next });
+            self.texts.push(InternedText { text, next });
             if self.texts.len() * 2 > self.slots.len() {
                 self.grow();
             }

@@ -1,4 +1,5 @@
-//! XML for cluster information bases: elements and attributes, read in one pass with their positions, and findings about them.
+//! A small XML parser for cluster information bases. It only handles elements and attributes, and records the position of each element for
+//! diagnostics. The module `model` builds on it.
 
 mod diagnostic;
 mod element;

@@ -1,4 +1,7 @@
-//! A pull parser: returns each start and end of an element.
+//! A pull parser for XML: each call of [`Reader::next`] returns the start or end of the next element.
+//!
+//! It supports only what a cluster information base needs, and rejects DTDs. Files may be large and untrusted, so it limits the nesting
+//! depth and has fast paths for repetitive input.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -52,29 +55,37 @@ pub(crate) enum Markup {
     Done,
 }
 
-/// Number of element names whose attributes are remembered.
+/// The number of entries in the cache of attribute names.
 const SHAPES: usize = 8;
 
-/// The names of an element and its attributes.
+/// A cache entry: the attribute names that an element with a given name had last time.
 #[derive(Default)]
 struct Shape<'a> {
+    /// The name of the element.
     element: &'a str,
+    /// The names of its attributes, in order.
     attributes: Vec<&'a str>,
 }
 
 /// The reader. Text between elements, comments and processing instructions are skipped.
 pub(crate) struct Reader<'a> {
+    /// The file name, for diagnostics.
     file: &'a str,
+    /// The whole document.
     text: &'a str,
+    /// The byte offset of the next unread byte.
     at: usize,
-    /// The offset up to which lines and columns have been counted, and its position.
+    /// The byte offset up to which lines and columns have been counted.
     counted: usize,
+    /// The line and column at the offset `counted`.
     counted_place: Place,
+    /// The names of the open elements, outermost first.
     open: Vec<&'a str>,
-    /// Attribute names of recent elements: the next ones usually have the same.
+    /// The attribute names of recent elements, indexed by the length of the element's name. The next such element usually has the same.
     shapes: [Shape<'a>; SHAPES],
-    /// The end of `<a/>` is still pending.
+    /// True if the current element is self-closing (`<a/>`), so that the next call returns its `End`.
     empty: bool,
+    /// True once the root element has started.
     seen_root: bool,
     /// The name of the current element.
     pub(crate) name: &'a str,
@@ -82,6 +93,7 @@ pub(crate) struct Reader<'a> {
     pub(crate) place: Place,
     /// The attributes of the current element.
     pub(crate) attrs: Vec<(&'a str, Cow<'a, str>)>,
+    /// Shares the strings of names and values.
     pub(crate) interner: Interner,
 }
 
@@ -105,6 +117,7 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Advances to the next start tag or end tag, or to the end of the document.
     pub(crate) fn next(&mut self) -> Result<Markup, Diagnostic> {
         if self.empty {
             self.empty = false;
@@ -191,8 +204,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads attributes while they match those of the last element with this name, in the same order and each after a single
-    /// space.
+    /// The fast path for attributes: reads them as long as they have the same names, order and spacing as in the previous element with this
+    /// name.
     fn read_repeated_attributes(&mut self) -> Result<(), Diagnostic> {
         let shape = &mut self.shapes[self.name.len() % SHAPES];
         if shape.element != self.name {
@@ -266,6 +279,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
+    /// Expands the entities in an attribute value, and replaces tabs and line breaks by spaces.
     fn unescape(&self, name: &str, raw: &'a str) -> Result<Cow<'a, str>, Diagnostic> {
         if raw
             .bytes()
@@ -427,10 +441,11 @@ fn value_len(bytes: &[u8], quote: u8) -> (Option<usize>, bool) {
     let mut at = 0;
     for word in bytes.as_chunks::<8>().0 {
         let word = u64::from_le_bytes(*word);
-        let odd = equal(word, quote) | equal(word, b'&') | equal(word, b'<') | control_bytes(word);
-        if odd != 0 {
-            // The result is exact up to the lowest set bit.
-            at += odd.trailing_zeros() as usize / 8;
+        let special =
+            equal(word, quote) | equal(word, b'&') | equal(word, b'<') | control_bytes(word);
+        if special != 0 {
+            // Only the lowest set bit is reliable. It marks the first quote or special byte.
+            at += special.trailing_zeros() as usize / 8;
             break;
         }
         at += 8;
@@ -446,7 +461,9 @@ fn value_len(bytes: &[u8], quote: u8) -> (Option<usize>, bool) {
     (rest.map(|rest| at + rest), plain)
 }
 
+/// A word with 0x01 in each byte.
 const ONES: u64 = u64::MAX / 255;
+/// A word with 0x80 in each byte.
 const HIGHS: u64 = ONES << 7;
 
 /// Returns a non-zero value if one of eight bytes equals `byte`.
@@ -460,6 +477,7 @@ fn control_bytes(word: u64) -> u64 {
     word.wrapping_sub(ONES * u64::from(b' ')) & !word & HIGHS
 }
 
+/// Returns the character for a predefined entity or character reference, given without `&` and `;`.
 fn entity(name: &str) -> Option<char> {
     match name {
         "lt" => Some('<'),

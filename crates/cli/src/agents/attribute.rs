@@ -14,6 +14,7 @@ use ringwright_control::resources::Change;
 
 use super::{CommandError, CommandResult, configuration, control, find, nodes, status};
 
+/// Pacemaker's message for an attribute that doesn't exist.
 const NOT_FOUND: &str = "Error performing operation: No such device or address";
 
 /// Options of `crm_attribute` and `crm_master`.
@@ -27,10 +28,10 @@ pub(super) struct Attribute {
     /// The attribute's name
     #[arg(short, long, alias = "attr-name", value_name = "NAME")]
     name: Option<String>,
-    /// The promotion score of a resource instead; the agent's own without a name
+    /// Use the promotion score of this resource as the attribute; by default that of the calling agent's resource
     #[arg(short, long, value_name = "RESOURCE", num_args = 0..=1, default_missing_value = "")]
     promotion: Option<String>,
-    /// The node; this one without a name
+    /// The node; by default the local node
     #[arg(short = 'N', long, aliases = ["node-uname", "uname"], short_alias = 'U', value_name = "NODE")]
     node: Option<String>,
     /// The resource whose promotion score it is
@@ -45,7 +46,7 @@ pub(super) struct Attribute {
     /// `status`, `nodes` or `crm_config`
     #[arg(short = 't', long = "type", value_name = "SECTION")]
     section: Option<String>,
-    /// A capacity of the node instead
+    /// Use the node's utilization values instead of its attributes
     #[arg(short = 'z', long)]
     utilization: bool,
     /// Print the value
@@ -77,14 +78,16 @@ pub(super) struct Attribute {
 /// Where an attribute is stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Scope {
-    /// Until the node leaves.
+    /// In the node's status, where it lasts until the node leaves.
     Status,
+    /// In the node's entry in the configuration, where it is permanent.
     Nodes,
+    /// Among the cluster options.
     Options,
 }
 
 impl Attribute {
-    /// As `crm_master`: the agent's own promotion score, which stays by default.
+    /// Runs as `crm_master`, which works on the promotion score of the agent's resource. That score is permanent by default.
     pub(super) fn run_for_promotion(mut self) -> CommandResult {
         self.promotion = Some(self.resource.take().unwrap_or_default());
         self.lifetime.get_or_insert_with(|| "forever".to_owned());
@@ -103,6 +106,7 @@ impl Attribute {
         }
     }
 
+    /// Returns the attribute's name: `--name`, or `master-RESOURCE` for a promotion score.
     fn name(&self) -> Result<String, CommandError> {
         let usage = |why: &str| CommandError(status::USAGE, why.to_owned());
         let Some(resource) = &self.promotion else {
@@ -118,6 +122,7 @@ impl Attribute {
         Ok(format!("master-{resource}"))
     }
 
+    /// Returns where the attribute is stored, by the options or else by Pacemaker's defaults.
     fn scope(&self) -> Result<Scope, CommandError> {
         let asked = self.lifetime.as_deref().or(self.section.as_deref());
         match asked {
@@ -134,6 +139,7 @@ impl Attribute {
         }
     }
 
+    /// Reads or sets an attribute that lasts until its node leaves.
     fn transient(&self, name: &str) -> CommandResult {
         let nodes = nodes()?;
         let node = find(&nodes, self.node.as_deref())?;
@@ -198,10 +204,12 @@ impl Attribute {
         })
     }
 
+    /// Returns true if the command sets or deletes the attribute, and false if it reads it.
     fn changes(&self) -> bool {
         !self.query && (self.delete || self.update.is_some())
     }
 
+    /// Formats the answer to a query as Pacemaker does. Fails if there is neither a value nor `--default`.
     fn formatted(&self, scope: &str, name: &str, value: Option<String>) -> CommandResult {
         let value = value.or_else(|| self.default.clone());
         let missing = || CommandError(status::NO_SUCH, NOT_FOUND.to_owned());
@@ -214,7 +222,7 @@ impl Attribute {
     }
 }
 
-/// Returns an option that Pacemaker sets itself.
+/// Returns the value of a cluster option that Pacemaker would have set by itself, and that agents therefore expect.
 fn builtin(name: &str) -> Option<String> {
     match name {
         "cluster-infrastructure" => Some("corosync".to_owned()),
@@ -262,7 +270,7 @@ pub(super) struct Updater {
     /// How long a value must stay before the cluster reacts
     #[arg(short, long, value_name = "SECONDS")]
     delay: Option<String>,
-    /// The node; this one without a name
+    /// The node; by default the local node
     #[arg(short = 'N', long, value_name = "NODE")]
     node: Option<String>,
     /// Print the values of all nodes
@@ -322,6 +330,7 @@ impl Updater {
         Ok(String::new())
     }
 
+    /// Formats the answer to a query as Pacemaker does: one line for `node`, or with `--all` for each node that has the attribute.
     fn formatted(
         &self,
         nodes: &[ringwright_control::resources::ClusterNode],

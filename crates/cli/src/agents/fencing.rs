@@ -1,4 +1,5 @@
-//! `stonith_admin`, as far as `ocf:pacemaker:controld` uses it.
+//! Imitates Pacemaker's `stonith_admin`, which fences a node or lists past fencings. Only the options that the agent
+//! `ocf:pacemaker:controld` uses are supported.
 
 use std::fmt::Write;
 
@@ -38,7 +39,7 @@ impl Options {
         let Some(node) = self.reboot else {
             return Ok(self.history(&state));
         };
-        // Success means that the node is off. An agent that has its own host fenced never sees it.
+        // The command only succeeds once the node is off. So an agent that has its own host fenced never gets an answer.
         if !state.nodes.iter().any(|it| it.name == node) {
             return Err(CommandError(
                 status::NO_SUCH,
@@ -49,6 +50,7 @@ impl Options {
         Ok(String::new())
     }
 
+    /// Lists the finished and the pending fencings of the node that `--history` names.
     fn history(&self, state: &Resources) -> String {
         let past = state.fencings.iter().map(|it| {
             (

@@ -1,5 +1,8 @@
-//! The Pacemaker commands that resource agents call, with the names, output and exit statuses of Pacemaker 2.1.5. They support
-//! the options that Debian's agents use, and refuse all others.
+//! Imitations of the Pacemaker commands that resource agents call, such as `crm_attribute`.
+//!
+//! The daemon puts links with these names on the agents' search path, and `main` comes here if the executable was called by such a name.
+//! The commands have the output and exit statuses of Pacemaker 2.1.5. They support the options that Debian's agents use, and refuse all
+//! others.
 
 mod attribute;
 mod fencing;
@@ -26,9 +29,13 @@ use crate::configuration::Configuration;
 
 /// Exit statuses of Pacemaker's commands.
 mod status {
+    /// A general error.
     pub(super) const ERROR: u8 = 1;
+    /// The command line is invalid.
     pub(super) const USAGE: u8 = 64;
+    /// The requested object doesn't exist.
     pub(super) const NO_SUCH: u8 = 105;
+    /// The requested value isn't configured.
     pub(super) const NOT_CONFIGURED: u8 = 78;
 }
 
@@ -44,7 +51,7 @@ impl From<Failure> for CommandError {
 /// The output of a command.
 type CommandResult = Result<String, CommandError>;
 
-/// Runs the command whose name this program was called by, if it is one of these.
+/// If this executable was called by the name of a Pacemaker command, runs that command and returns its exit status.
 pub(crate) fn run() -> Option<ExitCode> {
     let called = env::args_os().next()?;
     let name = Path::new(&called).file_name().and_then(OsStr::to_str)?;
@@ -67,6 +74,7 @@ pub(crate) fn run() -> Option<ExitCode> {
     }
 }
 
+/// Parses the command line, runs the command, and prints its output or its error as Pacemaker's command `name` would.
 fn answer<P: Parser>(name: &str, run: impl FnOnce(P) -> CommandResult) -> ExitCode {
     let said = match P::try_parse() {
         Ok(options) => run(options),
@@ -92,7 +100,7 @@ fn answer<P: Parser>(name: &str, run: impl FnOnce(P) -> CommandResult) -> ExitCo
     }
 }
 
-/// The daemon that runs the agent.
+/// Returns the control socket of the daemon that runs the agent, whose path the daemon has put into the environment.
 fn control() -> Control {
     Control::at(env::var_os(CONTROL).map_or_else(default_path, Into::into))
 }
@@ -101,11 +109,12 @@ fn configuration() -> Configuration {
     Configuration::new(control())
 }
 
+/// Asks the daemon for all nodes with their attributes.
 fn nodes() -> Result<Nodes, CommandError> {
     Ok(control().ask(&Request::Nodes)?)
 }
 
-/// Returns the node with this name, or the one that answers.
+/// Returns the node with this name; without a name, the local node.
 fn find(nodes: &Nodes, name: Option<&str>) -> Result<ClusterNode, CommandError> {
     let name = name.unwrap_or(&nodes.node);
     let found = nodes.nodes.iter().find(|node| node.name == name);

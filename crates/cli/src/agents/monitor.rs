@@ -1,4 +1,4 @@
-//! `crm_mon` once, as XML.
+//! Imitates Pacemaker's `crm_mon` for agents that read the cluster's state. It prints the state once, and only as XML.
 
 use clap::Parser;
 

@@ -1,4 +1,4 @@
-//! `crm_node`: the nodes of the cluster.
+//! Imitates Pacemaker's `crm_node`, with which agents find the local node's name, the members, and whether there is quorum.
 
 use std::fmt::Write;
 

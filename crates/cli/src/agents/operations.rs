@@ -1,4 +1,5 @@
-//! `crm_resource --list-operations`: finished and pending operations.
+//! Imitates `crm_resource --list-operations`, which lists the finished and the pending operations of resources. Agents use it to see
+//! whether an operation is still in progress.
 
 use std::fmt::Write;
 
@@ -11,7 +12,8 @@ use ringwright_control::resources::Resource;
 use super::{CommandResult, configuration, control};
 use crate::text::TIME;
 
-/// Prints a line for each operation of a resource, or of all if `wanted` is empty. Agents only read its last word.
+/// Returns a line for each operation of the resource `wanted`, or of all resources if `wanted` is empty. Agents only read the last word of
+/// each line, the status.
 pub(super) fn list(wanted: &str, node: Option<&str>) -> CommandResult {
     let (state, cib) = (control().resources()?, configuration().read()?);
     let mut output = String::new();
@@ -26,6 +28,7 @@ pub(super) fn list(wanted: &str, node: Option<&str>) -> CommandResult {
         for history in &status.history {
             let all = state.resources.iter();
             let instances = all.filter(|it| base_id(&it.id) == base_id(&history.id));
+            // Of a clone's instances, prefer the one that runs on the node whose history this is.
             let nearest = instances.min_by_key(|it| !it.nodes.iter().any(|node| node == on));
             if let Some(resource) = nearest {
                 history.ops.iter().for_each(|it| print(resource, on, it));
@@ -45,10 +48,12 @@ pub(super) fn list(wanted: &str, node: Option<&str>) -> CommandResult {
     Ok(output)
 }
 
-/// Pacemaker's status and exit code of an operation that hasn't finished.
+/// Pacemaker's status of an operation that hasn't finished.
 const PENDING: i32 = -1;
+/// Pacemaker's exit code of an operation that hasn't finished.
 const UNKNOWN: i32 = 193;
 
+/// Formats one operation as `crm_resource` does.
 fn line(resource: &Resource, node: &str, entry: &HistoryEntry) -> String {
     let (id, operation) = (base_id(&resource.id), &entry.operation);
     let changed = entry

@@ -1,4 +1,6 @@
-//! `cibadmin --query`: the configuration and status, or elements of them.
+//! Imitates `cibadmin --query`, with which agents read the configuration and the status as XML.
+//!
+//! `--xpath` supports only a small part of `XPath`: element names, `//`, and comparisons of attributes.
 
 use std::fmt::Write;
 
@@ -14,7 +16,7 @@ use super::{CommandError, CommandResult, configuration, status};
     infer_long_args = true
 )]
 pub(super) struct Options {
-    /// Print them; changes are for `ringwright cib replace`
+    /// Print the XML; to change it, use `ringwright cib replace`
     #[arg(short = 'Q', long, required = true)]
     query: bool,
     /// Only this section: `nodes`, `resources`, `constraints` …
@@ -67,13 +69,16 @@ impl Options {
 /// A step of a path: `/name`, or `//name[@attribute='value']`.
 #[derive(Debug, PartialEq, Eq)]
 struct Step<'a> {
-    /// At any depth, not only children.
+    /// True for `//`, which selects descendants at any depth; false for `/`, which selects children.
     deep: bool,
+    /// The name of the elements to select.
     name: &'a str,
+    /// The attributes that the elements must have: names and values.
     attributes: Vec<(&'a str, &'a str)>,
 }
 
 impl Step<'_> {
+    /// Returns the elements that this step selects below any element of `from`, without duplicates.
     fn follow<'a, 'b>(&self, from: &[Node<'a, 'b>]) -> Vec<Node<'a, 'b>> {
         let is_selected = |it: &Node<'_, '_>| {
             let mut attributes = self.attributes.iter();
@@ -97,7 +102,7 @@ impl Step<'_> {
     }
 }
 
-/// Parses a path; returns `None` if it contains anything else.
+/// Parses an `XPath` expression into steps. Returns `None` if it uses anything that [`Step`] can't express.
 fn steps(path: &str) -> Option<Vec<Step<'_>>> {
     let mut rest = path;
     let mut steps = Vec::new();
@@ -131,7 +136,7 @@ fn steps(path: &str) -> Option<Vec<Step<'_>>> {
     (!steps.is_empty()).then_some(steps)
 }
 
-/// Returns an element's text with this indentation.
+/// Returns an element's XML, with its original indentation replaced by `indent`.
 fn shown(node: Node<'_, '_>, indent: &str) -> String {
     let text = node.document().input_text();
     let range = node.range();

@@ -1,4 +1,5 @@
-//! `crm_resource`, as far as agents use it: where a resource runs or must not, and its values.
+//! Imitates Pacemaker's `crm_resource`, as far as agents use it. They ask where a resource runs, ban it from a node, report it as failed,
+//! and read its parameters.
 
 use std::fmt::Write;
 
@@ -53,7 +54,7 @@ pub(super) struct Options {
     /// Read a meta attribute, such as `notify`
     #[arg(short, long)]
     meta: bool,
-    /// Read or set what it needs on a node
+    /// Read or set a utilization value: how much of a node's capacity the resource needs
     #[arg(short = 'z', long)]
     utilization: bool,
     /// Print this value
@@ -76,7 +77,7 @@ pub(super) struct Options {
 impl Options {
     pub(super) fn run(self) -> CommandResult {
         if self.locate {
-            return self.place();
+            return self.locate();
         }
         if self.list_operations {
             return operations::list(&self.resource, self.node.as_deref());
@@ -128,7 +129,8 @@ impl Options {
         })
     }
 
-    fn place(&self) -> CommandResult {
+    /// Returns the output of `--locate`: the nodes on which the resource or its members run.
+    fn locate(&self) -> CommandResult {
         let state = control().resources()?;
         let cib = configuration().read()?;
         let ids = inside(&cib, &self.resource);
@@ -154,7 +156,7 @@ impl Options {
         Ok(output)
     }
 
-    /// The resource's own value takes precedence over that of its group or clone.
+    /// Returns the output of `--get-parameter`. The resource's own value takes precedence over that of its group or clone.
     fn value(&self, name: &str) -> CommandResult {
         let cib = configuration().read()?;
         let found = cib.resources.iter().find_map(|it| sets(it, &self.resource));
@@ -175,11 +177,14 @@ impl Options {
     }
 }
 
-/// A resource's own sets of values, then those of the group and clone around it.
+/// The sets of values that apply to a resource, in the order of their precedence.
 #[derive(Default)]
 struct Sets<'a> {
+    /// The resource's parameters.
     params: Vec<&'a NvSet>,
+    /// The resource's meta attributes, then those of the group and the clone around it.
     meta: Vec<&'a NvSet>,
+    /// The resource's utilization values.
     utilization: Vec<&'a NvSet>,
 }
 
@@ -191,6 +196,7 @@ fn of_primitive(primitive: &Primitive) -> Sets<'_> {
     }
 }
 
+/// Returns the sets of the resource `id`, if that is `resource` or is inside it.
 fn sets<'a>(resource: &'a Resource, id: &str) -> Option<Sets<'a>> {
     let (mut found, around) = match resource {
         Resource::Primitive(it) => return (it.attrs.id() == id).then(|| of_primitive(it)),

@@ -1,4 +1,5 @@
-//! `crm_simulate`, as far as Azure's agents use it: whether the cluster has anything left to do.
+//! Imitates Pacemaker's `crm_simulate`, as far as Azure's agents use it. They only want to know whether the cluster has anything left to
+//! do, so this lists the actions in progress.
 
 use clap::Parser;
 

@@ -1,4 +1,4 @@
-//! Draws findings below the source lines, like a compiler.
+//! Prints findings for `ringwright check -v`: each with its source lines marked and an explanation, like a compiler's errors.
 
 use std::io::{self, Write};
 
@@ -31,6 +31,7 @@ pub(super) fn all(
     Ok(())
 }
 
+/// Renders one finding. `together` has the finding first, and then the same finding in other places.
 fn drawn(found: &Checked, sources: &[String], together: &[&Finding], width: usize) -> String {
     let (finding, others) = (together[0], &together[1..]);
     let rule = finding.rule;
@@ -52,11 +53,12 @@ fn drawn(found: &Checked, sources: &[String], together: &[&Finding], width: usiz
     let last = together.iter().flat_map(|one| &one.places);
     let last = last.map(|place| place.span.line).max().unwrap_or(1);
     // Columns to the right of the line numbers and their separator: `12 | `, `   = `.
-    let room = width.saturating_sub(last.to_string().len() + " | ".len());
+    let columns = width.saturating_sub(last.to_string().len() + " | ".len());
+    // A label stands beside its mark if it fits into the line, and otherwise becomes a note below the source.
     let (beside, below): (Vec<&Label>, Vec<&Label>) = finding
         .places
         .iter()
-        .partition(|place| end(&sources[place.file], place) <= room);
+        .partition(|place| end(&sources[place.file], place) <= columns);
     for file in files {
         let places = finding.places.iter().enumerate();
         let here = places.filter(|(_, place)| place.file == file);
@@ -82,8 +84,8 @@ fn drawn(found: &Checked, sources: &[String], together: &[&Finding], width: usiz
         ));
     }
     for (level, name, note) in notes(found, finding, &below) {
-        let room = room.saturating_sub(name.len() + ": ".len());
-        let note = wrapped(note, room.max(NOTE_MIN));
+        let note_columns = columns.saturating_sub(name.len() + ": ".len());
+        let note = wrapped(note, note_columns.max(NOTE_MIN));
         group = group.element(level.with_name(name).message(note));
     }
     Renderer::styled().term_width(width).render(&[group])
@@ -135,7 +137,7 @@ fn end(source: &str, place: &Label) -> usize {
 mod tests {
     use std::collections::BTreeSet;
 
-    use ringwright_config::lint::{Cluster, lint};
+    use ringwright_config::lint::{ClusterConfigs, lint};
 
     use super::*;
 
@@ -143,7 +145,7 @@ mod tests {
     fn drawn_findings_fit_the_width() {
         let report = include_str!("../../../config/tests/data/report.conf");
         let sources = [report.to_owned()];
-        let cluster = Cluster::new([ringwright_config::parse("report.conf", report)]);
+        let cluster = ClusterConfigs::new([ringwright_config::parse("report.conf", report)]);
         let findings = lint(&cluster);
         let found = Checked {
             cluster,

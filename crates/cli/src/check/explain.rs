@@ -1,4 +1,4 @@
-//! Prints the documentation of rules.
+//! Prints the documentation of the rules for corosync.conf: one rule for `ringwright check --explain`, or all for `--list`.
 
 use std::io::{self, Write};
 
@@ -53,6 +53,7 @@ pub(crate) fn list() -> io::Result<()> {
     Ok(())
 }
 
+/// Returns the style in which a severity is printed.
 pub(super) fn colour(severity: Severity) -> Style {
     let colour = match severity {
         Severity::Error => AnsiColor::BrightRed,

@@ -1,4 +1,6 @@
-//! `--fix`: shows the diff, asks, and writes the file.
+//! `ringwright check --fix`: shows the corrections as a diff, asks for confirmation, and writes the files.
+//!
+//! The corrections come from the rules in `ringwright_config::lint`.
 
 use std::fs;
 use std::io::{self, IsTerminal, Write};

@@ -1,21 +1,23 @@
-//! This machine: its name, its addresses, and name resolution.
+//! Collects facts about this machine for `ringwright check --local`: its name, its addresses, its key files, and what names resolve to.
+//!
+//! The rules do no IO themselves, so they get these facts as input.
 
 use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::path::Path;
 
 use ringwright_config::KeySource;
-use ringwright_config::lint::{Cluster, Host, KeyFile};
+use ringwright_config::lint::{ClusterConfigs, KeyFile, LocalHost};
 use ringwright_term::key_file;
 
-/// Queries the kernel.
-pub(super) fn this(cluster: &Cluster) -> io::Result<Host> {
+/// Returns this machine's name and addresses, and which of the configured log directories it lacks.
+pub(super) fn local_host(cluster: &ClusterConfigs) -> io::Result<LocalHost> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
     let interfaces = runtime.block_on(ringwright_linux::follow())?;
     let addresses = interfaces.borrow().usable_addresses();
-    Ok(Host {
+    Ok(LocalHost {
         name: ringwright_linux::hostname()?,
         addresses,
         missing_dirs: cluster
@@ -27,7 +29,7 @@ pub(super) fn this(cluster: &Cluster) -> io::Result<Host> {
 }
 
 /// Returns the key file of each configuration on this machine.
-pub(super) fn keys(cluster: &Cluster) -> Vec<Option<KeyFile>> {
+pub(super) fn keys(cluster: &ClusterConfigs) -> Vec<Option<KeyFile>> {
     let sources = cluster.files().iter().map(|file| file.config.key_source());
     let keys = sources.map(|source| match source {
         KeySource::File(path) => key_file(&path),

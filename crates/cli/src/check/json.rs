@@ -1,4 +1,4 @@
-//! JSON output, one object per line.
+//! Prints the findings for `ringwright check --json`: one JSON object on each line, and a summary on the last.
 
 use std::io::{self, Write};
 
@@ -53,7 +53,7 @@ fn object(found: &Checked, finding: &Finding) -> Value {
     })
 }
 
-/// Lines and columns count from 1, bytes from 0; a column is a character.
+/// Converts a position in a file to JSON. Lines and columns count from 1, and bytes from 0. A column is one character.
 fn place(found: &Checked, place: &Label) -> Value {
     json!({
         "file": found.name(place.file),

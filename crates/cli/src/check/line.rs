@@ -1,4 +1,6 @@
-//! Prints findings in a terminal: errors first, one per line or drawn, with a summary.
+//! The default output of `ringwright check`: the findings with errors first, the settings that result from the files, and a summary.
+//!
+//! Each finding takes a line and a remedy. With `-v`, `draw` prints the findings instead.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -12,6 +14,7 @@ use super::explain::colour;
 use super::unsupported::Unsupported;
 use super::{Checked, count, draw, sanitized, settings};
 
+/// The longest line, in columns.
 const WIDTH: usize = 118;
 const BOLD: Style = Style::new().bold();
 
@@ -31,7 +34,8 @@ pub(crate) fn text(out: &mut dyn Write, found: &Checked) -> io::Result<()> {
     summary(out, found, &reported)
 }
 
-/// Merges findings with the same rule and message from several files, and the uses of one unknown key, in the order of the first.
+/// Groups the findings that are printed as one: the same finding in several files, and all uses of one unknown key. The groups are in the
+/// order of their first finding.
 fn merged(findings: &[Finding]) -> Vec<Vec<&Finding>> {
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
     let mut open: BTreeMap<(&str, &str), usize> = BTreeMap::new();
@@ -118,6 +122,7 @@ fn unsupported(out: &mut dyn Write, found: &Checked) -> io::Result<()> {
     Ok(())
 }
 
+/// Prints the last line: the number of findings of each severity, and how many `--fix` can correct.
 fn summary(out: &mut dyn Write, found: &Checked, reported: &[&Finding]) -> io::Result<()> {
     let severities = [Severity::Error, Severity::Warning, Severity::Info];
     let counts: Vec<String> = severities

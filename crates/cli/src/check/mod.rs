@@ -1,4 +1,7 @@
-//! Checks corosync.conf against the rules, and shows the findings: one per line, drawn, as JSON or as SARIF.
+//! The work behind `ringwright check`: checks corosync.conf files, and reports the findings.
+//!
+//! The rules themselves are in `ringwright_config::lint`. This module runs them, and the submodules print the findings (as lines, drawn
+//! below the source, as JSON or as SARIF) or correct them (`fix`). `k3s` is a separate check for the files of k3s.
 
 mod draw;
 mod explain;
@@ -15,7 +18,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use ringwright_config::lint::{self, Cluster, CorosyncVersion, Edit, Finding, Fixed, lint};
+use ringwright_config::lint::{self, ClusterConfigs, CorosyncVersion, Edit, Finding, Fixed, lint};
 use ringwright_config::{Document, LineKind, Severity};
 use ringwright_term::{Failure, File, Outcome, UNUSABLE, cluster, unusable};
 
@@ -29,7 +32,7 @@ pub(crate) use sarif::sarif;
 /// Options of a check.
 #[derive(Debug)]
 pub(crate) struct Options {
-    /// The files belong to this machine.
+    /// True if the files belong to this machine, so that its name, addresses and key files are checked too.
     pub(crate) local: bool,
     /// Rules to skip.
     pub(crate) allow: Vec<String>,
@@ -37,20 +40,22 @@ pub(crate) struct Options {
     pub(crate) version: Option<CorosyncVersion>,
     /// The lowest severity that makes the check fail.
     pub(crate) deny: Severity,
-    /// Draws each finding, with an explanation.
+    /// True to draw each finding below its source line, with an explanation.
     pub(crate) verbose: bool,
 }
 
 /// The files and their findings.
 #[derive(Debug)]
 pub(crate) struct Checked {
-    cluster: Cluster,
-    /// Sorted by severity, errors first.
+    /// The parsed files.
+    cluster: ClusterConfigs,
+    /// What the rules have found, sorted by severity with errors first.
     findings: Vec<Finding>,
-    /// Files and rules whose findings `--fix` can correct.
+    /// The findings that `--fix` can correct, each as the index of a file and the name of a rule.
     fixable: BTreeSet<(usize, &'static str)>,
     /// Options that corosync accepts and ringwright doesn't support.
     unsupported: Vec<unsupported::Unsupported>,
+    /// True to draw each finding below its source line, with an explanation.
     verbose: bool,
 }
 
@@ -68,7 +73,7 @@ pub(crate) fn report(
 }
 
 /// Loads the files for the requested version, and the state of this machine if they belong to it.
-fn load(options: &Options, files: &[File]) -> Result<Cluster, Failure> {
+fn load(options: &Options, files: &[File]) -> Result<ClusterConfigs, Failure> {
     if let Some(other) = files.iter().find(|file| !looks_like_conf(file)) {
         let reason =
             "not a corosync.conf; `ringwright explain` reads logs, `check --k3s` the files of k3s";
@@ -79,7 +84,8 @@ fn load(options: &Options, files: &[File]) -> Result<Cluster, Failure> {
         cluster = cluster.for_version(version);
     }
     if options.local {
-        let host = host::this(&cluster).map_err(|error| Failure::with_status(UNUSABLE, error))?;
+        let host =
+            host::local_host(&cluster).map_err(|error| Failure::with_status(UNUSABLE, error))?;
         let keys = host::keys(&cluster);
         cluster = cluster
             .with_names(host::addresses_of)
@@ -89,7 +95,7 @@ fn load(options: &Options, files: &[File]) -> Result<Cluster, Failure> {
     Ok(cluster)
 }
 
-/// Returns false for a text without corosync's sections, or with more lines that corosync refuses than others.
+/// Returns false if a file is evidently no corosync.conf: it has none of corosync's sections, or more invalid lines than valid ones.
 fn looks_like_conf(file: &File) -> bool {
     // Ignore the NUL bytes of UTF-16.
     let bytes: Vec<u8> = file
@@ -108,7 +114,7 @@ fn looks_like_conf(file: &File) -> bool {
         }
         let first = text.split([' ', '\t', '{', '.']).next().unwrap_or(text);
         has_section |= ringwright_config::is_section(first);
-        // `key = value` is a frequent mistake.
+        // `key = value` is a frequent mistake in a real corosync.conf, so it doesn't count against the file.
         let is_pair = text
             .split_once('=')
             .is_some_and(|(key, _)| !key.trim().contains(' '));
@@ -121,6 +127,7 @@ fn looks_like_conf(file: &File) -> bool {
     good + bad == 0 || has_section && bad <= good
 }
 
+/// Runs the enabled rules on the files, and finds out which findings can be fixed.
 fn run(options: &Options, files: &[File]) -> Result<Checked, Failure> {
     let cluster = load(options, files)?;
     let mut findings = lint(&cluster);
@@ -140,13 +147,14 @@ fn run(options: &Options, files: &[File]) -> Result<Checked, Failure> {
 }
 
 /// Applies the fixes that the options allow to a file.
-fn fixed(options: &Options, cluster: &Cluster, index: usize, file: &File) -> Fixed {
+fn fixed(options: &Options, cluster: &ClusterConfigs, index: usize, file: &File) -> Fixed {
     let key = cluster.key_file(index);
     lint::fix(&file.name, &file.bytes, key, |rule| {
         options.is_enabled(rule.name)
     })
 }
 
+/// Returns the exit status: 1 if a finding is at least as severe as `--deny`, else 0.
 fn status(options: &Options, found: &Checked) -> ExitCode {
     let denied = |finding: &Finding| finding.rule.severity <= options.deny;
     ExitCode::from(u8::from(found.findings.iter().any(denied)))
@@ -173,6 +181,7 @@ impl Checked {
         !self.edits(finding).is_empty()
     }
 
+    /// Returns the name of the file with this index.
     fn name(&self, file: usize) -> &str {
         self.cluster.files()[file].document.name()
     }

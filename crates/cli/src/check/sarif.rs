@@ -52,6 +52,7 @@ fn level(severity: Severity) -> &'static str {
     }
 }
 
+/// Describes a rule as a SARIF `reportingDescriptor`.
 fn rule(rule: &Rule) -> Value {
     json!({
         "id": rule.name,
@@ -62,6 +63,7 @@ fn rule(rule: &Rule) -> Value {
     })
 }
 
+/// Converts a finding to a SARIF `result`, with its fix if it has one.
 fn result(found: &Checked, finding: &Finding) -> Value {
     let index = rules().position(|rule| rule.name == finding.rule.name);
     let message = match &finding.help {
@@ -108,6 +110,7 @@ fn result(found: &Checked, finding: &Finding) -> Value {
     result
 }
 
+/// Converts a position in a file to a SARIF `location`.
 fn physical(found: &Checked, place: &Label) -> Value {
     let document = &found.cluster.files()[place.file].document;
     let span = place.span;
@@ -124,6 +127,7 @@ fn physical(found: &Checked, place: &Label) -> Value {
     }})
 }
 
+/// Converts a range of bytes to a SARIF `region`.
 fn region(document: &Document, bytes: &Range<usize>) -> Value {
     let (start, end) = (
         position(document, bytes.start),

@@ -3,19 +3,20 @@
 
 use std::io::{self, Write};
 
-use ringwright_config::lint::{Cluster, device_starts};
+use ringwright_config::lint::{ClusterConfigs, device_starts};
 use ringwright_config::{Config, Link, LinkProtocol, Transport};
 use ringwright_totem::quorum::Options;
 use ringwright_totem::ring::FailureDetection;
 
 use super::sanitized;
 
-/// A stop of more seconds than this is worth a warning: watchdogs reset a host whose cluster stands still for too long.
-const WATCHDOG: f64 = 30.0;
+/// If a lost node stops the cluster for more seconds than this, the output warns: watchdogs reset a host whose cluster stands still too
+/// long.
+const LONG_STOP_SECONDS: f64 = 30.0;
 
 /// Prints the settings of every file that corosync 3 accepts; files with equal settings are merged. Without `verbose`, prints only
 /// the effect of a lost or paused node.
-pub(super) fn all(out: &mut dyn Write, cluster: &Cluster, verbose: bool) -> io::Result<()> {
+pub(super) fn all(out: &mut dyn Write, cluster: &ClusterConfigs, verbose: bool) -> io::Result<()> {
     let mut shown: Vec<(String, Vec<String>)> = Vec::new();
     for file in cluster.files() {
         if file
@@ -48,6 +49,7 @@ pub(super) fn all(out: &mut dyn Write, cluster: &Cluster, verbose: bool) -> io::
     Ok(())
 }
 
+/// Describes the transport, the encryption, the main timeouts and each link.
 fn settings(config: &Config) -> String {
     let totem = &config.totem;
     let timing = &totem.timing;
@@ -71,13 +73,13 @@ fn settings(config: &Config) -> String {
     text
 }
 
-/// Describes how ringwright judges silence, and the longest pause of a host that the cluster survives.
+/// Describes whether the file makes the ring fast or patient, and the longest pause of a host that the ring survives.
 fn detection(config: &Config) -> String {
     let timing = &config.totem.timing;
     let [fast, patient] = [timing, &timing.patient()].map(|it| it.pause_survived().as_secs_f32());
     // ufw drops all packets for about half a second while it reloads.
     let firewall = "to keep addresses while a firewall reloads, as with `ufw reload`, set `failure_detection: patient`";
-    match (config.patience(), timing.failure_detection()) {
+    match (config.patient_cause(), timing.failure_detection()) {
         (Some(cause), _) => format!(
             "ringwright is patient like corosync, as the file {cause}: a host may pause for {patient:.1} s"
         ),
@@ -98,7 +100,7 @@ fn losses(config: &Config) -> String {
     let stop = (timing.token() + timing.consensus()).as_secs_f64();
     let count = config.nodes.len();
     let mut stops = format!("{count} nodes; corosync stops for up to {stop:.1} s when one is lost");
-    if stop > WATCHDOG {
+    if stop > LONG_STOP_SECONDS {
         stops += " (longer than some watchdogs wait)";
     }
     if config.quorum.provider.is_none() {
@@ -129,7 +131,8 @@ fn losses(config: &Config) -> String {
     text
 }
 
-/// Returns how many nodes may be lost at once, in the worst case: those with the most votes. A quorum device votes for the others.
+/// Returns how many nodes may be lost at once without losing quorum. It assumes the worst case, that the nodes with the most votes are
+/// lost, and that a quorum device votes for the remaining nodes.
 fn survived(options: &Options) -> usize {
     let mut votes: Vec<u32> = options.nodes.iter().map(|(_, votes)| *votes).collect();
     votes.sort_unstable();
@@ -159,6 +162,7 @@ fn survived(options: &Options) -> usize {
         .count()
 }
 
+/// Describes one knet link and its timers.
 fn line(link: &Link) -> String {
     let protocol = match link.protocol {
         LinkProtocol::Udp => "UDP",

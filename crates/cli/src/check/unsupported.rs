@@ -1,8 +1,10 @@
-//! Finds configurations that corosync accepts and ringwright doesn't support yet.
+//! Finds settings that corosync accepts, but that ringwright refuses or ignores.
+//!
+//! `ringwright check` lists them after the findings, so that an operator knows of them before replacing corosync.
 
 use ringwright::from_conf;
 use ringwright_config::Parsed;
-use ringwright_config::lint::{Cluster, CorosyncVersion};
+use ringwright_config::lint::{ClusterConfigs, CorosyncVersion};
 
 /// A reason why a ringwright node doesn't start with a file, or behaves differently from corosync.
 #[derive(Debug)]
@@ -16,7 +18,10 @@ pub(super) struct Unsupported {
 }
 
 /// Returns the reasons for all files that corosync accepts, in the order of the files.
-pub(super) fn unsupported(cluster: &Cluster, version: Option<CorosyncVersion>) -> Vec<Unsupported> {
+pub(super) fn unsupported(
+    cluster: &ClusterConfigs,
+    version: Option<CorosyncVersion>,
+) -> Vec<Unsupported> {
     let is_accepted = |parsed: &Parsed| {
         let applies = |since| version.is_none_or(|version| since <= version);
         let mut errors = parsed.diagnostics.iter().filter(|found| found.is_error());

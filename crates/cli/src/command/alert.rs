@@ -1,4 +1,7 @@
-//! `ringwright alert`.
+//! `ringwright alert`: edits Pacemaker's alerts in a configuration file.
+//!
+//! ringwright's own resource manager runs no alerts, so creating or changing one needs `-f FILE`. The editing is done by
+//! `ringwright_cib::edit::alert`.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -21,6 +24,7 @@ Examples:
   ringwright alert create path=/usr/local/bin/mail.sh id=mail options from=cluster@example.org -f cib.xml
   ringwright alert recipient add mail value=admin@example.org -f cib.xml")]
 pub(crate) struct Alert {
+    // The subcommand, if one was given.
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
@@ -35,6 +39,7 @@ enum Command {
         after_help = "Example:\n  ringwright alert config"
     )]
     Config {
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -43,7 +48,7 @@ enum Command {
         after_help = "Example:\n  ringwright alert create path=/usr/local/bin/mail.sh -f cib.xml"
     )]
     Create(AlertArgs),
-    /// Change an alert; an empty value removes one
+    /// Change an alert; NAME= without a value removes that setting
     #[command(after_help = "Example:\n  ringwright alert update mail meta timeout=10s -f cib.xml")]
     Update(AlertArgs),
     /// Delete alerts
@@ -64,7 +69,7 @@ enum Recipient {
         after_help = "Example:\n  ringwright alert recipient add mail value=admin@example.org -f cib.xml"
     )]
     Add(AlertArgs),
-    /// Change a recipient; an empty value removes one
+    /// Change a recipient; NAME= without a value removes that setting
     #[command(
         after_help = "Example:\n  ringwright alert recipient update mail-recipient value=me@example.org -f cib.xml"
     )]
@@ -85,6 +90,7 @@ struct AlertArgs {
     /// Allow duplicate recipients
     #[arg(long)]
     force: bool,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }
@@ -112,6 +118,7 @@ impl Alert {
 }
 
 impl AlertArgs {
+    /// Creates an alert, or with `has_alert` a recipient of the alert that the first word names.
     fn create(self, has_alert: bool) -> Outcome {
         self.check_file()?;
         let (alert, words) = self.words.split_at(usize::from(has_alert));
@@ -142,7 +149,7 @@ impl AlertArgs {
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Refuses alerts in this cluster, which would have no effect.
+    /// Fails unless `-f FILE` was given: in a ringwright cluster, an alert would have no effect.
     fn check_file(&self) -> Result<(), Failure> {
         match self.configuration.cluster() {
             Err(_) => Ok(()),

@@ -1,4 +1,4 @@
-//! `ringwright check`.
+//! `ringwright check`: the options of the command that checks corosync.conf or the files of k3s. The checks are in `crate::check`.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -94,6 +94,7 @@ pub(crate) struct Check {
     list: bool,
 }
 
+// The values of `--deny`. They have no doc comments, which would make `--help` list them one by one.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Level {
     #[value(alias = "errors")]
@@ -104,6 +105,7 @@ enum Level {
     Info,
 }
 
+/// Returns a parser that accepts the name of any rule.
 fn rules() -> PossibleValuesParser {
     let rules = RULES.iter().copied().flatten();
     PossibleValuesParser::new(rules.map(|rule: &Rule| rule.name))

@@ -1,4 +1,4 @@
-//! `ringwright cib`.
+//! `ringwright cib`: shows, replaces and compares the whole resource configuration (the CIB), as XML or in the syntax of crmsh.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ use crate::configuration::{Configuration, Target};
 use crate::place::input;
 use crate::text;
 
-/// Show, replace and compare the cluster configuration as XML
+/// Show, replace and compare the whole resource configuration (the CIB) as XML
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -22,6 +22,7 @@ Examples:
   ringwright cib replace --if-unchanged cib.xml
   cibadmin --query | ringwright cib replace -      from Pacemaker")]
 pub(crate) struct Cib {
+    // The subcommand.
     #[command(subcommand)]
     command: Command,
 }
@@ -37,6 +38,7 @@ enum Command {
         /// Print it in crmsh syntax, like `crm configure show`
         #[arg(long)]
         crm: bool,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         of: Configuration,
     },
@@ -56,6 +58,7 @@ Examples:
         /// Load it even if new resources don't match their agents' descriptions, or constraints name what doesn't exist
         #[arg(long)]
         force: bool,
+        // The configuration to change, and whether to wait for the result.
         #[command(flatten)]
         target: Target,
     },
@@ -76,6 +79,7 @@ Examples:
         /// Replace it even if new resources don't match their agents' descriptions, or constraints name what doesn't exist
         #[arg(long)]
         force: bool,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         of: Configuration,
     },
@@ -92,6 +96,7 @@ Examples:
         document: PathBuf,
         /// Second file: compare the first with this one instead of the cluster's configuration
         other: Option<PathBuf>,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         of: Configuration,
     },
@@ -128,6 +133,7 @@ impl Cib {
                 force,
                 of,
             } => {
+                // `replace` only works on a running cluster, so refuse `-f FILE` before reading anything.
                 of.cluster()?;
                 let (_, cib) = input::cib(&document)?;
                 if !force {
@@ -159,6 +165,7 @@ impl Cib {
     }
 }
 
+/// Loads text in crmsh's syntax into `cib`. With `replace`, everything but the nodes and the status is deleted first.
 fn load(text: &str, cib: &mut Document, replace: bool, force: bool) -> EditResult {
     let before = cib.clone();
     if replace {
@@ -176,7 +183,7 @@ fn load(text: &str, cib: &mut Document, replace: bool, force: bool) -> EditResul
     check(&before, cib)
 }
 
-/// Refuses errors that are new in `after`.
+/// Fails if `after` has errors that `before` doesn't have. Old errors are tolerated, so that they don't block other changes.
 pub(super) fn check(before: &Document, after: &Document) -> EditResult {
     let errors = validate::new_errors(before, after).map_err(EditError::new)?;
     if errors.is_empty() {

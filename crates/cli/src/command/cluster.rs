@@ -1,4 +1,6 @@
-//! `ringwright cluster`.
+//! `ringwright cluster cib` and `cib-push`: save the configuration to a file and load it back, as `pcs cluster` does.
+//!
+//! Scripts use them to make several changes in a file with `-f`, and then apply all of them at once.
 
 use std::io::Write;
 use std::path::Path;
@@ -21,7 +23,8 @@ Examples:
   cp original.xml new.xml
   ringwright constraint location web prefers n2 -f new.xml
   ringwright cluster cib-push new.xml diff-against=original.xml")]
-pub(crate) struct Cluster {
+pub(crate) struct ClusterCommand {
+    // The subcommand.
     #[command(subcommand)]
     command: Command,
 }
@@ -37,6 +40,7 @@ enum Command {
         /// The same as scope=configuration
         #[arg(long)]
         config: bool,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -56,6 +60,7 @@ Examples:
         /// Push it even if it is older than the configuration, new resources don't match their agents' descriptions, or constraints name what doesn't exist
         #[arg(long)]
         force: bool,
+        // The configuration to change, and whether to wait for the result.
         #[command(flatten)]
         target: Target,
     },
@@ -70,7 +75,7 @@ fn take(words: &mut Vec<String>, name: &str) -> Option<String> {
     Some(words.remove(place)[name.len() + 1..].to_owned())
 }
 
-impl Cluster {
+impl ClusterCommand {
     pub(crate) fn run(self) -> Outcome {
         match self.command {
             Command::Cib {
@@ -122,6 +127,8 @@ impl Cluster {
     }
 }
 
+/// Applies the file `document` to the configuration. With `original`, only its differences from that file are applied. Otherwise it
+/// replaces the section `scope`, or the whole configuration.
 fn push(
     document: &Path,
     scope: Option<&str>,

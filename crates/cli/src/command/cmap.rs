@@ -1,4 +1,4 @@
-//! `ringwright cmap`.
+//! `ringwright cmap`: lists the daemon's configuration map, the flat key-value view of corosync.conf and of the ring's state.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -27,6 +27,7 @@ pub(crate) struct Cmap {
     /// Print one JSON object per line: key, type, value
     #[arg(long)]
     json: bool,
+    // How to reach the daemon.
     #[command(flatten)]
     control: Control,
 }

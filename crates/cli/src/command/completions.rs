@@ -1,4 +1,4 @@
-//! `ringwright completions`.
+//! `ringwright completions`: generates a shell's completion script from the definition of the command line.
 
 use std::io::Write;
 use std::process::ExitCode;

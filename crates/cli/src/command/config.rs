@@ -1,4 +1,4 @@
-//! `ringwright config`.
+//! `ringwright config`: prints the whole resource configuration as text, in the sections that `pcs config` has.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -15,9 +15,10 @@ use crate::text;
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  ringwright config")]
 pub(crate) struct Config {
-    /// `show`, accepted for pcs
+    /// The word `show`, accepted for compatibility with pcs
     #[arg(hide = true)]
     show: Option<String>,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }

@@ -1,4 +1,6 @@
-//! `ringwright constraint`.
+//! `ringwright constraint`: lists, adds and deletes the constraints that say where resources run and in which order.
+//!
+//! clap only collects the words of a constraint. `ringwright_cib::edit` parses them, by the grammar of pcs.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -23,6 +25,7 @@ Examples:
   ringwright constraint delete location-ClusterIP-primary-50")]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Constraint {
+    // The subcommand, if one was given.
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
@@ -32,12 +35,13 @@ pub(crate) struct Constraint {
 /// Lists constraints.
 #[derive(Debug, Args)]
 struct ShowArgs {
-    /// Accepted for pcs: ids are always shown
+    /// Accepted for compatibility with pcs: ids are always shown
     #[arg(long)]
     full: bool,
-    /// Accepted for pcs: expired constraints are always shown
+    /// Accepted for compatibility with pcs: expired constraints are always shown
     #[arg(long)]
     all: bool,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }
@@ -45,6 +49,7 @@ struct ShowArgs {
 /// The words of a constraint. They may begin with a hyphen.
 #[derive(Debug, Args)]
 struct ConstraintArgs {
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
     /// The constraint, as shown above; lists all if there is none
@@ -105,6 +110,7 @@ Example:
         /// Ids of resources or tags
         #[arg(value_name = "RESOURCE", required = true)]
         resources: Vec<String>,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -123,6 +129,7 @@ Example:
         /// Their ids, as shown by `constraint list`
         #[arg(value_name = "ID", required = true)]
         ids: Vec<String>,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -183,7 +190,8 @@ impl ShowArgs {
     }
 }
 
-/// Returns true if a constraint names one of the words after `resources` or `nodes`, or if there are none.
+/// Returns true if a listing should include this constraint. `words` are `resources NAME...` or `nodes NAME...`; without names, every
+/// constraint is included.
 fn is_selected(constraint: &ringwright_cib::Constraint, words: &[&str]) -> bool {
     let names: &[&str] = match words.first() {
         Some(&"nodes") => &["node"],
@@ -195,12 +203,13 @@ fn is_selected(constraint: &ringwright_cib::Constraint, words: &[&str]) -> bool 
 }
 
 impl ConstraintArgs {
+    /// Lists the constraints whose XML element is `kind`, or changes the configuration by passing the words to `edit`.
     fn run(mut self, edit: fn(&mut Cib, &[&str], bool) -> EditResult, kind: &str) -> Outcome {
         self.configuration.take_file(&mut self.words);
         let mut words: Vec<&str> = self.words.iter().map(String::as_str).collect();
         let mut takes = |flag: &str| words.extract_if(.., |word| *word == flag).count() > 0;
         let force = takes("--force");
-        // Everything is always shown.
+        // These options of pcs are accepted and dropped: ids and expired constraints are always shown.
         takes("--full");
         takes("--all");
         if let [] | ["config" | "show" | "list", ..] = words[..] {

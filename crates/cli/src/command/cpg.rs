@@ -1,4 +1,6 @@
-//! `ringwright cpg`.
+//! `ringwright cpg`: sends messages to a process group, or joins one and prints what it delivers.
+//!
+//! A process group is a named set of processes on the cluster's nodes, which all receive its messages in the same order.
 
 use std::io::{self, BufRead, Read, Write};
 use std::process::ExitCode;
@@ -19,6 +21,7 @@ Examples:
   date | ringwright cpg send times
   ringwright cpg watch times")]
 pub(crate) struct Cpg {
+    // The subcommand.
     #[command(subcommand)]
     command: Command,
 }
@@ -38,6 +41,7 @@ Examples:
         /// Send all of standard input as one message
         #[arg(long)]
         whole: bool,
+        // How to reach the daemon.
         #[command(flatten)]
         control: Control,
     },
@@ -55,6 +59,7 @@ Examples:
         /// Print one JSON object per line: {from, text or hex} or {members, joined, left}
         #[arg(long)]
         json: bool,
+        // How to reach the daemon.
         #[command(flatten)]
         control: Control,
     },
@@ -77,6 +82,7 @@ impl Cpg {
     }
 }
 
+/// Sends standard input to the daemon, as one message for each line or with `whole` as a single message, and waits until all are delivered.
 fn send(mut connection: Connection, whole: bool) -> Outcome {
     let mut input = io::stdin().lock();
     let mut number = 0_u64;
@@ -109,7 +115,7 @@ fn send(mut connection: Connection, whole: bool) -> Outcome {
             break;
         }
     }
-    // The same applies here.
+    // An error is ignored here too, because the daemon's answer below tells the reason.
     let _ = connection.end();
     match connection.answer::<u64>()? {
         Some(delivered) if delivered == number => Ok(ExitCode::SUCCESS),
@@ -120,6 +126,7 @@ fn send(mut connection: Connection, whole: bool) -> Outcome {
     }
 }
 
+/// Prints the group's events until the daemon closes the connection.
 fn watch(mut connection: Connection, json: bool) -> Outcome {
     let mut out = anstream::stdout().lock();
     while let Some(event) = connection.answer::<GroupEvent>()? {
@@ -133,6 +140,7 @@ fn watch(mut connection: Connection, json: bool) -> Outcome {
     Err(connection.hung_up())
 }
 
+/// Formats an event as one line. A process is written as `NODE:PID`.
 fn line(event: &GroupEvent) -> String {
     let process = |Sender { node, pid }: &Sender| format!("{node}:{pid}");
     match event {

@@ -1,4 +1,5 @@
-//! `ringwright resource defaults` and `ringwright resource op defaults`.
+//! `ringwright resource defaults` and `ringwright resource op defaults`: show and change the default values of resources' meta attributes,
+//! and of operations' attributes.
 
 use std::io::Write;
 
@@ -12,16 +13,17 @@ use crate::text;
 
 #[derive(Debug, Args)]
 pub(super) struct Defaults {
-    /// NAME=VALUE... to set, where an empty value removes one; `set create [id=ID] [score=SCORE] meta NAME=VALUE... [rule EXPRESSION]`,
-    /// `set update ID meta NAME=VALUE...`, `set delete ID...`; shows them without a word
+    /// NAME=VALUE... to set, where NAME= removes a default; `set create [id=ID] [score=SCORE] meta NAME=VALUE... [rule EXPRESSION]`,
+    /// `set update ID meta NAME=VALUE...`, `set delete ID...`; without any words, the defaults are shown
     #[arg(value_name = "WORD")]
     words: Vec<String>,
-    /// Accepted for pcs: ids are always shown
+    /// Accepted for compatibility with pcs: ids are always shown
     #[arg(long)]
     full: bool,
-    /// Accepted for pcs: expired sets are always shown
+    /// Accepted for compatibility with pcs: expired sets are always shown
     #[arg(long)]
     all: bool,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }

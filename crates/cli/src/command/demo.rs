@@ -1,4 +1,4 @@
-//! `ringwright demo`.
+//! `ringwright demo`: runs a small cluster inside this process, and shows it on the terminal. The demo itself is in `ringwright_demo`.
 
 use std::process::ExitCode;
 
@@ -9,8 +9,8 @@ use super::Outcome;
 
 /// Watch three nodes form a ring, lose one and get it back: no root, no files, ten seconds
 ///
-/// Uses real UDP on loopback addresses, in one process, with the configuration from a report whose third node sometimes stayed
-/// alone. Several demos can run at the same time.
+/// Uses real UDP on loopback addresses, in one process. The configuration is from a user's bug report, in which the third node sometimes
+/// failed to join. Several demos can run at the same time.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -1,4 +1,6 @@
-//! `ringwright resource move`, `ban` and `clear`.
+//! `ringwright resource move`, `ban` and `clear`, which steer a resource to or away from a node.
+//!
+//! As in pcs, `move` and `ban` work by adding a location constraint, and `clear` removes such constraints.
 
 use std::io::Write;
 use std::time::Duration;
@@ -31,6 +33,7 @@ pub(super) struct Destination {
     /// Only the promoted instances
     #[arg(long, visible_alias = "master")]
     promoted: bool,
+    // The configuration to change, and whether to wait for the result.
     #[command(flatten)]
     target: Target,
 }
@@ -51,7 +54,7 @@ impl Destination {
         self.check_node(cluster)?;
         let cib = self.target.configuration.read()?;
         resource::check_exists(&cib, &id)?;
-        let promoted = self.follows_promoted(&cib);
+        let promoted = self.applies_to_promoted(&cib);
         let (before, runs) = (self.current_nodes(&cib, promoted), resource::runs(promoted));
         if before.is_empty() {
             return Err(Failure::new(format!(
@@ -94,7 +97,7 @@ impl Destination {
         Ok(())
     }
 
-    /// Adds the constraint made by `edit`, which remains until it is cleared.
+    /// Adds the constraint that `edit` makes. It remains until it is cleared, or until its lifetime ends.
     pub(super) fn add_constraint(
         mut self,
         edit: fn(&mut Cib, &Relocation<'_>) -> EditResult<String>,
@@ -122,8 +125,9 @@ impl Destination {
         }
     }
 
-    /// Returns true if the resource's place is that of its promoted instances. As in pcs, that needs no `--promoted` once there are any.
-    fn follows_promoted(&self, cib: &Cib) -> bool {
+    /// Returns true if the command is about the resource's promoted instances. As in pcs, that is so with `--promoted`, and also whenever
+    /// the resource has a promoted instance.
+    fn applies_to_promoted(&self, cib: &Cib) -> bool {
         self.promoted || !self.current_nodes(cib, true).is_empty()
     }
 
@@ -141,13 +145,14 @@ impl Destination {
         current_nodes
     }
 
+    /// Applies `edit` to the configuration, and returns its description of the new constraint. The constraint expires at `until`.
     fn constrain(
         &self,
         until: Option<&str>,
         edit: fn(&mut Cib, &Relocation<'_>) -> EditResult<String>,
     ) -> Result<String, Failure> {
         self.target.change(|cib| {
-            let current_nodes = self.current_nodes(cib, self.follows_promoted(cib));
+            let current_nodes = self.current_nodes(cib, self.applies_to_promoted(cib));
             let relocation = Relocation {
                 resource: &self.resource,
                 node: self.node.as_deref(),
@@ -159,7 +164,8 @@ impl Destination {
         })
     }
 
-    /// Takes the lifetime, which may be in the node's position. Returns when the constraint expires.
+    /// Parses `lifetime=DURATION`, and returns the time at which the constraint expires. If no node was given, clap has taken the word for
+    /// the node.
     fn expiry(&mut self) -> Result<Option<String>, Failure> {
         let is_lifetime = |word: &mut String| word.starts_with("lifetime=");
         let word = self.node.take_if(is_lifetime).or(self.lifetime.take());
@@ -204,7 +210,7 @@ fn written(time: &jiff::ZonedDateTime) -> String {
     time.strftime("%Y-%m-%d %H:%M:%SZ").to_string()
 }
 
-/// Returns true if an instance is one of the resource or its members.
+/// Returns true if `instance` is an instance of the resource `id`, or of one of its members.
 fn is_inside(cib: &Cib, id: &str, instance: &str) -> bool {
     resource::inside(cib, id).contains(&base_id(instance))
 }

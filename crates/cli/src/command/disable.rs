@@ -1,4 +1,5 @@
-//! `ringwright resource disable`, which can first ask the scheduler what else would stop.
+//! The options `--safe` and `--simulate` of `ringwright resource disable`. They run the scheduler on a copy of the configuration, to see
+//! which other resources would be affected.
 
 use std::io::Write;
 
@@ -15,7 +16,7 @@ use crate::configuration::Configuration;
     clippy::struct_excessive_bools,
     reason = "each is a command-line option"
 )]
-pub(super) struct Caution {
+pub(super) struct SafetyOptions {
     /// Refuse if other resources would be stopped, moved or demoted
     #[arg(long)]
     safe: bool,
@@ -25,13 +26,14 @@ pub(super) struct Caution {
     /// Only print the other resources that would be stopped, moved or demoted
     #[arg(long, conflicts_with = "safe")]
     simulate: bool,
-    /// Accepted for pcs: only ids are printed anyway
+    /// Accepted for compatibility with pcs: only ids are printed anyway
     #[arg(long)]
     brief: bool,
 }
 
-impl Caution {
-    /// Returns true if these resources are to be disabled now.
+impl SafetyOptions {
+    /// Returns true if the resources should now be disabled, and false after `--simulate`, which only prints the affected resources. Fails
+    /// if `--safe` finds that others would be affected.
     pub(super) fn allows(
         &self,
         configuration: &Configuration,
@@ -53,6 +55,7 @@ impl Caution {
         Ok(self.safe)
     }
 
+    /// Returns the other resources that would stop, move or be demoted if `ids` were disabled.
     fn affected(
         &self,
         configuration: &Configuration,

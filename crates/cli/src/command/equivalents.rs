@@ -1,5 +1,8 @@
-//! Maps commands of pcs and crmsh to their equivalents.
+//! Hints for users who type a command of pcs or crmsh that `ringwright` doesn't have.
+//!
+//! `main` looks the command line up here before clap parses it, and prints the equivalent command as the error.
 
+/// The hint for the `resource debug-*` commands of pcs.
 const DEBUG: &str =
     "the last lines of a failed agent are in `ringwright status`, and the daemon's log has all";
 
@@ -185,7 +188,7 @@ const OPTIONS: [(&str, &str, &str); 6] = [
     ),
 ];
 
-/// Returns the equivalent of a pcs or crmsh command line, if it is one.
+/// Returns an error message with the equivalent command, if `words` are a known command of pcs or crmsh that doesn't exist here.
 pub(crate) fn equivalent(words: &[String]) -> Option<String> {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let (shell, words) = match &words[..] {

@@ -1,4 +1,4 @@
-//! `ringwright events`.
+//! `ringwright events`: prints what the resource manager does, as the daemon streams it.
 
 use std::io::Write;
 
@@ -23,6 +23,7 @@ Examples:
   ringwright events
   ringwright events --json | jq 'select(.event == \"done\")'")]
 pub(crate) struct Events {
+    // How to reach the daemon.
     #[command(flatten)]
     control: Control,
     /// Print one JSON object per line
@@ -48,6 +49,7 @@ impl Events {
     }
 }
 
+/// Returns the colour of an event: green for success, red for a problem, and plain for the rest.
 fn style(event: &ResourceEvent) -> Style {
     use ResourceEvent as E;
     match event {

@@ -1,4 +1,6 @@
-//! Agents that are installed on this host: `ringwright resource agents` and `describe`.
+//! `ringwright resource agents` and `describe`, and the same for `stonith`: list and describe the agents that are installed on this host.
+//!
+//! `resource create` also uses this module, to complete an agent's short name.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -26,7 +28,7 @@ pub(super) struct Agents {
 pub(super) struct Description {
     /// Name of the agent, such as ocf:heartbeat:IPaddr2 or IPaddr2
     agent: String,
-    /// Accepted for pcs: all parameters are always shown
+    /// Accepted for compatibility with pcs: all parameters are always shown
     #[arg(long)]
     full: bool,
 }
@@ -47,6 +49,7 @@ impl Agents {
 }
 
 impl Description {
+    /// Prints the description of a resource agent, or with `device` of a fence agent.
     pub(super) fn run(&self, device: bool) -> Result<(), Failure> {
         let name = if device && !self.agent.contains(':') {
             format!("stonith:{}", self.agent)
@@ -64,6 +67,7 @@ impl Description {
     }
 }
 
+/// Formats an agent's description and its parameters.
 fn text(name: &str, agent: &MetaData) -> String {
     let long = wrapped(
         &agent.long.split_whitespace().collect::<Vec<_>>().join(" "),

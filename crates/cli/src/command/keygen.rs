@@ -1,4 +1,4 @@
-//! `ringwright keygen`.
+//! `ringwright keygen`: writes a random key for the encryption of a cluster, as `corosync-keygen` does.
 
 use std::fs;
 use std::io::{self, Write};

@@ -1,4 +1,6 @@
-//! Commands that analyse and simulate clusters. The program `ringwright-lab` runs them, which production hosts don't need.
+//! Passes the commands that analyse and simulate clusters (`explain`, `sim`, `decode`, `replay`, `bench`) on to `ringwright-lab`.
+//!
+//! That is a separate executable, so that production hosts needn't install it.
 
 use std::env;
 use std::ffi::OsString;
@@ -10,7 +12,7 @@ use ringwright_term::{Failure, UNUSABLE};
 
 use super::Outcome;
 
-/// The program, in the same directory as this one.
+/// The name of the executable, which is expected in the same directory as this one.
 const PROGRAM: &str = "ringwright-lab";
 
 /// Arguments for the other program, which documents them.

@@ -1,4 +1,4 @@
-//! `ringwright links`.
+//! `ringwright links`: asks the daemon for the state of its knet links to the other nodes, and prints it.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -20,6 +20,7 @@ Examples:
   ringwright links || echo a link is down
   ringwright links --json | jq '.nodes[] | select(.reachable | not).name'")]
 pub(crate) struct Links {
+    // How to reach the daemon.
     #[command(flatten)]
     control: Control,
     /// Print one JSON object

@@ -1,4 +1,4 @@
-//! `ringwright manual`.
+//! `ringwright manual`: generates manual pages from the definitions of the command lines of `ringwright` and `ringwrightd`.
 
 use std::fs;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! `ringwright members`.
+//! `ringwright members`: prints the table of current and former members from the daemon's status.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -17,6 +17,7 @@ Examples:
   ringwright members
   ringwright members --json | jq -r '.[] | select(.joined).name'")]
 pub(crate) struct Members {
+    // How to reach the daemon.
     #[command(flatten)]
     control: Control,
     /// Print one JSON array

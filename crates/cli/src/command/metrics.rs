@@ -1,4 +1,5 @@
-//! `ringwright metrics`.
+//! `ringwright metrics`: a small HTTP server that answers each scrape of Prometheus by querying the local daemon. `crate::metrics` formats
+//! the answers.
 
 use std::convert::Infallible;
 use std::io::Write;
@@ -25,10 +26,10 @@ use tokio::time::{sleep, timeout};
 use super::Outcome;
 use crate::metrics::{self, Snapshot};
 
-/// The format that Prometheus reads.
+/// The content type of Prometheus's text format.
 const FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// A daemon that doesn't answer within this time hangs. Prometheus must learn that before its scrape times out.
+/// A daemon that doesn't answer within this time counts as down. Prometheus must learn that before its own scrape times out.
 const TIME_LIMIT: Duration = Duration::from_secs(1);
 
 /// A connection is closed after this time, so that idle clients can't use up the file descriptors.
@@ -48,12 +49,13 @@ Examples:
   ringwright metrics --listen 192.168.56.2:9664
   ringwright metrics --once | grep quorate")]
 pub(crate) struct Metrics {
+    // How to reach the daemon.
     #[command(flatten)]
     control: Control,
-    /// Address and port
+    /// The address and port to listen on
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:9664")]
     listen: SocketAddr,
-    /// Print the metrics once instead
+    /// Print the metrics once and exit, instead of serving them
     #[arg(long, conflicts_with = "listen")]
     once: bool,
 }
@@ -69,6 +71,7 @@ impl Metrics {
         match runtime.build()?.block_on(Arc::new(self).serve())? {}
     }
 
+    /// Serves HTTP connections for ever. Only fails if the address can't be bound.
     async fn serve(self: Arc<Self>) -> Result<Infallible, Failure> {
         let listener = TcpListener::bind(self.listen).await;
         let listener =
@@ -93,6 +96,7 @@ impl Metrics {
         }
     }
 
+    /// Returns the response to a request for `path`. Blocks while it queries the daemon.
     fn respond(&self, path: &str) -> Response<String> {
         if path == "/metrics" {
             let mut response = Response::new(self.text());

@@ -1,4 +1,6 @@
-//! The commands, one per file.
+//! The subcommands of `ringwright`, one in each file, and the top-level `--help`.
+//!
+//! Each file has the clap definition of its command, whose doc comments are the help text, and the code that runs it.
 
 mod alert;
 mod check;
@@ -42,7 +44,7 @@ use std::fmt::Write as _;
 use clap::{Parser, Subcommand};
 use ringwright_term::Outcome;
 
-/// The commands in the order of `--help`.
+/// The sections of `--help`: each heading, and the names of its commands.
 const GROUPS: [(&str, &str); 5] = [
     (
         "Run and watch a cluster",
@@ -108,10 +110,12 @@ Examples:
   ringwright place --node-down node1 cluster.xml"
 )]
 pub(crate) struct Cli {
+    // The subcommand.
     #[command(subcommand)]
     pub(crate) command: Command,
 }
 
+// The variants without a doc comment take their help text from the doc comment of the type that they contain.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Demo(demo::Demo),
@@ -130,7 +134,7 @@ pub(crate) enum Command {
     Tag(tag::Tag),
     Alert(alert::Alert),
     Cib(cib::Cib),
-    Cluster(cluster::Cluster),
+    Cluster(cluster::ClusterCommand),
     Config(config::Config),
     Events(events::Events),
     Metrics(metrics::Metrics),

@@ -1,4 +1,7 @@
-//! `ringwright node`.
+//! `ringwright node`, which has two uses. Without a subcommand, it starts the daemon by replacing this process with `ringwrightd`.
+//!
+//! Its subcommands change a node's entry in the resource configuration, as `pcs node` does: standby, maintenance, attributes and
+//! capacities.
 
 use std::env;
 use std::os::unix::process::CommandExt;
@@ -45,6 +48,7 @@ Examples:
     after_help = format!("{EXIT_STATUSES}\n\n{EXAMPLES}")
 )]
 pub(crate) struct Node {
+    // The subcommand, if one was given.
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
@@ -78,19 +82,21 @@ enum Command {
 
 #[derive(Debug, Args)]
 struct ValueArgs {
-    /// Name of the node; shows all without one
+    /// Name of the node; by default all nodes are shown
     node: Option<String>,
-    /// Values to set; an empty value removes one; shows them if none are given
+    /// Values to set; NAME= removes a value; without any, the current values are shown
     #[arg(value_name = "NAME=VALUE")]
     pairs: Vec<String>,
     /// Show only values with this name
     #[arg(long = "name", value_name = "NAME", conflicts_with = "pairs")]
     wanted: Option<String>,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }
 
 impl ValueArgs {
+    /// Sets the given attributes or capacities of a node, or shows the current ones.
     fn run(&self, values: Values) -> Outcome {
         let pairs = match values {
             Values::Attributes => pairs::pairs(&self.pairs)?,
@@ -118,12 +124,13 @@ impl ValueArgs {
 
 #[derive(Debug, Args)]
 struct NodeArgs {
-    /// Names of the nodes; this one if none are given
+    /// Names of the nodes; by default the local node
     #[arg(value_name = "NODE")]
     names: Vec<String>,
     /// All nodes
     #[arg(long, conflicts_with = "names")]
     all: bool,
+    // The configuration to change, and whether to wait for the result.
     #[command(flatten)]
     target: Target,
 }

@@ -1,4 +1,7 @@
-//! Reorders a line of pcs for our parser: pcs takes its options anywhere, and scripts such as Ansible's write them first, before `--`.
+//! Rewrites a command line in the style of pcs so that clap can parse it. `main` calls this first.
+//!
+//! pcs takes its options anywhere, and scripts such as Ansible's put them before the command's name, followed by `--`. clap wants them
+//! after the name. A few commands of pcs also have another name here.
 
 use std::ffi::OsString;
 
@@ -24,7 +27,7 @@ const WITHOUT_FILE: [&str; 4] = [
     "stonith list",
 ];
 
-/// Commands of pcs that have other names here.
+/// Commands of pcs that have another name here: pcs's name, and ours.
 const SYNONYMS: [(&str, &str); 8] = [
     ("cluster standby", "node standby"),
     ("cluster status", "status"),
@@ -51,6 +54,7 @@ pub(crate) fn reordered(words: Vec<OsString>) -> Vec<OsString> {
     {
         let named = [path.join(" "), word.clone()].join(" ");
         if let Some((_, ours)) = SYNONYMS.iter().find(|(theirs, _)| *theirs == named) {
+            // Put our words in place of pcs's, and parse them from the root again.
             words.pop_front();
             ours.rsplit(' ')
                 .for_each(|word| words.push_front(word.into()));
@@ -69,7 +73,7 @@ pub(crate) fn reordered(words: Vec<OsString>) -> Vec<OsString> {
             break;
         }
     }
-    // Scripts pass `--force` to every command.
+    // Scripts pass `--force` to every command, so it is dropped for a command that doesn't have it.
     let takes_force = command
         .get_arguments()
         .any(|it| it.get_long() == Some("force"));
@@ -78,12 +82,13 @@ pub(crate) fn reordered(words: Vec<OsString>) -> Vec<OsString> {
         (option[0] != "--force" || takes_force) && (option[0] != "-f" || takes_file)
     });
     if path.first().is_some_and(|name| name == "constraint") {
-        // Its words may begin with a hyphen anyway.
+        // The words of a constraint may begin with a hyphen even without `--`.
         words.retain(|word| word != "--");
     } else if has_ended
         && words.iter().any(|word| text(word).starts_with('-'))
         && !words.contains(&"--".into())
     {
+        // Put the `--` back, so that clap doesn't take the remaining words for options.
         words.push_front("--".into());
     }
     let path = path.into_iter().map(OsString::from);

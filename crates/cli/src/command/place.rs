@@ -1,4 +1,4 @@
-//! `ringwright place`.
+//! `ringwright place`: the options of the command that predicts and explains where resources run. The work is done in `crate::place`.
 
 use std::path::PathBuf;
 
@@ -43,6 +43,7 @@ pub(crate) struct Place {
     /// Files or directories, or `-` for standard input [default: the running cluster]
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
+    // How to reach the daemon.
     #[command(flatten)]
     control: Control,
     /// Print only the planned actions
@@ -109,7 +110,7 @@ pub(crate) struct Place {
         help_heading = "What if"
     )]
     fail: Vec<String>,
-    /// The partition has quorum or not
+    /// Whether the partition has quorum
     #[arg(
         long,
         value_name = "yes|no",
@@ -122,6 +123,7 @@ pub(crate) struct Place {
     now: Option<i64>,
 }
 
+// The values of `--as`.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Rules {
     #[value(name = "pacemaker-2.1.5")]
@@ -139,6 +141,7 @@ impl From<Rules> for Release {
     }
 }
 
+// The values of `--quorum`.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Quorum {
     Yes,

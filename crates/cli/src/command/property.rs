@@ -1,4 +1,4 @@
-//! `ringwright property`.
+//! `ringwright property`: sets and lists cluster options such as `stonith-enabled`, as `pcs property` does.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -20,6 +20,7 @@ Examples:
   ringwright property list")]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Property {
+    // The subcommand, if one was given.
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
@@ -29,7 +30,7 @@ pub(crate) struct Property {
 /// Lists options.
 #[derive(Debug, Args)]
 struct ShowArgs {
-    /// Only these, with their defaults if they are not set
+    /// Show only these options, with their defaults if they are not set
     #[arg(value_name = "NAME")]
     names: Vec<String>,
     /// Also show the defaults of options that are not set
@@ -41,16 +42,18 @@ struct ShowArgs {
     /// Print one JSON object
     #[arg(long)]
     json: bool,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Set options; an empty value removes an option
+    /// Set options; NAME= without a value removes an option
     ///
-    /// Names and values are checked like in pcs. In addition to Pacemaker's options there is `ringwright-lease`: `true` (derived
-    /// from the token's timeouts, 1.7 s or more), a time, or `false` for addresses that stay when their node dies, like Pacemaker's.
+    /// Names and values are checked like in pcs. In addition to Pacemaker's options there is `ringwright-lease`, the time for which a node
+    /// may keep a floating address without quorum: `true` (derived from the ring's timeouts), a time such as 10s, or `false` for addresses
+    /// that stay when their node dies, like Pacemaker's.
     #[command(after_help = "Example:\n  ringwright property set stonith-enabled=false")]
     Set {
         /// Options to set
@@ -59,6 +62,7 @@ enum Command {
         /// Allow unknown options and invalid values
         #[arg(long)]
         force: bool,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -71,6 +75,7 @@ enum Command {
         /// Ignore options that are not set
         #[arg(long)]
         force: bool,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -110,7 +115,8 @@ impl Property {
 }
 
 impl ShowArgs {
-    /// As in pcs, `list` prints nothing for an unknown name. Without that word, the name is more likely a misplaced command.
+    /// Prints the options. `says_list` is true if the user typed the subcommand `list`, which as in pcs prints nothing for an unknown name.
+    /// Without that subcommand an unknown name is an error, because it is more likely a mistyped command.
     fn run(&self, says_list: bool) -> Result<(), Failure> {
         let mut pairs = property::list(&self.configuration.read()?);
         if self.defaults {

@@ -1,4 +1,6 @@
-//! `ringwright quorum`.
+//! `ringwright quorum`: shows and changes the votes of the running cluster, as `corosync-quorumtool` does.
+//!
+//! Its subcommand `replay` needs no daemon; it is a tool for comparing ringwright's vote counting with corosync's (`crate::histories`).
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -28,6 +30,7 @@ Examples:
   ringwright quorum replay scenarios.jsonl"
 )]
 pub(crate) struct Quorum {
+    // The subcommand, if one was given.
     #[command(subcommand)]
     change: Option<Change>,
     #[command(flatten)]
@@ -50,6 +53,7 @@ enum Change {
         /// Total votes of all nodes
         #[arg(value_name = "N")]
         votes: u32,
+        // How to reach the daemon.
         #[command(flatten)]
         control: Control,
     },
@@ -64,12 +68,14 @@ enum Change {
         /// New number of votes
         #[arg(value_name = "N")]
         votes: u32,
+        // How to reach the daemon.
         #[command(flatten)]
         control: Control,
     },
-    /// Stop waiting for all nodes
+    /// Stop waiting for all nodes, which `wait_for_all` otherwise requires before the first quorum
     #[command(after_help = "Example:\n  ringwright quorum cancel-wait-for-all")]
     CancelWaitForAll {
+        // How to reach the daemon.
         #[command(flatten)]
         control: Control,
     },
@@ -144,6 +150,7 @@ impl Change {
     }
 }
 
+/// Converts the daemon's answer to an exit status, and adds `context` to an error.
 fn done(result: Result<(), Failure>, context: impl FnOnce() -> String) -> Outcome {
     match result {
         Ok(()) => Ok(ExitCode::SUCCESS),

@@ -1,4 +1,4 @@
-//! `ringwright reload`.
+//! `ringwright reload`: asks the local daemon to make all members reload corosync.conf, and prints the notices that it returns.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -22,6 +22,7 @@ Examples:
   ringwright reload
   kill -HUP $(pidof ringwrightd)      this node alone")]
 pub(crate) struct Reload {
+    // How to reach the daemon.
     #[command(flatten)]
     control: Control,
 }

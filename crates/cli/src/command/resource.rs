@@ -1,4 +1,7 @@
-//! `ringwright resource`.
+//! `ringwright resource`: creates, lists, changes and deletes resources, with the syntax of `pcs resource`.
+//!
+//! The edits themselves are in `ringwright_cib::edit`. This module adds the checks that need an agent's metadata or the running cluster.
+//! `stonith` reuses its argument types for fence devices.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -18,7 +21,7 @@ use ringwright_term::Failure;
 use super::Outcome;
 use super::defaults::Defaults;
 use super::destination::Destination;
-use super::disable::Caution;
+use super::disable::SafetyOptions;
 use super::installed::{Agents, Description, check_device, full_name};
 use super::restart::{Cleanup, FailCount, Members, Restart, instances};
 use super::structure::{Structure, check_promotable};
@@ -39,6 +42,7 @@ Examples:
   ringwright resource disable ClusterIP")]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Resource {
+    // The subcommand, if one was given.
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
@@ -51,6 +55,7 @@ pub(super) struct ListArgs {
     /// Print one JSON array
     #[arg(long)]
     json: bool,
+    // How to reach the daemon.
     #[command(flatten)]
     control: Control,
 }
@@ -61,24 +66,27 @@ pub(super) struct ShowArgs {
     /// Ids; all if none are given
     #[arg(value_name = "RESOURCE")]
     resources: Vec<String>,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }
 
 #[derive(Debug, Args)]
 pub(super) struct ResourceArgs {
-    /// Ids of resources, or for `enable` and `disable` tags
+    /// Ids of resources; `enable` and `disable` also take tags
     #[arg(value_name = "RESOURCE", required = true)]
     pub(super) resources: Vec<String>,
+    // The configuration to change, and whether to wait for the result.
     #[command(flatten)]
     pub(super) target: Target,
 }
 
 #[derive(Debug, Args)]
 pub(super) struct DeleteArgs {
+    // The resources, and the configuration that has them.
     #[command(flatten)]
     pub(super) which: ResourceArgs,
-    /// Accepted for pcs: they are always deleted at once
+    /// Accepted for compatibility with pcs: resources are always deleted at once
     #[arg(long)]
     force: bool,
 }
@@ -87,18 +95,20 @@ pub(super) struct DeleteArgs {
 pub(super) struct Values {
     /// Id of the resource
     resource: String,
-    /// Values to set; an empty value removes one
+    /// Values to set; NAME= without a value removes that value
     #[arg(value_name = "NAME=VALUE", required = true)]
     pairs: Vec<String>,
-    /// Also set what the agent doesn't support
+    /// Set the values even if the agent doesn't support them
     #[arg(long)]
     force: bool,
+    // The configuration to change, and whether to wait for the result.
     #[command(flatten)]
     target: Target,
 }
 
 #[derive(Debug, Args)]
 pub(super) struct Update {
+    // The resource, and the words that change it.
     #[command(flatten)]
     values: Values,
 }
@@ -145,6 +155,7 @@ pub(super) struct CreateArgs {
     /// Create it even if it doesn't match the agent's description, or if there is none
     #[arg(long)]
     force: bool,
+    // The configuration to change, and whether to wait for the result.
     #[command(flatten)]
     target: Target,
 }
@@ -171,6 +182,7 @@ Examples:
         /// Ids of resources or tags; all if none are given
         #[arg(value_name = "RESOURCE")]
         resources: Vec<String>,
+        // The options of the listing.
         #[command(flatten)]
         listed: ListArgs,
     },
@@ -206,6 +218,7 @@ Examples:
     /// Undo `move-with-constraint` and `ban`
     #[command(after_help = "Example:\n  ringwright resource clear ClusterIP")]
     Clear {
+        // The resource, and optionally the node.
         #[command(flatten)]
         destination: Destination,
         /// Only constraints whose lifetime is over
@@ -226,10 +239,11 @@ Examples:
     /// Stop resources on all nodes
     #[command(after_help = "Example:\n  ringwright resource disable ClusterIP")]
     Disable {
+        // The resources, and the configuration that has them.
         #[command(flatten)]
         which: ResourceArgs,
         #[command(flatten)]
-        caution: Caution,
+        caution: SafetyOptions,
     },
     /// Stop a resource, and start it again
     #[command(
@@ -313,7 +327,7 @@ impl Resource {
 }
 
 impl ShowArgs {
-    /// Shows resources, or fence devices.
+    /// Prints the configuration of resources, or with `devices` of fence devices.
     pub(super) fn run(&self, devices: bool) -> Result<(), Failure> {
         let cib = self.configuration.read()?;
         let shown = text::definitions(&cib, &self.resources, devices)
@@ -338,6 +352,7 @@ impl CreateArgs {
         self.run()
     }
 
+    /// Checks the new resource against its agent's metadata, adds it to the configuration, and warns of likely mistakes.
     fn run(self) -> Result<(), Failure> {
         let agent = full_name(&self.agent)?;
         let mut wanted = Create::read_as(&self.id, &agent, &self.words, self.future)?;
@@ -356,7 +371,7 @@ impl CreateArgs {
         let described = describe(&wanted.agent, self.force)?;
         let is_device = wanted.agent.is_device();
         if is_device && !self.force {
-            check_pending(&self.target.configuration)?;
+            check_no_pending_fencing(&self.target.configuration)?;
         }
         self.target.change(|cib| {
             create(cib, &wanted, described.as_ref())?;
@@ -383,8 +398,8 @@ impl CreateArgs {
     }
 }
 
-/// Refuses a fence device while healthy nodes wait to be fenced: it would switch them off at once.
-fn check_pending(configuration: &Configuration) -> Result<(), Failure> {
+/// Fails if an online node is waiting to be fenced. A new or newly enabled fence device would switch that node off at once.
+fn check_no_pending_fencing(configuration: &Configuration) -> Result<(), Failure> {
     let Ok(cluster) = configuration.cluster() else {
         return Ok(());
     };
@@ -407,6 +422,7 @@ fn check_pending(configuration: &Configuration) -> Result<(), Failure> {
     )))
 }
 
+/// Prints the ids of the elements that a deletion has removed.
 fn print_deleted(gone: &[String]) -> Result<(), Failure> {
     let mut out = anstream::stdout().lock();
     // The resource comes first, then the elements that referred to it.
@@ -422,7 +438,7 @@ fn print_deleted(gone: &[String]) -> Result<(), Failure> {
 }
 
 impl ResourceArgs {
-    /// Refuses resources that aren't fence devices.
+    /// Returns the arguments unchanged if all the resources are fence devices, and fails otherwise.
     pub(super) fn devices(self) -> Result<Self, Failure> {
         let cib = self.target.configuration.read()?;
         let mut ids = self.resources.iter();
@@ -432,7 +448,7 @@ impl ResourceArgs {
 
     /// Refuses to enable fence devices while healthy nodes wait to be fenced.
     pub(super) fn check_pending(&self) -> Result<(), Failure> {
-        check_pending(&self.target.configuration)
+        check_no_pending_fencing(&self.target.configuration)
     }
 
     pub(super) fn enable(&self) -> Result<(), Failure> {
@@ -445,7 +461,7 @@ impl ResourceArgs {
         self.check_running(false)
     }
 
-    /// After `--wait`, fails unless the resources run, or are stopped, as `wanted`.
+    /// If `--wait` was given, checks that the resources now run (if `wanted`) or are stopped.
     fn check_running(&self, wanted: bool) -> Result<(), Failure> {
         if self.target.wait.is_none() {
             return Ok(());
@@ -464,6 +480,7 @@ impl ResourceArgs {
         Ok(())
     }
 
+    /// Applies `edit` to each named resource, with tags replaced by their members, in one change.
     fn each(&self, edit: fn(&mut Cib, &str) -> EditResult) -> Result<(), Failure> {
         self.target.change(|cib| {
             let resources = tag::resolved(cib, &self.resources);
@@ -471,6 +488,7 @@ impl ResourceArgs {
         })
     }
 
+    /// Deletes the resources, and reports what else was deleted or shortened with them.
     pub(super) fn delete(&self) -> Result<(), Failure> {
         let (gone, shorter) = self.target.change(|cib| {
             let levels = fencing::levels(cib);
@@ -493,7 +511,7 @@ impl ResourceArgs {
 }
 
 impl Values {
-    /// Refuses a resource that is no fence device.
+    /// Returns the arguments unchanged if the resource is a fence device, and fails otherwise.
     pub(super) fn device(self) -> Result<Self, Failure> {
         fencing::check_exists(&self.target.configuration.read()?, &self.resource)?;
         Ok(self)
@@ -523,7 +541,7 @@ impl Values {
 }
 
 impl Update {
-    /// Refuses a resource that is no fence device.
+    /// Returns the arguments unchanged if the resource is a fence device, and fails otherwise.
     pub(super) fn device(self) -> Result<Self, Failure> {
         let values = self.values.device()?;
         Ok(Self { values })
@@ -532,7 +550,7 @@ impl Update {
     pub(super) fn run(&self) -> Result<(), Failure> {
         let values = &self.values;
         let id = &values.resource;
-        // The same words as after `create`; the agent stays.
+        // `update` takes the same words as `create`, so its parser is reused. The agent given here is only a placeholder.
         let Create {
             params,
             operations,
@@ -546,7 +564,7 @@ impl Update {
             return Err(Failure::new(words));
         }
         let cib = values.target.configuration.read()?;
-        // Those of a clone are meta attributes.
+        // A clone has no parameters, so its NAME=VALUE words are meta attributes too.
         values.check_clone(&cib, &[&*params, &*meta].concat())?;
         let agent = agent_of(&cib, id);
         if let Some(agent) = agent.filter(|_| !values.force)
@@ -582,7 +600,7 @@ impl ListArgs {
             let wanted = tag::resolved(&document, ids);
             let mut all = wanted.iter();
             let exist = all.try_for_each(|id| resource::check_exists(&document, id));
-            // In pcs, `resource list` lists agents.
+            // In pcs, `resource list` lists agents, so the user may have meant that.
             exist.map_err(|error| {
                 Failure::new(format!(
                     "{error}\nto list agents: `ringwright resource agents`"

@@ -1,4 +1,6 @@
-//! `ringwright resource restart`, `failcount`, `cleanup` and `refresh`.
+//! `ringwright resource restart`, `failcount`, `cleanup` and `refresh`: the commands for recovering a resource by hand.
+//!
+//! The daemon has no restart operation. As in pcs, a restart disables the resource, waits until it has stopped, and enables it again.
 
 use std::io::Write;
 use std::time::Duration;
@@ -31,6 +33,7 @@ pub(super) struct Restart {
     /// How long to wait for the stop, and again for the start, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     wait: u64,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }
@@ -97,7 +100,7 @@ impl Restart {
         resource::set_meta(cib, id, &[("target-role".to_owned(), role)])
     }
 
-    /// Returns the number of running instances, on the node if one is named.
+    /// Returns the number of running instances of the resources `inside`, only on the node if one is named.
     fn running(&self, inside: &[String]) -> Result<usize, Failure> {
         let mut state = self.configuration.cluster()?.resources()?;
         if let Some(node) = &self.node {
@@ -109,6 +112,7 @@ impl Restart {
         Ok(instances(&state, inside))
     }
 
+    /// Polls until `is_done` accepts the number of running instances. Fails after `--wait` seconds, or on a signal.
     fn until(
         &self,
         poller: &mut Poller,
@@ -152,11 +156,15 @@ fn is_unmanaged(shown: &[ResourceOverview], ids: &[String]) -> bool {
     })
 }
 
-/// Waits between status queries. A signal interrupts this with an error, so that the resource doesn't stay stopped.
+/// Sleeps between status queries. It turns a signal into an error, so that the caller can enable the resource again before it exits.
 struct Poller {
+    /// Runs the timer and the signal handlers.
     runtime: Runtime,
+    /// SIGINT.
     interrupt: Signal,
+    /// SIGTERM.
     terminate: Signal,
+    /// SIGHUP.
     hangup: Signal,
 }
 
@@ -177,6 +185,7 @@ impl Poller {
         })
     }
 
+    /// Sleeps until the next query. Fails if a signal arrives.
     fn once(&mut self) -> Result<(), Failure> {
         let pause = Duration::from_secs(1) / POLLS_PER_SECOND;
         let has_elapsed = self.runtime.block_on(async {
@@ -198,9 +207,10 @@ impl Poller {
 /// Failures to show.
 #[derive(Debug, Args)]
 pub(super) struct FailCount {
-    /// `show`, accepted for pcs, then the id of a resource; all if there is none
+    /// The id of a resource, optionally after the word `show` as in pcs; by default all resources
     #[arg(value_name = "RESOURCE")]
     words: Vec<String>,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }
@@ -219,7 +229,7 @@ impl FailCount {
         let mut is_empty = true;
         for node in &resources.nodes {
             for (name, value) in &node.attributes {
-                // `fail-count-ClusterIP#monitor_30000`
+                // The attribute's name has the form `fail-count-ClusterIP#monitor_30000`.
                 let counted = name.strip_prefix("fail-count-");
                 let Some((id, operation)) = counted.and_then(|rest| rest.split_once('#')) else {
                     continue;
@@ -249,6 +259,7 @@ pub(super) struct Cleanup {
     /// Only this resource, not the rest of its group or clone
     #[arg(long)]
     strict: bool,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }
@@ -263,6 +274,7 @@ pub(super) enum Members {
 }
 
 impl Cleanup {
+    /// Asks the daemon to forget the history and the failures of the named resource and of related `members`, or of all resources.
     pub(super) fn run(mut self, members: Members) -> Result<(), Failure> {
         let words = &mut self.words;
         let place = words.iter().position(|word| word.starts_with("node="));
@@ -276,7 +288,7 @@ impl Cleanup {
         let cib = self.configuration.read()?;
         let mut resources = vec![words.pop()];
         if let [Some(id)] = &resources[..] {
-            // A deleted resource may have left failures behind.
+            // A deleted resource may have left failures behind, so an id that has a history needn't be configured.
             let mut left = cib.status.nodes.iter().flat_map(|node| &node.history);
             if !left.any(|history| history.id == **id) {
                 resource::check_exists(&cib, id)?;
@@ -301,7 +313,8 @@ fn related<'a>(cib: &'a Cib, id: &str, strict: bool) -> Vec<&'a str> {
     let mut ids = outermost.map(Resource::ids).unwrap_or_default();
     let all = primitives(cib);
     let is_primitive = |id: &str| all.iter().any(|(it, _)| it.attrs.id() == id);
-    // Any other resource is a clone, a group or the group in a clone, and so holds all of these primitives.
+    // With `strict`, a primitive stands for itself alone. Any other resource is a clone, a group or the group in a clone, and so contains
+    // all of these primitives.
     let is_alone = strict && is_primitive(base_id(id));
     ids.retain(|other| !is_alone && *other != id && is_primitive(other));
     ids

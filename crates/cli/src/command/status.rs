@@ -1,4 +1,7 @@
-//! `ringwright status`.
+//! `ringwright status`: shows the cluster's resources and this node's ring, once or continuously.
+//!
+//! It collects several answers from the daemon, and `crate::text` formats them. The subcommands show single parts, with the names that
+//! `pcs status` has for them.
 
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
@@ -21,15 +24,17 @@ use super::resource::ListArgs;
 use crate::configuration::{Configuration, parsed};
 use crate::text;
 
-/// Maximum age of a watched view without events, because leases expire.
+/// The longest time between two updates of `--watch`. The time left on a lease changes without any event.
 const REFRESH: Duration = Duration::from_secs(1);
 
 /// Show the cluster, its nodes and resources, then this node's ring and dropped datagrams
 ///
-/// The first part has the format of `crm status` and `pcs status`. Dropped datagrams are counted as malformed (not Totem frames),
-/// unlisted (frames from or naming nodes outside the nodelist), implausible (numbers that no correct peer sends), rejected
-/// (addresses outside the nodelist), too long, or undeliverable (unreadable frames from members). Notices list options that don't
-/// have the configured effect, such as `two_node` in a cluster of three.
+/// The first part has the format of `crm status` and `pcs status`.
+///
+/// The line "Dropped" counts received datagrams that were discarded: malformed (not Totem frames), unlisted (frames from or naming nodes
+/// outside the nodelist), implausible (with numbers that no correct peer sends), rejected (from addresses outside the nodelist), too long,
+/// or undeliverable (unreadable frames from members). Lines with "Notice" name options that don't have the configured effect, such as
+/// `two_node` in a cluster of three.
 #[derive(Debug, Args)]
 #[command(
     args_conflicts_with_subcommands = true,
@@ -41,6 +46,7 @@ Examples:
   ringwright status --wait-members 3      waits until a ring of three is synchronised"
 )]
 pub(crate) struct Status {
+    // The subcommand, if one was given.
     #[command(subcommand)]
     part: Option<Part>,
     #[command(flatten)]
@@ -66,16 +72,19 @@ enum Part {
     Resources(ListArgs),
     /// Show the coordinator, quorum and the nodes, without the resources
     Cluster {
+        // How to reach the daemon.
         #[command(flatten)]
         control: Control,
     },
     /// Print the nodes, resources, attributes and failures as XML, like `crm_mon --output-as=xml`
     Xml {
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
     /// Show the nodes
     Nodes {
+        // How to reach the daemon.
         #[command(flatten)]
         control: Control,
     },
@@ -89,6 +98,7 @@ enum Part {
         /// Fail after this time: 90, 90s, 2min; 1 h by default
         #[arg(value_name = "TIMEOUT", value_parser = timeout, default_value = "1h", hide_default_value = true)]
         timeout: Duration,
+        // How to reach the daemon.
         #[command(flatten)]
         control: Control,
     },
@@ -111,7 +121,7 @@ impl Part {
             Self::Resources(listed) => listed.run(&[])?,
             Self::Cluster { control } => {
                 let node: report::Status = control.ask(&Request::Status { wait_members: None })?;
-                let summary = text::summary(&text::Cluster {
+                let summary = text::summary(&text::ClusterView {
                     name: control.cluster_name()?.as_deref(),
                     version: &node.version,
                     snapshot: &control.resources()?,
@@ -121,7 +131,8 @@ impl Part {
                 write!(anstream::stdout().lock(), "{summary}")?;
             }
             Self::Xml { configuration } => {
-                // As in `status`, the daemon's view includes what it leaves unmanaged, and that lost nodes hold no leases.
+                // As in `status`, use the CIB as the daemon plans with it. That marks the resources that it leaves unmanaged, and shows
+                // that lost nodes hold no leases.
                 let cib = match configuration.cluster() {
                     Ok(control) => parsed(&control.ask(&Request::PlacedCib)?)?,
                     Err(_) => configuration.read()?,
@@ -143,6 +154,7 @@ impl Part {
 
 /// The state reported by the daemon.
 struct Snapshot {
+    /// The state of this node and its ring.
     node: report::Status,
     /// Cluster name, resources and configuration; `None` until the node has its address.
     cluster: Option<(Option<String>, Resources, Cib)>,
@@ -161,6 +173,7 @@ impl Status {
         Ok(ExitCode::SUCCESS)
     }
 
+    /// Asks the daemon for everything that `status` shows.
     fn snapshot(&self, wait_members: Option<usize>) -> Result<Snapshot, Failure> {
         let node: report::Status = self.control.ask(&Request::Status { wait_members })?;
         let cluster = match self.control.resources() {
@@ -175,6 +188,7 @@ impl Status {
         Ok(Snapshot { node, cluster })
     }
 
+    /// Returns the whole output, as text or JSON.
     fn view(&self, wait_members: Option<usize>) -> Result<String, Failure> {
         let Snapshot { node, cluster } = self.snapshot(wait_members)?;
         if self.json {
@@ -193,7 +207,7 @@ impl Status {
         let Some((name, resources, cib)) = &cluster else {
             return Ok(ring);
         };
-        let mut cluster = text::cluster(&text::Cluster {
+        let mut cluster = text::cluster(&text::ClusterView {
             name: name.as_deref(),
             version: &node.version,
             snapshot: resources,
@@ -209,8 +223,8 @@ impl Status {
     /// Updates the view in place on a terminal; otherwise prints it again whenever it changes.
     fn watch(&self) -> Outcome {
         let screen = std::io::stdout().is_terminal() && !self.json;
-        let (happened, happens) = mpsc::channel();
-        let mut follower = None;
+        let (event_sender, event_receiver) = mpsc::channel();
+        let mut event_thread = None;
         let mut last = String::new();
         loop {
             let view = match self.view(None) {
@@ -238,22 +252,22 @@ impl Status {
             }
             out.flush()?;
             drop(out);
-            if follower.as_ref().is_none_or(JoinHandle::is_finished) {
-                follower = self.follow(happened.clone());
+            if event_thread.as_ref().is_none_or(JoinHandle::is_finished) {
+                event_thread = self.follow(event_sender.clone());
             }
-            if happens.recv_timeout(REFRESH).is_ok() {
+            if event_receiver.recv_timeout(REFRESH).is_ok() {
                 // Combine simultaneous events into one update.
-                while happens.try_recv().is_ok() {}
+                while event_receiver.try_recv().is_ok() {}
             }
         }
     }
 
-    /// Reports events until the daemon closes the connection.
-    fn follow(&self, happened: mpsc::Sender<()>) -> Option<JoinHandle<()>> {
+    /// Starts a thread that signals `event_sender` at each resource event, until the daemon closes the connection.
+    fn follow(&self, event_sender: mpsc::Sender<()>) -> Option<JoinHandle<()>> {
         let mut events = self.control.connect(&Request::ResourceEvents).ok()?;
         Some(thread::spawn(move || {
             while let Ok(Some(_)) = events.answer::<ResourceEvent>() {
-                if happened.send(()).is_err() {
+                if event_sender.send(()).is_err() {
                     return;
                 }
             }

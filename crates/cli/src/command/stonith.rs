@@ -1,4 +1,7 @@
-//! `ringwright stonith`.
+//! `ringwright stonith`: configures fence devices and fencing levels, fences nodes, and shows the history of fencing.
+//!
+//! STONITH ("shoot the other node in the head") is Pacemaker's name for fencing. Devices are resources, so most subcommands reuse those of
+//! `resource`.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -19,7 +22,7 @@ use super::resource::{CreateArgs, DeleteArgs, ResourceArgs, ShowArgs, Update, Va
 use super::structure::Op;
 use crate::configuration::Configuration;
 
-/// The attribute of a node that is to be fenced, as in Pacemaker.
+/// The node attribute that requests the fencing of its node, as in Pacemaker.
 const TERMINATE: &str = "terminate";
 
 /// Create fence devices and fencing levels, with the syntax of `pcs stonith`
@@ -33,6 +36,7 @@ Examples:
 
 Devices are resources: `ringwright resource` lists them and cleans up after them.")]
 pub(crate) struct Stonith {
+    // The subcommand.
     #[command(subcommand)]
     command: Command,
 }
@@ -42,6 +46,7 @@ enum Command {
     /// Show the fence devices and where they run
     #[command(after_help = "Example:\n  ringwright stonith status")]
     Status {
+        // How to reach the daemon.
         #[command(flatten)]
         control: Control,
     },
@@ -51,21 +56,23 @@ Examples:
   ringwright stonith history
   ringwright stonith history show n1")]
     History {
-        /// `show`, accepted for pcs
+        /// The word `show`, accepted for compatibility with pcs
         #[arg(hide = true, value_parser = ["show"])]
         show: Option<String>,
         /// Only this node
         node: Option<String>,
+        // How to reach the daemon.
         #[command(flatten)]
         control: Control,
     },
     /// Fence an online node: restart it, or switch it off, without stopping its resources first
     ///
-    /// It is refused if that would leave no majority. The property `stonith-action` tells whether the node restarts.
+    /// This is refused if the remaining nodes would have no majority. The property `stonith-action` decides whether the node restarts.
     #[command(after_help = "Example:\n  ringwright stonith fence n1")]
     Fence {
         /// Name of the node
         node: String,
+        // How to reach the daemon.
         #[command(flatten)]
         control: Control,
     },
@@ -89,6 +96,7 @@ Example:
     /// Use disabled fence devices again
     #[command(after_help = "Example:\n  ringwright stonith enable f1")]
     Enable {
+        // The resources, and the configuration that has them.
         #[command(flatten)]
         which: ResourceArgs,
         /// Enable them even if online nodes wait to be fenced
@@ -121,6 +129,7 @@ Example:
     /// Fencing a node takes all devices of a level; if one of them fails, the next level is tried.
     #[command(args_conflicts_with_subcommands = true)]
     Level {
+        // The subcommand, if one was given.
         #[command(subcommand)]
         command: Option<Level>,
         #[command(flatten)]
@@ -133,9 +142,10 @@ Example:
     Confirm {
         /// Name of the node
         node: String,
-        /// Accepted for pcs: there is no confirmation prompt
+        /// Accepted for compatibility with pcs: there is no confirmation prompt
         #[arg(long)]
         force: bool,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -156,6 +166,7 @@ enum Level {
         /// Accept nodes and devices that don't exist
         #[arg(long)]
         force: bool,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -170,6 +181,7 @@ enum Level {
         /// [target] TARGET, [stonith] DEVICE...: only levels of this target, or with exactly these devices
         #[arg(value_name = "WORD")]
         words: Vec<String>,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -179,12 +191,14 @@ enum Level {
         /// [target] TARGET, [stonith] DEVICE...: only levels of this target, or with exactly these devices
         #[arg(value_name = "WORD")]
         words: Vec<String>,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
     /// Check that all nodes and devices of levels exist
     #[command(after_help = "Example:\n  ringwright stonith level verify")]
     Verify {
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -194,6 +208,7 @@ enum Level {
         after_help = "Example:\n  ringwright stonith level list"
     )]
     List {
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -259,15 +274,16 @@ pub(crate) fn fence(control: &Control, name: &str) -> Result<(), Failure> {
     let node = node.ok_or_else(|| Failure::new(format!("no node is called '{name}'")))?;
     if node.state != NodeState::Online {
         return Err(Failure::new(format!(
-            "{name} isn't online: lost nodes are fenced by themselves, see `ringwright stonith history`"
+            "{name} isn't online: the cluster fences lost nodes automatically; see `ringwright stonith history`"
         )));
     }
     let before = ended(&state);
-    // Each answer calculates the times again, so they may differ by a second.
+    // The daemon computes the times anew for each answer, so the same fencing may appear with times that differ by a second.
     let is_news = |past: &resources::PastFencing| {
         let before = before.as_ref();
         before.is_none_or(|before| past.at > before.at + 1 || past.failure != before.failure)
     };
+    // Subscribe before making the request, so that no event is missed.
     let mut events = control.connect(&Request::ResourceEvents)?;
     let _: String = control.ask(&Request::Change(resources::Change::Attribute {
         node: name.to_owned(),
@@ -369,7 +385,7 @@ impl Level {
                 words,
                 configuration,
             } => {
-                // As in pcs, it is an error only after `target` or `stonith` if there are none.
+                // As in pcs, finding no level is only an error if the words began with `target` or `stonith`.
                 let levels = Levels::read(None, &words)?;
                 configuration.change(|cib| match fencing::remove_levels(cib, &levels) {
                     0 if words.len() > 1 => Err(EditError::new("there is no such level")),

@@ -1,4 +1,5 @@
-//! `ringwright resource group`, `clone`, `op` and other commands that change a resource's container or operations.
+//! The subcommands of `ringwright resource` that change how resources are organised: `group`, `clone`, `promotable`, `op`, `manage` and
+//! their opposites.
 
 use std::io::Write;
 
@@ -21,7 +22,7 @@ pub(super) enum Structure {
     /// Put resources into groups, whose members run together and start in order
     #[command(subcommand)]
     Group(Grouping),
-    /// Take members out of a group, or all
+    /// Take members out of a group; by default all of them
     #[command(after_help = "Example:\n  ringwright resource ungroup web")]
     Ungroup {
         /// Name of the group
@@ -29,6 +30,7 @@ pub(super) enum Structure {
         /// Ids of its members; all if none are given
         #[arg(value_name = "RESOURCE")]
         members: Vec<String>,
+        // The configuration to change, and whether to wait for the result.
         #[command(flatten)]
         target: Target,
     },
@@ -43,6 +45,7 @@ pub(super) enum Structure {
     Unclone {
         /// Id of the clone, or of the cloned resource
         resource: String,
+        // The configuration to change, and whether to wait for the result.
         #[command(flatten)]
         target: Target,
     },
@@ -67,6 +70,7 @@ pub(super) struct CloneArgs {
     /// Accept agents that don't support promotion
     #[arg(long)]
     force: bool,
+    // The configuration to change, and whether to wait for the result.
     #[command(flatten)]
     target: Target,
 }
@@ -79,6 +83,7 @@ pub(super) struct ManageArgs {
     /// Also enable or disable their monitors
     #[arg(long)]
     monitor: bool,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }
@@ -88,6 +93,7 @@ pub(super) enum Grouping {
     /// List groups with their members
     #[command(after_help = "Example:\n  ringwright resource group list")]
     List {
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -105,10 +111,11 @@ pub(super) enum Grouping {
         /// Insert them after this member
         #[arg(long, value_name = "MEMBER")]
         after: Option<String>,
+        // The configuration to change, and whether to wait for the result.
         #[command(flatten)]
         target: Target,
     },
-    /// Take members out of a group, or all
+    /// Take members out of a group; by default all of them
     #[command(
         visible_alias = "delete",
         after_help = "Example:\n  ringwright resource group remove web nginx"
@@ -119,6 +126,7 @@ pub(super) enum Grouping {
         /// Ids of its members; all if none are given
         #[arg(value_name = "RESOURCE")]
         members: Vec<String>,
+        // The configuration to change, and whether to wait for the result.
         #[command(flatten)]
         target: Target,
     },
@@ -136,9 +144,10 @@ pub(super) enum Op {
         /// Options such as interval and timeout
         #[arg(value_name = "NAME=VALUE")]
         options: Vec<String>,
-        /// Add a second one for the same role
+        /// Add it even if the resource already has this operation for the same role
         #[arg(long)]
         force: bool,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -155,6 +164,7 @@ pub(super) enum Op {
         /// Only those with these options
         #[arg(value_name = "NAME=VALUE")]
         options: Vec<String>,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -213,6 +223,7 @@ impl Structure {
 }
 
 impl CloneArgs {
+    /// Wraps the resource in a clone, which is promotable if `promotable` is set.
     fn run(self, promotable: bool) -> Result<(), Failure> {
         let mut words = self.words;
         words.retain(|word| word != "meta");

@@ -1,4 +1,4 @@
-//! `ringwright tag`.
+//! `ringwright tag`: creates, changes and lists tags, as `pcs tag` does. A tag is one name for several resources.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -19,6 +19,7 @@ Examples:
   ringwright tag create web ClusterIP nginx
   ringwright resource disable web")]
 pub(crate) struct Tag {
+    // The subcommand, if one was given.
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
@@ -36,6 +37,7 @@ enum Command {
         /// Only these tags
         #[arg(value_name = "TAG")]
         tags: Vec<String>,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -47,6 +49,7 @@ enum Command {
         /// Ids of its resources
         #[arg(value_name = "RESOURCE", required = true)]
         resources: Vec<String>,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -64,6 +67,7 @@ enum Command {
         /// Put the new ones after this one
         #[arg(long, value_name = "RESOURCE")]
         after: Option<String>,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },
@@ -76,6 +80,7 @@ enum Command {
         /// Ids of the tags
         #[arg(value_name = "TAG", required = true)]
         tags: Vec<String>,
+        // Where the configuration is: in the running cluster, or in a file.
         #[command(flatten)]
         configuration: Configuration,
     },

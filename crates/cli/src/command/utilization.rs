@@ -1,4 +1,6 @@
-//! `ringwright resource utilization`, and the values of nodes.
+//! `ringwright resource utilization`: sets and shows how much of a node's capacity, such as memory, a resource needs.
+//!
+//! `ringwright node attribute` and `node utilization` also use [`show`] to print their values.
 
 use std::io::Write;
 
@@ -11,11 +13,12 @@ use crate::configuration::Configuration;
 
 #[derive(Debug, Args)]
 pub(super) struct Utilization {
-    /// Id of the resource; shows all without one
+    /// Id of the resource; by default all resources are shown
     resource: Option<String>,
-    /// Amounts to set; an empty value removes one; shows them if none are given
+    /// Amounts to set; NAME= removes an amount; without any, the current amounts are shown
     #[arg(value_name = "NAME=NUMBER")]
     pairs: Vec<String>,
+    // Where the configuration is: in the running cluster, or in a file.
     #[command(flatten)]
     configuration: Configuration,
 }
@@ -37,7 +40,7 @@ impl Utilization {
     }
 }
 
-/// Prints values like pcs: a line for each owner that has any.
+/// Prints values like pcs: a line for each node or resource in `owners` that has any. `wanted` selects one owner, and `name` one value.
 pub(super) fn show<'a>(
     title: &str,
     owners: impl Iterator<Item = (&'a str, &'a [NvSet])>,

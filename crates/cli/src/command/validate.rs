@@ -1,4 +1,7 @@
-//! Finds probable errors in a whole configuration: those that `resource create` and `constraint` refuse.
+//! Checks resources and constraints for probable mistakes, such as unknown parameters or misspelt names.
+//!
+//! `cib replace`, `cib load` and `cluster cib-push` use this to refuse in a whole configuration what `resource create` and `constraint`
+//! would refuse in a single element.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +21,7 @@ use ringwright_term::Failure;
 
 use crate::describe::describe;
 
-/// Returns the errors that are new in `after`, one per line.
+/// Returns the errors in the elements that `after` has and `before` hasn't. Prints warnings for doubtful elements.
 pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failure> {
     let mut lines = Vec::new();
     let known = primitives(before);
@@ -36,7 +39,7 @@ pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failu
         if !described.contains_key(&name) {
             let found = describe(&agent, true)?;
             if found.is_none() && (agent.class == Class::Ocf || agent.is_device()) {
-                // Other hosts may have it.
+                // Only a warning, because other hosts may have the agent.
                 anstream::eprintln!("warning: {id}: {agent} is not installed on this host");
             }
             described.insert(name.clone(), found);
@@ -51,7 +54,7 @@ pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failu
         .iter()
         .filter(|it| !known.contains(it))
     {
-        // Agents keep values of their own there.
+        // Only a warning, because agents store values of their own among the cluster options.
         if check_option(name, value) == Err(OptionError::Unknown) {
             let near = near::suggest(name, defaults().map(|(name, _)| name));
             anstream::eprintln!("warning: unknown cluster option `{name}`{near}: it has no effect");
@@ -87,14 +90,16 @@ fn operation_errors(primitive: &Primitive) -> impl Iterator<Item = String> {
     })
 }
 
+/// Returns the text of an error, without its hint about `--force`. The caller adds that hint once for all errors.
 fn error_lines(checked: EditResult) -> Option<String> {
     let text = checked.err()?.to_string();
     let lines = text.lines().filter(|line| !line.starts_with("--force"));
     Some(lines.collect::<Vec<_>>().join("\n"))
 }
 
+/// Returns the primitives that can be checked.
 fn primitives(cib: &Cib) -> Vec<&Primitive> {
-    // The parameters of templates are not resolved.
+    // Those that use a template are left out, because the template's parameters are not resolved here.
     let mut all = find::primitives(cib);
     all.retain(|primitive| primitive.attrs.get("template").is_none());
     all
@@ -152,7 +157,7 @@ fn unknown_references(cib: &Cib, constraint: &Constraint) -> Vec<String> {
     lines
 }
 
-/// Collects the nodes that a rule compares with.
+/// Adds to `found` the node names with which a rule compares `#uname`.
 fn names<'a>(rule: &'a Rule, found: &mut Vec<&'a str>) {
     for expression in &rule.expressions {
         match expression {
@@ -168,7 +173,7 @@ fn names<'a>(rule: &'a Rule, found: &mut Vec<&'a str>) {
 /// Warns about unknown meta attributes, which have no effect.
 pub(super) fn warn_of_unknown(pairs: &[Pair]) {
     for (name, value) in pairs {
-        // Without a value it is removed.
+        // An empty value removes the attribute, which deserves no warning.
         if !value.is_empty() && check_meta(name, value) == Err(OptionError::Unknown) {
             let near = near::suggest(name, meta_names());
             anstream::eprintln!("unknown meta attribute `{name}`{near}: it has no effect");

@@ -1,4 +1,7 @@
-//! Replays recorded votequorum histories and compares their views with ringwright's.
+//! `ringwright quorum replay`: checks that ringwright counts votes exactly as corosync does.
+//!
+//! A history is a recording of real corosync nodes: a series of steps such as crashes and splits, with each node's view of the votes after
+//! each step. This module replays the steps on ringwright's quorum code, and prints each view that differs.
 
 mod record;
 
@@ -9,13 +12,16 @@ use std::path::Path;
 
 use record::Recorded;
 use ringwright_term::{Failure, counted};
-use ringwright_totem::quorum::scenario::{Cluster, Mismatch, Op, Order, Scenario, Step};
+use ringwright_totem::quorum::scenario::{Mismatch, Op, Order, QuorumCluster, Scenario, Step};
 
 /// Results for a file of histories.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tally {
+    /// The number of histories that were replayed.
     scenarios: usize,
+    /// The number of views that were compared; there is one for each running node after each step.
     views: usize,
+    /// The number of views in which ringwright agrees with the recording.
     agreeing: usize,
     /// True if everything agrees, including results of calls and refused starts.
     pub(crate) all_agree: bool,
@@ -73,6 +79,7 @@ fn read(path: &Path) -> Result<impl Iterator<Item = Result<Recorded, Failure>>, 
 }
 
 impl Tally {
+    /// Replays one history, prints its differences, and adds it to the tally. With `verbose`, also prints each step.
     fn play(&mut self, recorded: &Recorded, verbose: bool, out: &mut dyn Write) -> io::Result<()> {
         let Recorded { seed, scenario } = recorded;
         let mut steps = Vec::new();
@@ -115,6 +122,7 @@ fn line(seed: u64, disagreement: &Mismatch) -> String {
     format!("seed {seed} step {step} node {node} field {field}: expected {expected}, got {got}")
 }
 
+/// Summarises a history in a few words.
 fn described(scenario: &Scenario) -> String {
     match scenario.startup_error_rule {
         Some(rule) => format!("no node starts, by rule {rule}"),
@@ -127,8 +135,8 @@ fn described(scenario: &Scenario) -> String {
 }
 
 /// Formats a step and the view of every running node after it.
-fn describe_step(number: usize, step: &Step, cluster: &Cluster) -> Vec<String> {
-    let mut lines = vec![format!("step {number}: {}", verb(&step.op))];
+fn describe_step(number: usize, step: &Step, cluster: &QuorumCluster) -> Vec<String> {
+    let mut lines = vec![format!("step {number}: {}", describe_op(&step.op))];
     if let Some(result) = step.result {
         lines.push(format!("  recorded answer: {result}"));
     }
@@ -141,7 +149,8 @@ fn describe_step(number: usize, step: &Step, cluster: &Cluster) -> Vec<String> {
     lines
 }
 
-fn verb(op: &Op) -> String {
+/// Describes what happens in a step.
+fn describe_op(op: &Op) -> String {
     match op {
         Op::Up { node, partition } => format!("node {node} boots into partition {partition}"),
         Op::Down(node) => format!("node {node} crashes"),

@@ -1,4 +1,5 @@
-//! Finds orders after a promotion that lack a colocation with the promoted instance.
+//! Finds a common mistake for `place --why`: a resource is ordered to start after a clone's promotion, but no colocation keeps it on the
+//! promoted instance's node.
 
 use std::collections::BTreeSet;
 
@@ -9,14 +10,14 @@ use ringwright_placement::{IneffectiveConstraint, Overview, ResourceKind};
 /// One side of a colocation.
 #[derive(Clone, Copy)]
 struct Side<'c> {
-    /// The outermost resource.
+    /// The id of the top-level resource (group or clone) that contains the named resource.
     outer: &'c str,
-    /// Refers only to the promoted instance.
+    /// True if the colocation refers only to the promoted instance.
     promoted: bool,
 }
 
-/// Describes orders that start `resource` after a promotion, if that never happens or no colocation leads to the promoted
-/// instance. Constraints in `idle` are ignored.
+/// Returns a warning for each order that starts `resource` after a promotion, if that promotion can never happen or no colocation ties the
+/// resource to the promoted instance. Constraints in `idle`, which have no effect, are ignored.
 pub(super) fn missing_colocations(
     cib: &Cib,
     before: &Overview,
@@ -24,7 +25,7 @@ pub(super) fn missing_colocations(
     resource: &str,
 ) -> Vec<String> {
     let Some(own @ (Resource::Primitive(_) | Resource::Group(_))) = top_level(cib, resource) else {
-        // Clone instances may run on any node.
+        // A clone runs on several nodes, so it needs no colocation.
         return Vec::new();
     };
     let own = own.attrs().id();
@@ -55,7 +56,7 @@ pub(super) fn missing_colocations(
             let is_bundle = shown.any(|it| *it.id == *first && it.kind == ResourceKind::Bundle);
             let flaw = if !is_promotable(before, first) && !is_bundle {
                 &format!("that never happens: {first} is not a promotable clone")
-            } else if !leads(&pairs, own, first) {
+            } else if !is_tied_to_promoted(&pairs, own, first) {
                 "no colocation keeps it with the promoted instance"
             } else {
                 continue;
@@ -75,13 +76,14 @@ pub(super) fn is_promotable(before: &Overview, id: &str) -> bool {
     shown.any(|it| it.promotable && *it.id == *id)
 }
 
-/// Returns the configured resource that a name belongs to.
+/// Returns the top-level resource that has this name, or contains a resource with this name.
 pub(super) fn top_level<'c>(cib: &'c Cib, name: &str) -> Option<&'c Resource> {
     let plain = base_id(name);
     let mut resources = cib.resources.iter();
     resources.find(|resource| resource.ids().contains(&plain))
 }
 
+/// Returns the id of the top-level resource for a name, or the name itself if there is none.
 fn outer<'c>(cib: &'c Cib, name: &'c str) -> &'c str {
     top_level(cib, name).map_or(name, |resource| resource.attrs().id())
 }
@@ -134,8 +136,8 @@ fn pairs<'c>(cib: &'c Cib, colocation: &'c Colocation) -> Vec<[Side<'c>; 2]> {
     members.windows(2).map(|two| [two[0], two[1]]).collect()
 }
 
-/// Returns true if colocations lead from a resource to the promoted instance of another.
-fn leads(pairs: &[[Side<'_>; 2]], from: &str, to: &str) -> bool {
+/// Returns true if a chain of colocations connects the resource `from` with the promoted instance of `to`.
+fn is_tied_to_promoted(pairs: &[[Side<'_>; 2]], from: &str, to: &str) -> bool {
     let (mut seen, mut next) = (BTreeSet::new(), vec![from]);
     while let Some(at) = next.pop() {
         if !seen.insert(at) {

@@ -1,4 +1,4 @@
-//! Writes the graph of actions in the DOT language of graphviz.
+//! The output of `ringwright place --dot`: the plan's steps and their dependencies, in the DOT language of graphviz.
 
 use std::io::{self, Write};
 
@@ -31,6 +31,7 @@ pub(super) fn graph(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
     writeln!(out, "}}")
 }
 
+/// Returns the label of a step's box: its action, resource and node on separate lines.
 fn lines(step: &Step) -> String {
     let parts = tasks(step);
     let parts: Vec<&str> = parts
@@ -41,6 +42,7 @@ fn lines(step: &Step) -> String {
     parts.join("\n")
 }
 
+/// Returns the DOT attributes that colour a step's box.
 fn style(step: &Step) -> &'static str {
     match &*step.task {
         _ if step.fence.is_some() => ", color=\"#b00020\", fillcolor=\"#fde7ea\"",

@@ -1,4 +1,4 @@
-//! Describes steps.
+//! Names the steps of a plan for the outputs of `ringwright place`: in plain words, and in the notation of Pacemaker's tools (`label`).
 
 use ringwright_placement::Step;
 
@@ -62,7 +62,7 @@ pub(super) mod label {
         )
     }
 
-    /// Formats a number; the limits are infinite.
+    /// Formats a score, as `INFINITY` or `-INFINITY` at the limits.
     pub(in crate::place) fn number(score: i32) -> String {
         ringwright_cib::score::text(score)
     }

@@ -1,4 +1,7 @@
-//! Reads the input files and formats their errors.
+//! Reads a CIB from a file or from the running cluster, and formats errors with their position.
+//!
+//! `ringwright place` uses this, and so do all commands with `-f FILE`. A file may be XML, XML compressed with bzip2, or for `place` the
+//! text of crmsh.
 
 use std::fs;
 use std::io::{self, Read};
@@ -18,7 +21,7 @@ use super::{UNUSABLE, unusable};
 /// Maximum file size. 32 nodes with 20,000 resources need 300 MB.
 const BYTES_MAX: u64 = 1 << 30;
 
-/// Minimum size in bytes of files that are read into separate pages.
+/// Files of at least this many bytes are read into huge pages, which is faster.
 const LARGE: u64 = 1 << 20;
 
 /// Size of a huge page in bytes on most machines.
@@ -31,8 +34,9 @@ const MARK: Style = AnsiColor::Red.on_default().bold();
 
 /// The content of a file.
 enum Content {
+    /// A small or decompressed file, in ordinary memory.
     Heap(Vec<u8>),
-    /// Pages, and the number of bytes used.
+    /// A large file in its own memory mapping, and the number of bytes that it fills.
     Pages(MmapMut, usize),
 }
 
@@ -114,10 +118,11 @@ pub(super) fn cib_or_crm(path: &Path) -> Result<(String, Cib), Failure> {
     Ok((name, cib))
 }
 
+/// Parses a file's content as XML, and prints the parser's warnings.
 fn from_xml(content: Content, name: String) -> Result<(String, Cib), Failure> {
     let text = text(&content, &name)?;
     let parsed = Cib::parse(&name, text)
-        .map_err(|error| Failure::with_status(UNUSABLE, pointed(text, &error)))?;
+        .map_err(|error| Failure::with_status(UNUSABLE, with_source_line(text, &error)))?;
     drop(content);
     for warning in &parsed.warnings {
         anstream::eprintln!("{warning}");
@@ -228,8 +233,8 @@ fn text<'a>(content: &'a [u8], name: &str) -> Result<&'a str, Failure> {
     })
 }
 
-/// Formats an error with its line and a mark below it.
-fn pointed(text: &str, error: &Diagnostic) -> String {
+/// Formats an error with the source line, and a mark below the position.
+fn with_source_line(text: &str, error: &Diagnostic) -> String {
     let column = error.place.column as usize;
     let Some(line) = text
         .lines()
@@ -273,7 +278,7 @@ mod tests {
     fn errors_mark_their_column() {
         let text = "<cib>\n  <configuration x=1/>\n</cib>";
         let error = Cib::parse("a.xml", text).expect_err("no quotes");
-        let message = anstream::adapter::strip_str(&pointed(text, &error)).to_string();
+        let message = anstream::adapter::strip_str(&with_source_line(text, &error)).to_string();
         let want = "a.xml:2:20: error: the value of `x` has no quotes\n 2 |   <configuration x=1/>\n   |                    ^";
         assert_eq!(message, want);
     }
@@ -282,7 +287,7 @@ mod tests {
     fn long_lines_are_cut_around_the_error() {
         let text = format!("<cib a=\"{}\" b=1/>", "x".repeat(1000));
         let error = Cib::parse("a.xml", &text).expect_err("no quotes");
-        let message = anstream::adapter::strip_str(&pointed(&text, &error)).to_string();
+        let message = anstream::adapter::strip_str(&with_source_line(&text, &error)).to_string();
         let lines: Vec<&str> = message.lines().collect();
         let at = lines[2].chars().position(|c| c == '^').unwrap();
         assert_eq!(lines[1].chars().nth(at), Some('1'));

@@ -1,4 +1,4 @@
-//! JSON output, one object per case.
+//! The output of `ringwright place --json`: one object for each input, with the placements, the actions and the graph of steps.
 
 use ringwright_placement::{Active, Change, Reason, UnsupportedFeatures, Verb, active};
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ pub(super) fn object(placed: &Placed<'_>, scores: bool) -> Result<Value, Unsuppo
         object["scores"] = lines.map(Value::from).collect();
         let reasons = placed.placement.reasons.iter().map(reason);
         object["reasons"] = reasons.collect();
-        let idle = placed.idle.iter();
+        let idle = placed.ineffective.iter();
         let idle = idle.map(|it| json!({"constraint": &*it.constraint, "reason": it.reason}));
         object["without_effect"] = idle.collect();
     }

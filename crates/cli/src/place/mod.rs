@@ -1,4 +1,7 @@
-//! `ringwright place`: places the resources of cluster information bases.
+//! The work behind `ringwright place`: reads a CIB (the configuration and status of a cluster), runs the scheduler on it, and prints the
+//! result.
+//!
+//! The scheduler is `ringwright_placement`. `input` reads the files, and the other submodules each print one form of output.
 
 mod colocation;
 mod dot;
@@ -38,47 +41,69 @@ const FAINT: Style = Style::new().dimmed();
 /// Settings of the command.
 #[derive(Debug)]
 pub(crate) struct PlaceSettings {
-    /// If empty, the running cluster is placed.
+    /// The files or directories to read. If there are none, the running cluster is placed.
     pub(crate) files: Vec<PathBuf>,
+    /// How to reach the daemon of the running cluster.
     pub(crate) control: Control,
+    /// What to print.
     pub(crate) form: Format,
+    /// True to print the nodes' scores too.
     pub(crate) scores: bool,
+    /// The events to simulate before placing, in order.
     pub(crate) events: Vec<StatusChange>,
+    /// The release of Pacemaker whose rules apply; `None` to guess it from each file.
     pub(crate) release: Option<Release>,
+    /// The time to assume, in seconds since 1970, if `--now` was given.
     pub(crate) now: Option<i64>,
 }
 
 /// Output format.
 #[derive(Debug)]
 pub(crate) enum Format {
+    /// The current status, the plan, its steps, and the resulting status.
     Text,
+    /// Only the planned actions.
     Quiet,
+    /// JSON, on standard output or as one file for each input in this directory.
     Json(Option<PathBuf>),
+    /// The graph of steps, for graphviz.
     Dot,
+    /// The explanation of where this resource is placed.
     Why(String),
-    /// Explain which change would put a resource on a node.
+    /// The changes that would put a resource (the first name) on a node (the second).
     WhyNot(String, String),
 }
 
-/// A change of the status before placement.
+/// An event that is simulated before placing.
 #[derive(Debug)]
 pub(crate) enum StatusChange {
+    /// This node comes online.
     NodeUp(String),
+    /// This node leaves cleanly.
     NodeDown(String),
+    /// This node vanishes, and may still run its resources.
     NodeLost(String),
+    /// This node goes into standby.
     Standby(String),
+    /// A monitor fails: `RESOURCE`, or `RESOURCE@NODE`.
     Fail(String),
+    /// The partition has quorum, or hasn't.
     Quorum(bool),
 }
 
 /// A cluster before and after placement.
 struct Placed<'a> {
+    /// The name of the input for messages: a file, or `cluster`.
     name: &'a str,
+    /// The cluster before the plan, with the simulated events applied.
     cib: &'a Cib,
+    /// The scheduler's result.
     placement: &'a Placement,
+    /// The cluster as it will be once the plan is carried out.
     after: &'a Cib,
-    /// Constraints without effect; only filled if they are shown.
-    idle: &'a [IneffectiveConstraint],
+    /// The constraints without effect; empty unless the output shows them.
+    ineffective: &'a [IneffectiveConstraint],
+    /// The options with which the scheduler ran.
     options: &'a Options,
 }
 
@@ -113,6 +138,7 @@ pub(crate) fn run(settings: &PlaceSettings) -> Result<ExitCode, Failure> {
         }
         match place_file(settings, &options, path, index + 1 == paths.len()) {
             Ok(()) => {}
+            // A failure with status 0 means that the output was closed, so further files are pointless.
             Err(failure) if failure.status() == 0 => return Err(failure),
             Err(failure) => {
                 worst = worst.max(failure.status());
@@ -123,7 +149,8 @@ pub(crate) fn run(settings: &PlaceSettings) -> Result<ExitCode, Failure> {
     Ok(ExitCode::from(worst))
 }
 
-/// Places a file. The last one's memory isn't freed.
+/// Places one file, or the running cluster, and prints the result. If `last` is true, the process is about to exit, and the memory isn't
+/// freed.
 fn place_file(
     settings: &PlaceSettings,
     options: &Options,
@@ -143,7 +170,7 @@ fn place_file(
     } else {
         input::cib_or_crm(path)?
     };
-    // Pacemaker always writes whether it has a watchdog; ringwright goes by the timeout.
+    // Pacemaker always records whether it has a watchdog. ringwright doesn't, so that is inferred from the timeout.
     if cib.option("have-watchdog").is_none()
         && !cib.setting("stonith-watchdog-timeout").time().is_zero()
     {
@@ -178,7 +205,7 @@ fn place_file(
             cib: &cib,
             placement: &placement,
             after: &after,
-            idle: &idle,
+            ineffective: &idle,
             options,
         };
         show(&mut out, settings, path, &placed, &refused)?;
@@ -194,7 +221,8 @@ fn place_file(
     Ok(())
 }
 
-/// Places a cluster. The steps of ringwright's own manager never get stuck.
+/// Runs the scheduler. For a cluster that ringwright manages, it also frees steps that could never run, as ringwright's resource manager
+/// does.
 fn plan(name: &str, cib: &Cib, options: &Options) -> Result<Placement, UnsupportedFeatures> {
     let mut placement = place(cib, options)?;
     if is_run_by_ringwright(name, cib) {
@@ -203,11 +231,13 @@ fn plan(name: &str, cib: &Cib, options: &Options) -> Result<Placement, Unsupport
     Ok(placement)
 }
 
+/// Returns true if the CIB is that of the running cluster, or was last written by ringwright.
 fn is_run_by_ringwright(name: &str, cib: &Cib) -> bool {
     let by = cib.attrs.get("update-client").unwrap_or_default();
     name == "cluster" || by.starts_with("ringwright")
 }
 
+/// Prints a placement in the requested format, other than `--quiet`.
 fn show(
     out: &mut dyn Write,
     settings: &PlaceSettings,

@@ -1,4 +1,4 @@
-//! Explains which instances of a clone are promoted.
+//! The part of `ringwright place --why` for promotable clones: which instance is promoted, and which scores and constraints decide that.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};

@@ -1,4 +1,7 @@
-//! Changes that may put a resource on a node, each as a command and an edit of the configuration.
+//! Proposes changes that might put a resource on a node, for `ringwright place --why RESOURCE --node NODE`.
+//!
+//! Each [`Remedy`] has a description, the command that an operator would type, and a function that makes the same change in a CIB.
+//! `why_not` applies them to a copy of the CIB to find out which are really needed.
 
 use std::collections::BTreeSet;
 
@@ -20,16 +23,18 @@ const RELATED_MAX: usize = 8;
 /// Maximum number of constraints whose deletion is tried as a last resort.
 const LAST_RESORTS_MAX: usize = 32;
 
+/// A function that makes a change in a CIB.
 type Edit = Box<dyn Fn(&mut Cib) -> EditResult>;
 
 /// A change, and the command that makes it.
 pub(super) struct Remedy {
-    /// For example `end standby of n1`.
+    /// The change in words, for example `end standby of n1`.
     pub(super) what: String,
-    /// The arguments of `pcs` or `ringwright`.
+    /// The arguments of `pcs` or `ringwright` that make the change; `None` if no command does.
     pub(super) command: Option<String>,
-    /// True for the preference for the node, whose score can be lowered.
+    /// True for the remedy that makes the resource prefer the node. The search lowers its score to the least that works.
     pub(super) is_preference: bool,
+    /// Makes the change in a CIB.
     edit: Edit,
 }
 
@@ -94,7 +99,7 @@ fn promotion_rule(id: &str, node: &str, score: Score) -> String {
 fn place(what: String, words: String) -> Remedy {
     Remedy::new(what, &format!("constraint location {words}"), move |cib| {
         let words: Vec<&str> = words.split(' ').map(|it| it.trim_matches('\'')).collect();
-        // The manager adds these bans itself, so no command replaces them.
+        // The resource manager adds the bans for unplugged interfaces itself, so the new constraint must not replace them.
         let bans: Vec<_> = cib
             .constraints
             .extract_if(.., |it| is_unplugged(it))
@@ -110,7 +115,7 @@ fn is_unplugged(constraint: &Constraint) -> bool {
     constraint.attrs().id().starts_with(UNPLUGGED_BAN)
 }
 
-/// Returns changes that may help, the least invasive first.
+/// Returns the changes that may help to put the top-level resource `outer` on `node`, the least invasive first.
 pub(super) fn all(
     placed: &Placed<'_>,
     before: &Overview,
@@ -135,7 +140,7 @@ pub(super) fn all(
         let gains = reason.after > reason.before.or(Some(0));
         (reason.node == node.name) != gains
     });
-    // Reasons against this node, and reasons for other nodes.
+    // What remains are the reasons that count against this node, and those that favour other nodes.
     let (here, elsewhere): (Vec<&Reason>, _) = own.partition(|reason| reason.node == node.name);
     all.extend(of_tickets(&here));
     if here.iter().any(|reason| reason.cause == Cause::Capacity) {
@@ -154,7 +159,7 @@ pub(super) fn all(
     all
 }
 
-/// Returns deletions that help if the resource waits for another: of the bans on related resources, then of their orders.
+/// Returns drastic changes, for a resource that waits for another one: deleting the bans on related resources, and then their orders.
 pub(super) fn last_resorts(cib: &Cib, outer: &Resource) -> Vec<Remedy> {
     let ids = related(cib, outer).into_iter().flat_map(Resource::ids);
     let named: BTreeSet<&str> = ids.flat_map(|id| constraint::naming(cib, id)).collect();
@@ -177,6 +182,7 @@ fn is_negative(attrs: &Attrs) -> bool {
     attrs.get("score").is_some_and(|it| it.starts_with('-'))
 }
 
+/// Returns the changes that make a node able to run resources: starting it, and ending its standby or maintenance.
 fn of_node(node: &NodeOverview) -> Vec<Remedy> {
     let name = node.name.to_string();
     let mut all = Vec::new();
@@ -193,7 +199,7 @@ fn of_node(node: &NodeOverview) -> Vec<Remedy> {
     all
 }
 
-/// Ends standby and maintenance.
+/// Returns the changes that end a node's standby and maintenance.
 fn of_modes(node: &NodeOverview) -> Vec<Remedy> {
     let name = node.name.to_string();
     let mut all = Vec::new();
@@ -229,6 +235,7 @@ fn option(what: &str, name: &'static str, value: &'static str) -> Remedy {
     })
 }
 
+/// Returns the changes that remove what blocks all resources in the cluster: no quorum, maintenance, `stop-all-resources`, or fencing without a device.
 fn of_cluster(cib: &Cib, before: &Overview) -> Vec<Remedy> {
     let mut all = Vec::new();
     if !matches!(cib.attrs.get("have-quorum"), Some("1" | "true")) {
@@ -280,6 +287,7 @@ fn related<'c>(cib: &'c Cib, outer: &'c Resource) -> Vec<&'c Resource> {
     found
 }
 
+/// Returns the changes to a resource itself: enabling it, managing it, restarting it in place of migrating it, and clearing its failures.
 fn of_resource(cib: &Cib, before: &Overview, outer: &Resource) -> Vec<Remedy> {
     let mut all = Vec::new();
     let top = outer.attrs().id().to_owned();
@@ -339,11 +347,13 @@ fn primitives(resource: &Resource) -> Vec<&Primitive> {
     }
 }
 
+/// Returns true if `is` holds for a resource or for anything inside it.
 fn any(resource: &ResourceOverview, is: fn(&ResourceOverview) -> bool) -> bool {
     is(resource) || resource.children.iter().any(|child| any(child, is))
 }
 
-/// If resources only run where a constraint lets them, those that run together all need one for the node.
+/// With `symmetric-cluster=false`, resources only run where a constraint allows them. Returns such a constraint for each resource that is
+/// colocated with the wanted one, since those need the node too.
 fn of_opt_in(cib: &Cib, related: &[&Resource], node: &NodeOverview) -> Vec<Remedy> {
     let mut options = cib.crm_config.iter();
     let symmetric = options.find_map(|set| set.get("symmetric-cluster"));
@@ -369,6 +379,7 @@ fn of_opt_in(cib: &Cib, related: &[&Resource], node: &NodeOverview) -> Vec<Remed
     others.map(prefer).collect()
 }
 
+/// Returns a change that grants each ticket whose absence counts against the node.
 fn of_tickets(against: &[&Reason]) -> Vec<Remedy> {
     let tickets = against.iter().filter_map(|reason| match &reason.cause {
         Cause::Ticket(id) => Some(id.to_string()),
@@ -389,6 +400,7 @@ fn of_tickets(against: &[&Reason]) -> Vec<Remedy> {
     tickets.into_iter().map(grant).collect()
 }
 
+/// Returns the changes that remove the location constraints behind these reasons.
 fn of_locations(cib: &Cib, outer: &Resource, against: &[&Reason]) -> Vec<Remedy> {
     let mut ids: BTreeSet<String> = BTreeSet::new();
     for reason in against {
@@ -420,6 +432,7 @@ fn of_locations(cib: &Cib, outer: &Resource, against: &[&Reason]) -> Vec<Remedy>
     all
 }
 
+/// Returns the change that deletes a constraint.
 fn delete(id: &str) -> Remedy {
     let ids = [id.to_owned()];
     let edit = move |cib: &mut Cib| constraint::delete(cib, &ids);
@@ -437,16 +450,16 @@ fn delete(id: &str) -> Remedy {
     )
 }
 
-/// Moves the other resource of a colocation, or deletes the colocation.
+/// For each colocation behind these reasons, returns a change that moves the other resource, and one that deletes the colocation.
 fn of_colocations(cib: &Cib, node: &NodeOverview, against: &[&Reason]) -> Vec<Remedy> {
     let (mut moves, mut deletions) = (Vec::new(), Vec::new());
     let mut seen = BTreeSet::new();
     for reason in against {
-        let (Cause::With {
+        let (Cause::ColocatedWith {
             constraint: Some(id),
             primary: other,
         }
-        | Cause::Followed {
+        | Cause::DependentPreference {
             constraint: Some(id),
             dependent: other,
         }) = &reason.cause

@@ -1,4 +1,4 @@
-//! Prints the state of a cluster as tables.
+//! Prints a cluster's nodes and resources as tables, for the sections "Current status" and "Revised status" of `ringwright place`.
 
 use std::io::{self, Write};
 
@@ -57,6 +57,7 @@ pub(super) fn tables(out: &mut dyn Write, title: &str, overview: &Overview) -> i
     Ok(())
 }
 
+/// Returns a node's state in words, and the colour for them.
 pub(super) fn condition(node: &NodeOverview) -> (anstyle::Style, String) {
     let mut words = vec![match (node.online, node.unclean) {
         (true, false) => "online",
@@ -88,15 +89,23 @@ pub(super) fn condition(node: &NodeOverview) -> (anstyle::Style, String) {
     (style, words.join(", "))
 }
 
+/// One line in the table of resources.
 struct Row {
+    /// The resource's id, indented by its depth.
     name: String,
+    /// The role of a primitive; empty for other resources.
     role: &'static str,
+    /// The nodes on which a primitive runs.
     nodes: Vec<String>,
+    /// Remarks such as `failed` or `unmanaged`.
     flags: String,
+    /// What kind of group, clone or bundle it is; empty for a primitive.
     kind: String,
+    /// The colour of the line.
     style: anstyle::Style,
 }
 
+/// Adds the rows of a resource and of everything inside it. `promotable` is true inside a promotable clone.
 fn collect(r: &ResourceOverview, depth: usize, promotable: bool, rows: &mut Vec<Row>) {
     let indent = "  ".repeat(depth);
     let inside = promotable || r.promotable;

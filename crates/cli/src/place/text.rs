@@ -1,4 +1,5 @@
-//! Prints the four parts: current state, planned actions, executed steps in order, and resulting state.
+//! The default output of `ringwright place`. It has four parts: the current status, the planned actions, the steps that carry them out, and
+//! the resulting status.
 
 use std::io::{self, Write};
 
@@ -13,6 +14,7 @@ use super::{BAD, CAREFUL, FAINT, GOOD, Placed, TITLE, status};
 /// How many further plans are tried to find out whether Pacemaker stays stuck.
 const PLANS_MAX: usize = 5;
 
+/// Prints all four parts, and also the scores if `scores` is set, and any constraints without effect.
 pub(super) fn full(
     out: &mut dyn Write,
     placed: &Placed<'_>,
@@ -23,7 +25,7 @@ pub(super) fn full(
     status::tables(out, "Current status", before)?;
     writeln!(out)?;
     if scores {
-        listed(out, &placed.placement.scores)?;
+        print_scores(out, &placed.placement.scores)?;
     }
     plan(out, placed.placement, before)?;
     writeln!(out)?;
@@ -32,8 +34,8 @@ pub(super) fn full(
         stuck(out, &placed.placement.graph, placed.cib, placed.options)?;
         writeln!(out)?;
     }
-    if !placed.idle.is_empty() {
-        without_effect(out, placed.idle)?;
+    if !placed.ineffective.is_empty() {
+        without_effect(out, placed.ineffective)?;
         writeln!(out)?;
     }
     status::tables(out, "Revised status", after)
@@ -112,7 +114,7 @@ fn reason(change: &Change) -> String {
     }
 }
 
-/// Returns verb, name, and source and destination.
+/// Returns the three columns of a planned action: what is done, to which resource, and on which nodes.
 fn cells(change: &Change) -> [String; 3] {
     let node = |text: &Option<_>| text.as_ref().map(ToString::to_string);
     let (source, dest) = (node(&change.source), node(&change.dest));
@@ -187,8 +189,8 @@ fn steps(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns true if Pacemaker's later plans get stuck as well, until one of them changes nothing. The steps that it does carry out may
-/// remove the cause.
+/// Returns true if Pacemaker's later plans get stuck as well, and end up repeating. That need not happen, because the steps that it does
+/// carry out may remove the cause.
 fn stays_stuck(graph: &Graph, cib: &Cib, options: &Options) -> bool {
     let (mut graph, mut cib) = (graph.clone(), cib.clone());
     for _ in 0..PLANS_MAX {
@@ -202,7 +204,7 @@ fn stays_stuck(graph: &Graph, cib: &Cib, options: &Options) -> bool {
     false
 }
 
-/// Explains why Pacemaker doesn't complete the steps, if so.
+/// If some steps can never run, says so, and lists what they wait for.
 pub(super) fn stuck(
     out: &mut dyn Write,
     graph: &Graph,
@@ -227,16 +229,16 @@ pub(super) fn stuck(
     }
     let shown = overview(cib, options).unwrap_or_default();
     for step in &graph.steps {
-        for first in &step.waits_in_vain_for {
+        for first in &step.waits_for_unrunnable {
             let why = unmanaged(&shown.resources, first);
             let why = why.map_or_else(String::new, |id| format!(": {id} is unmanaged"));
             let name = name(step);
             writeln!(out, "  {name} waits for {first}, which can't run{why}")?;
         }
     }
-    let circle = graph.circle();
-    let next = circle.iter().cycle().skip(1);
-    for (step, first) in circle.iter().zip(next) {
+    let cycle = graph.cycle();
+    let next = cycle.iter().cycle().skip(1);
+    for (step, first) in cycle.iter().zip(next) {
         let (step, first) = (&graph.steps[*step], &graph.steps[*first]);
         writeln!(out, "  {} waits for {}", name(step), name(first))?;
     }
@@ -269,7 +271,8 @@ fn ranges(numbers: &[usize]) -> String {
     parts.collect::<Vec<_>>().join(", ")
 }
 
-fn listed(out: &mut dyn Write, scores: &[ScoreEntry]) -> io::Result<()> {
+/// Prints the section with all scores.
+fn print_scores(out: &mut dyn Write, scores: &[ScoreEntry]) -> io::Result<()> {
     writeln!(out, "{TITLE}Scores{TITLE:#}")?;
     for entry in scores {
         writeln!(out, "  {}", label::score(entry))?;

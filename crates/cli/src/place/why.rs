@@ -1,4 +1,5 @@
-//! Explains the placement of a resource.
+//! The output of `ringwright place --why RESOURCE`: each node's score and its parts, why the winning node was chosen, and what each action
+//! waits for.
 
 use std::io::{self, Write};
 
@@ -61,16 +62,16 @@ fn constraints(
     let ids = outer.map_or_else(|| vec![resource], Resource::ids);
     let own: Vec<&str> = ids.iter().flat_map(|id| naming(placed.cib, id)).collect();
     let own = |idle: &&IneffectiveConstraint| own.contains(&&*idle.constraint);
-    for idle in placed.idle.iter().filter(own) {
+    for idle in placed.ineffective.iter().filter(own) {
         writeln!(out, "  {CAREFUL}{idle}{CAREFUL:#}")?;
     }
-    for line in missing_colocations(placed.cib, before, placed.idle, resource) {
+    for line in missing_colocations(placed.cib, before, placed.ineffective, resource) {
         writeln!(out, "  {CAREFUL}{line}{CAREFUL:#}")?;
     }
     Ok(())
 }
 
-/// Returns the nodes on which it will run.
+/// Returns the nodes on which a resource will run after the plan.
 fn targets<'a>(placed: &'a Placed<'_>, r: &'a ResourceOverview) -> Vec<&'a str> {
     let changes = &placed.placement.changes;
     let change = changes.iter().find(|c| c.resource == r.id && !c.blocked);
@@ -101,6 +102,7 @@ fn find<'a>(
     }
 }
 
+/// Prints the explanation for one resource or instance, which will run on `targets`.
 fn explain_one(
     out: &mut dyn Write,
     placed: &Placed<'_>,
@@ -135,13 +137,18 @@ fn explain_one(
     Ok(())
 }
 
+/// One line in the table of a resource's scores.
 struct Row<'a> {
+    /// The node.
     node: &'a NodeOverview,
+    /// The resource's final score there; `None` if the scheduler gave it none.
     score: Option<Score>,
+    /// The contributions to the score, in the order in which they were applied.
     reasons: Vec<&'a Reason>,
 }
 
 impl Row<'_> {
+    /// Returns true if the node can take resources.
     fn usable(&self) -> bool {
         let n = self.node;
         n.online && !n.unclean && !n.standby && !n.pending && !n.shutting_down && !n.maintenance
@@ -170,6 +177,7 @@ fn rows<'a>(placed: &'a Placed<'_>, before: &'a Overview, r: &ResourceOverview) 
     before.nodes.iter().map(row).collect()
 }
 
+/// Prints the rows, with the nodes in `targets` highlighted.
 fn table(out: &mut dyn Write, rows: &[Row<'_>], targets: &[&str]) -> io::Result<()> {
     let score = |row: &Row<'_>| row.score.map_or_else(|| "-".to_owned(), label::number);
     let width = |cell: &dyn Fn(&Row<'_>) -> usize| rows.iter().map(cell).max().unwrap_or(0);
@@ -236,6 +244,7 @@ fn choice(rows: &[Row<'_>], r: &ResourceOverview, targets: &[&str]) -> String {
     }
 }
 
+/// Prints the planned actions of a resource, with their reasons.
 fn changes(out: &mut dyn Write, placed: &Placed<'_>, r: &ResourceOverview) -> io::Result<()> {
     for change in placed
         .placement

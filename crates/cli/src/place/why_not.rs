@@ -1,4 +1,7 @@
-//! Finds the changes that put a resource on a node, and verifies them by placing again.
+//! The output of `ringwright place --why RESOURCE --node NODE`: which changes would put the resource on that node.
+//!
+//! `remedy` proposes candidates. This module applies them to a copy of the CIB and runs the scheduler again, to find a small set that
+//! works.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -12,16 +15,19 @@ use super::colocation::{is_promotable, top_level};
 use super::remedy::{Remedy, all, last_resorts, preference};
 use super::{BAD, CAREFUL, GOOD, Placed, TITLE, is_run_by_ringwright, plan};
 
-/// A resource on a node.
+/// What the user wants: a resource running, or promoted, on a node.
 struct Goal<'a> {
-    /// The name of the file.
+    /// The name of the input, which tells whether ringwright or Pacemaker manages the cluster.
     file: &'a str,
-    /// The primitives or the bundle.
+    /// The ids of the primitives, or of the bundle, that must all be on the node.
     names: Vec<&'a str>,
+    /// The name of the node.
     node: &'a str,
+    /// True if the resource must be promoted there.
     promoted: bool,
+    /// The options for the scheduler.
     options: Options,
-    /// Number of steps that get stuck without a change.
+    /// The number of steps that can never run in the unchanged plan. A change must not add to them.
     stuck: usize,
 }
 
@@ -34,6 +40,7 @@ impl Goal<'_> {
         })
     }
 
+    /// Returns true if the goal is reached in the state `after`.
     fn holds(&self, after: &Cib) -> bool {
         let active = active(after, &self.options).unwrap_or_default();
         let is_active_here = |name: &&str| {
@@ -45,6 +52,7 @@ impl Goal<'_> {
         self.names.iter().all(is_active_here)
     }
 
+    /// Returns true if the goal is met once all these remedies are applied to a copy of `cib`.
     fn is_met_by(&self, cib: &Cib, remedies: &[&Remedy]) -> bool {
         let mut changed = cib.clone();
         for remedy in remedies {
@@ -81,6 +89,7 @@ pub(super) fn explain(
         stuck: placed.placement.graph.stuck().len(),
     };
     if goal.holds(placed.after) {
+        // The resource runs there already. For a promotable clone, the user must then be asking about its promotion.
         goal.promoted = is_promotable(before, outer.attrs().id());
         if !goal.promoted || goal.holds(placed.after) {
             writeln!(
@@ -108,7 +117,7 @@ pub(super) fn explain(
         found = search(placed.cib, &goal, id, more);
     }
     if found.is_empty() {
-        return Ok(explain_obstacles(out, placed, &goal)?);
+        return Ok(explain_reasons_against(out, placed, &goal)?);
     }
     let title = match found.len() {
         1 => "this change puts it there",
@@ -155,7 +164,7 @@ fn search(cib: &Cib, goal: &Goal<'_>, id: &str, mut remedies: Vec<Remedy>) -> Ve
     remedies
 }
 
-/// Returns the preference with the lowest score that suffices together with the other changes.
+/// Returns the preference with the lowest score that suffices together with the other changes, found by binary search.
 fn least(cib: &Cib, goal: &Goal<'_>, id: &str, others: &[Remedy]) -> Remedy {
     let preference = |score| preference(cib, id, goal.node, score, goal.promoted);
     let (mut low, mut high) = (0, INFINITY);
@@ -190,6 +199,7 @@ fn names<'a>(outer: &'a Resource, resource: &'a str) -> Vec<&'a str> {
     }
 }
 
+/// Describes where the resource will run, or be promoted, without any change.
 fn describe_placement(placed: &Placed<'_>, goal: &Goal<'_>) -> String {
     let active = active(placed.after, placed.options).unwrap_or_default();
     let own = active.iter().filter(|it| {
@@ -206,7 +216,11 @@ fn describe_placement(placed: &Placed<'_>, goal: &Goal<'_>) -> String {
 }
 
 /// Lists the remaining reasons against the node.
-fn explain_obstacles(out: &mut dyn Write, placed: &Placed<'_>, goal: &Goal<'_>) -> io::Result<()> {
+fn explain_reasons_against(
+    out: &mut dyn Write,
+    placed: &Placed<'_>,
+    goal: &Goal<'_>,
+) -> io::Result<()> {
     writeln!(out, "  {CAREFUL}no known change puts it there{CAREFUL:#}")?;
     let reasons = placed.placement.reasons.iter().filter(|reason| {
         let own = goal.names.contains(&base_id(&reason.resource));

@@ -1,4 +1,4 @@
-//! Formats alerts like `pcs alert config`.
+//! Formats the alerts of a configuration for `ringwright alert config`, in the layout of `pcs alert config`.
 
 use std::fmt::Write;
 
@@ -25,6 +25,7 @@ pub(crate) fn alerts(cib: &Cib) -> String {
     text
 }
 
+/// Appends an alert or a recipient, indented by `depth` spaces. `key` is the attribute to show beside its id.
 fn add(text: &mut String, depth: usize, title: &str, key: &str, element: &Element) {
     let get = |name| element.attrs.get(name);
     let (id, value) = (element.attrs.id(), get(key).unwrap_or_default());

@@ -1,4 +1,7 @@
-//! Formats the cluster like `crm status` and `pcs status`.
+//! Formats the first part of `ringwright status`, in the layout of `crm status` and `pcs status`: a header, the nodes, the resources, and
+//! then leases, actions in progress and failures.
+//!
+//! `why` supplies the explanation below each resource that doesn't run.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display, Write};
@@ -21,22 +24,24 @@ const TITLE: Style = Style::new().bold();
 /// Time format of corosync's and Pacemaker's tools.
 pub(crate) const TIME: &str = "%a %b %e %H:%M:%S %Y";
 
-/// The cluster as one node sees it.
+/// Everything that the first part of `ringwright status` shows: the cluster as one node sees it.
 #[derive(Debug)]
-pub(crate) struct Cluster<'a> {
-    /// Name in corosync.conf.
+pub(crate) struct ClusterView<'a> {
+    /// The cluster's name in corosync.conf, if it has one.
     pub(crate) name: Option<&'a str>,
     /// The daemon's version.
     pub(crate) version: &'a str,
+    /// The state of the node's resource manager.
     pub(crate) snapshot: &'a Resources,
+    /// The configuration and status, as the daemon plans with them.
     pub(crate) cib: &'a Cib,
     /// Time of this host in seconds since 1970.
     pub(crate) now: u64,
 }
 
 /// Formats the first part of `ringwright status`.
-pub(crate) fn cluster(cluster: &Cluster<'_>) -> Result<String, failure::Failure> {
-    let Cluster { snapshot, .. } = cluster;
+pub(crate) fn cluster(cluster: &ClusterView<'_>) -> Result<String, failure::Failure> {
+    let ClusterView { snapshot, .. } = cluster;
     let cib = parsed(cluster.cib)?;
     let mut text = header(cluster, &cib);
     if !snapshot.pacemaker {
@@ -49,14 +54,14 @@ pub(crate) fn cluster(cluster: &Cluster<'_>) -> Result<String, failure::Failure>
 }
 
 /// Formats `ringwright status cluster`: the first part of `ringwright status`, without the resources.
-pub(crate) fn summary(cluster: &Cluster<'_>) -> Result<String, failure::Failure> {
+pub(crate) fn summary(cluster: &ClusterView<'_>) -> Result<String, failure::Failure> {
     let header = header(cluster, &parsed(cluster.cib)?);
     Ok(format!("{TITLE}Cluster Status:{TITLE:#}\n{header}"))
 }
 
 /// Formats the cluster's name, coordinator, quorum and last change, and then its nodes.
-fn header(cluster: &Cluster<'_>, cib: &ringwright_cib::Cib) -> String {
-    let Cluster { snapshot, .. } = cluster;
+fn header(cluster: &ClusterView<'_>, cib: &ringwright_cib::Cib) -> String {
+    let ClusterView { snapshot, .. } = cluster;
     let mut text = String::new();
     let mut line = |name: &str, value: &dyn Display| {
         let _ = writeln!(text, "{name}: {value}");
@@ -66,7 +71,7 @@ fn header(cluster: &Cluster<'_>, cib: &ringwright_cib::Cib) -> String {
     line("Stack", &stack);
     let (style, partition) = match (snapshot.quorate, snapshot.settled) {
         (true, true) => (GOOD, "partition with quorum"),
-        (true, false) => (CAREFUL, "partition with quorum, agreeing"),
+        (true, false) => (CAREFUL, "partition with quorum, still synchronising"),
         (false, _) => (BAD, "partition WITHOUT quorum"),
     };
     if snapshot.pacemaker {
@@ -159,6 +164,7 @@ fn parsed(cib: &Cib) -> Result<ringwright_cib::Cib, failure::Failure> {
         .map_err(failure::Failure::new)
 }
 
+/// Formats seconds since 1970 in the local time zone.
 fn time(seconds: u64) -> String {
     let seconds = i64::try_from(seconds).unwrap_or_default();
     Timestamp::from_second(seconds).map_or_else(
@@ -294,25 +300,36 @@ pub(crate) fn resources(cib: &Cib, snapshot: &Resources) -> Result<String, failu
     Ok(text)
 }
 
+/// One line in the list of resources.
 struct Row {
+    /// The resource's id or a title, indented by its depth.
     name: String,
+    /// The agent in brackets; empty for a title.
     agent: String,
+    /// The colour of `state`.
     style: Style,
+    /// The role, the nodes and any remarks.
     state: String,
-    /// Why it doesn't run.
+    /// Why the resource doesn't run, for a line below it.
     why: Option<String>,
 }
 
+/// Builds the rows of the list of resources.
 struct List<'a> {
+    /// The names of the online nodes.
     online: Vec<&'a str>,
+    /// True if this partition has quorum.
     quorate: bool,
-    /// Actions that are changing a resource.
+    /// The action that is in progress on a resource, by resource id.
     changing: BTreeMap<&'a str, &'a Changing>,
+    /// Why a resource doesn't run, by resource id. An entry is removed once it is shown.
     reasons: BTreeMap<String, String>,
+    /// The rows so far.
     rows: Vec<Row>,
 }
 
 impl List<'_> {
+    /// Adds the title row of a group, clone or bundle.
     fn title(
         &mut self,
         resource: &ResourceOverview,
@@ -334,6 +351,7 @@ impl List<'_> {
         self.reasons.remove(base_id(id))
     }
 
+    /// Adds the rows of a resource and of everything inside it, indented by `depth` spaces.
     fn collect(&mut self, resource: &ResourceOverview, depth: usize) {
         let id = &resource.id;
         match resource.kind {
@@ -474,6 +492,7 @@ fn in_progress(Changing { operation, node }: &Changing) -> String {
     format!("{doing} {node}")
 }
 
+/// Returns remarks on a resource, such as ` (unmanaged, disabled)`; empty if there are none.
 fn flags(resource: &ResourceOverview) -> String {
     let flags = [
         (resource.orphan, "orphaned"),
@@ -532,6 +551,7 @@ fn current_state(text: &mut String, snapshot: &Resources) {
     part("Warnings", snapshot.warnings.clone());
 }
 
+/// Formats a failed action on one line.
 fn failed(failure: &Failure) -> String {
     let reason = match failure.reason.as_str() {
         "" => String::new(),

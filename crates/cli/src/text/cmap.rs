@@ -1,4 +1,4 @@
-//! Formats keys like `corosync-cmapctl`.
+//! Formats the keys of the configuration map for `ringwright cmap`, in the layout of `corosync-cmapctl`.
 
 use ringwright_control::report::CmapEntry;
 

@@ -1,4 +1,4 @@
-//! Formats constraints like `pcs constraint config --full`.
+//! Formats constraints for `ringwright constraint list` and `config`, in the layout of `pcs constraint config --full`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -25,6 +25,7 @@ pub(crate) fn constraints(cib: &Cib, all: bool) -> String {
     text.out
 }
 
+/// Returns the index of the section in which a constraint is listed.
 fn kind(constraint: &Constraint) -> usize {
     match constraint {
         Constraint::Location(_) => 0,
@@ -35,6 +36,7 @@ fn kind(constraint: &Constraint) -> usize {
 }
 
 impl Outline {
+    /// Writes constraints of one kind. Locations are grouped by resource, and constraints with sets come last.
     fn list(&mut self, constraints: &[&Constraint]) {
         let mut locations: BTreeMap<String, Vec<&Location>> = BTreeMap::new();
         let mut with_sets = Vec::new();
@@ -65,6 +67,7 @@ impl Outline {
         }
     }
 
+    /// Writes the location constraints of one resource: first those that name a node, then those with rules.
     fn locations(&mut self, locations: &[&Location]) {
         let is_against =
             |it: &Location| it.attrs.get("score").is_some_and(|it| it.starts_with('-'));
@@ -93,6 +96,7 @@ impl Outline {
         }
     }
 
+    /// Writes a constraint that has resource sets.
     fn sets_of(&mut self, constraint: &Constraint) {
         let sets = match constraint {
             Constraint::Location(it) => sets(&it.sets),

@@ -1,4 +1,6 @@
-//! Compares two configurations with a unified diff of their XML.
+//! The output of `ringwright cib diff`: a unified diff of two configurations as XML.
+//!
+//! Both are normalised first, so that the status, the versions and the order of attributes make no difference.
 
 use anstyle::{AnsiColor, Style};
 use ringwright_cib::{Cib, Status};

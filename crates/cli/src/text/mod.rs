@@ -1,4 +1,7 @@
-//! Formats the output of commands. These are pure functions of the daemon's answers.
+//! Formats the output of commands: the daemon's answers and the resource configuration, as text or XML.
+//!
+//! The functions only build strings, which the commands in `command` print. Where corosync, pcs or Pacemaker has a tool for the same
+//! purpose, they imitate its output.
 
 mod alert;
 mod cluster;
@@ -16,7 +19,7 @@ mod xml;
 
 pub(crate) use alert::alerts;
 pub(crate) use cluster::{
-    Cluster, TIME, cluster, explained, node_attributes, nodes, resources, summary,
+    ClusterView, TIME, cluster, explained, node_attributes, nodes, resources, summary,
 };
 pub(crate) use cmap::cmap;
 pub(crate) use constraint::constraints;

@@ -1,4 +1,6 @@
-//! Indented text.
+//! [`Outline`], a builder for nested, indented text.
+//!
+//! The listings of resources, constraints and rules are written with it; their modules add methods to it.
 
 use std::fmt::Write;
 
@@ -7,9 +9,12 @@ use anstyle::Style;
 const FAINT: Style = Style::new().dimmed();
 const TITLE: Style = Style::new().bold();
 
+/// Text that is built line by line, with a current indentation.
 #[derive(Default)]
 pub(super) struct Outline {
+    /// The text so far.
     pub(super) out: String,
+    /// The current indentation, in levels of two spaces.
     pub(super) depth: usize,
 }
 
@@ -35,6 +40,7 @@ impl Outline {
     }
 }
 
+/// Formats an element's id as pcs appends it to a line: `(id:…)`.
 pub(super) fn identified(id: &str) -> String {
     format!("{FAINT}(id:{id}){FAINT:#}")
 }

@@ -1,4 +1,4 @@
-//! Formats quorum information like `corosync-quorumtool -s`.
+//! Formats the votes and the members for `ringwright quorum`, in the layout of `corosync-quorumtool -s`, so that scripts can parse either.
 
 use std::fmt::Write;
 

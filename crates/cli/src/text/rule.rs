@@ -1,4 +1,4 @@
-//! Formats rules like `pcs constraint config --full`.
+//! Formats rules, the conditions on node attributes and dates in constraints and defaults, in the layout of `pcs constraint config --full`.
 
 use ringwright_cib::{Attrs, DateExpression, Expression, Rule};
 

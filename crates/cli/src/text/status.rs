@@ -1,4 +1,6 @@
-//! Tables in ringwright's own format.
+//! Formats the state of the local node and its ring: the second part of `ringwright status`, and the table of `ringwright members`.
+//!
+//! No tool of corosync has this output, so the layout is ringwright's own.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -9,7 +11,7 @@ use ringwright_control::report::{Detection, Member, Status};
 const GOOD: Style = AnsiColor::Green.on_default();
 const BAD: Style = AnsiColor::Red.on_default();
 
-/// Formats the output of `ringwright status`.
+/// Formats the second part of `ringwright status`: this node, its ring, and the members.
 pub(crate) fn status(status: &Status) -> String {
     let mut text = String::new();
     let mut line = |name: &str, value: &dyn std::fmt::Display| {

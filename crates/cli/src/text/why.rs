@@ -1,4 +1,7 @@
-//! Explains in one line why a resource doesn't run, and what would change that.
+//! Explains in one line why a resource doesn't run, and which command would change that. `ringwright status` shows the line below the
+//! resource.
+//!
+//! The explanation combines the daemon's state with the scores from running the scheduler on the current CIB.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +14,8 @@ use ringwright_placement::{
     Role, overview, place,
 };
 
-/// Returns the reasons by resource id; clones only get one if no instance runs.
+/// Returns the explanation for each resource that doesn't run, by resource id. A clone only gets one if no instance runs, or if none is
+/// promoted.
 pub(crate) fn reasons(cib: &Cib, snapshot: &Resources) -> BTreeMap<String, String> {
     let options = Options {
         now: i64::try_from(snapshot.now).ok(),
@@ -34,14 +38,20 @@ pub(crate) fn reasons(cib: &Cib, snapshot: &Resources) -> BTreeMap<String, Strin
     reasons
 }
 
+/// Everything from which the explanations are derived.
 struct View<'a> {
+    /// The configuration and status.
     cib: &'a Cib,
+    /// The state of the daemon's resource manager.
     snapshot: &'a Resources,
+    /// The scheduler's plan for `cib`, with its scores.
     placed: &'a Placement,
+    /// The nodes and resources of `cib`, with their current states.
     shown: &'a Overview,
 }
 
 impl View<'_> {
+    /// Adds the explanations for a resource and for everything inside it.
     fn collect(&self, resource: &ResourceOverview, reasons: &mut BTreeMap<String, String>) {
         match resource.kind {
             ResourceKind::Primitive if resource.blocked || !self.runs(resource) => {
@@ -101,6 +111,7 @@ impl View<'_> {
         all.find(is_it).is_some_and(|resource| self.runs(resource))
     }
 
+    /// Returns why a primitive doesn't run. The possible causes are tried in turn, from cluster-wide ones to those of single nodes.
     fn why(&self, resource: &ResourceOverview) -> String {
         let id = base_id(&resource.id);
         let state = self.snapshot.resources.iter().find(|state| state.id == id);
@@ -167,7 +178,8 @@ impl View<'_> {
             .unwrap_or_else(|| self.by_others(resource))
     }
 
-    /// Returns the actions in progress that a start waits for; all of them if none leads to it, as the next plan needs their results.
+    /// Returns the actions in progress that the resource's start waits for. If none of them precedes the start in the plan, returns all of
+    /// them, because the next plan needs their results.
     fn awaited(&self, id: &str) -> Vec<&str> {
         let steps = &self.placed.graph.steps;
         let starts = (0..steps.len()).filter(|index| {
@@ -235,14 +247,15 @@ impl View<'_> {
         })
     }
 
-    /// Returns a node that must be fenced before the resource can start.
+    /// Returns a node that waits to be fenced, with the reason why it hasn't been. It prefers a node in `maybe`, which may still run the
+    /// resource.
     fn unfenced(&self, maybe: &[String]) -> Option<(&String, &String)> {
         let mut unfenced = self.snapshot.unfenced.iter();
         let holder = unfenced.clone().find(|(node, _)| maybe.contains(node));
         holder.or_else(|| unfenced.next())
     }
 
-    /// Describes for each node what prevents the resource from running there.
+    /// Describes for each node what prevents the resource from running there. Returns `None` if some node could run it.
     fn by_nodes(&self, id: &str) -> Option<String> {
         let mut causes: BTreeMap<(String, Option<String>), Vec<&str>> = BTreeMap::new();
         for node in &self.shown.nodes {
@@ -303,16 +316,16 @@ impl View<'_> {
                 self.failed(id, name),
                 Some(format!("resource cleanup {id}")),
             ),
-            Cause::With {
+            Cause::ColocatedWith {
                 constraint,
                 primary,
             } if self.is_apart(constraint.as_deref()) => {
                 (format!("kept apart from {primary}"), None)
             }
-            Cause::With { primary, .. } if self.runs_anywhere(primary) => {
+            Cause::ColocatedWith { primary, .. } if self.runs_anywhere(primary) => {
                 (format!("without {primary} in the required role"), None)
             }
-            Cause::With { primary, .. } => {
+            Cause::ColocatedWith { primary, .. } => {
                 (format!("without {primary}, which it must run with"), None)
             }
             other => (format!("excluded by {other}"), None),
@@ -343,6 +356,7 @@ impl View<'_> {
         score.is_some_and(|score| score.starts_with('-'))
     }
 
+    /// Returns true if `symmetric-cluster` is off, so that resources only run where a constraint allows them.
     fn is_asymmetric(&self) -> bool {
         let mut sets = self.cib.crm_config.iter();
         let value = sets.find_map(|set| set.get("symmetric-cluster"));

@@ -47,6 +47,7 @@ fn primitives(resources: &[ResourceOverview]) -> Vec<&ResourceOverview> {
     inside.collect()
 }
 
+/// Writes the element `summary`: the coordinator, the last change, counts and the main options.
 fn summary(out: &mut String, cib: &Cib, shown: &Overview, all: &[&ResourceOverview]) {
     let dc = match shown.nodes.iter().find(|node| node.is_dc) {
         Some(dc) => format!(
@@ -83,6 +84,7 @@ fn summary(out: &mut String, cib: &Cib, shown: &Overview, all: &[&ResourceOvervi
     );
 }
 
+/// Writes the element of a node on which `running` resources run.
 fn node(out: &mut String, node: &NodeOverview, running: usize) {
     let _ = writeln!(
         out,

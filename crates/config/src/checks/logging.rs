@@ -1,19 +1,20 @@
-//! Log files.
+//! Checks that the keys `logfile` and `to_logfile` of the section `logging` fit together.
 
 use crate::Config;
 use crate::diagnostic::Report;
 
+/// Rejects an empty `logfile`, and warns about `to_logfile` without a `logfile`.
 pub(super) fn logfile(config: &Config, report: &mut Report) {
     match config.logging.logfile.as_deref() {
         Some("") => {
             report.error(
                 "logfile-empty",
-                config.place("logging.logfile"),
+                config.span_of("logging.logfile"),
                 "`logfile` is empty: it must be a path",
             );
         }
         None if config.logging.to_logfile => {
-            let place = config.place("logging.to_logfile");
+            let place = config.span_of("logging.to_logfile");
             report.warn(
                 "no-logfile",
                 place,

@@ -1,4 +1,7 @@
-//! Checks that corosync makes after reading the whole file, one function per rule.
+//! The last stage of parsing: the consistency checks that corosync makes after it has read the whole file.
+//!
+//! Each check is one function, and the tables in this module say when it runs. They decide whether a single node starts; advice about a
+//! whole cluster belongs in `lint/rules`.
 
 mod logging;
 mod nodelist;
@@ -7,7 +10,7 @@ mod quorum;
 mod transport;
 mod words;
 
-pub(crate) use nodelist::other_family;
+pub(crate) use nodelist::check_same_family;
 pub use quorum::QUORUM_CONFLICT;
 pub(crate) use quorum::is_two_node_disabled;
 
@@ -16,12 +19,12 @@ use crate::diagnostic::Report;
 
 type Check = fn(&Config, &mut Report);
 
-/// Errors and warnings of the parser about a single file, by subject. Advice belongs in `lint/rules`.
+/// The checks that run for every file, ordered by subject.
 const ALWAYS: &[Check] = &[
     words::last_word,
     transport::version,
     transport::timing,
-    nodelist::present,
+    nodelist::check_present,
     nodelist::addresses,
     nodelist::duplicate_ids,
     quorum::options,
@@ -31,7 +34,7 @@ const ALWAYS: &[Check] = &[
     obsolete::members,
 ];
 
-/// Rules that are only meaningful if the transport is known.
+/// The checks that only run if `transport` is valid, because their results depend on it.
 const BY_TRANSPORT: &[Check] = &[
     transport::links,
     transport::unused_links,
@@ -45,7 +48,7 @@ const BY_TRANSPORT: &[Check] = &[
     obsolete::broadcast,
 ];
 
-/// Rules that can find more once names are resolved.
+/// The checks that run again after host names have been resolved, because they depend on addresses.
 const RESOLVED: &[Check] = &[
     nodelist::resolved_family,
     nodelist::ids,

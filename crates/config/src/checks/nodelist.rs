@@ -1,4 +1,4 @@
-//! Checks for nodes, their addresses and ids.
+//! Checks the nodelist: every node needs an address on every link, a unique id, and a way to recognise its own entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -8,13 +8,14 @@ use ringwright_totem::NodeId;
 use crate::diagnostic::Report;
 use crate::{Config, CorosyncVersion, Node, Span, Transport, address};
 
-/// Nodes can't be reached without an address, and a host can't find itself without a name or `ring0_addr`.
-pub(super) fn present(config: &Config, report: &mut Report) {
+/// Checks that there is a nodelist with addresses, and that each node has a `name` or `ring0_addr` by which its host can find its entry.
+pub(super) fn check_present(config: &Config, report: &mut Report) {
     if config.cmap.may_be_unparsed("nodelist.node") {
+        // The nodelist has a syntax error, which has already been reported.
         return;
     }
     let addressed = || config.nodes.iter().filter(|node| has_address(node));
-    let place = config.place("nodelist");
+    let place = config.span_of("nodelist");
     if addressed().next().is_none() {
         let message = "there is no nodelist with addresses; corosync 3 does not start without one";
         let found = report.error("no-nodelist", place, message);
@@ -22,15 +23,16 @@ pub(super) fn present(config: &Config, report: &mut Report) {
         found.help("list every node as `nodelist { node { nodeid: …, ring0_addr: … } }`, each on lines of its own");
         return;
     }
-    let lost = |node: &&Node| node.name.is_none() && node.ring0_addr().is_none();
-    let all_lost = addressed().all(|node| lost(&node));
-    for node in addressed().filter(lost) {
+    let is_unidentifiable = |node: &&Node| node.name.is_none() && node.ring0_addr().is_none();
+    let are_all_unidentifiable = addressed().all(|node| is_unidentifiable(&node));
+    for node in addressed().filter(is_unidentifiable) {
         let label = node.label();
         let message = format!(
             "{label} has neither a `name` nor a `ring0_addr`: its corosync does not find itself here and exits"
         );
         let place = section(config, node);
-        let found = if all_lost {
+        // If only some nodes are affected, the other nodes can still start with this file, so it is only a warning.
+        let found = if are_all_unidentifiable {
             report.error("node-without-name", place, message)
         } else {
             report.warn("node-without-name", place, message)
@@ -43,12 +45,13 @@ fn has_address(node: &Node) -> bool {
     !node.ring_addrs.is_empty()
 }
 
+/// Rejects an empty `ringN_addr`, and warns about a node that has no address although other nodes do.
 pub(super) fn addresses(config: &Config, report: &mut Report) {
     for node in &config.nodes {
         for (link, _) in node.ring_addrs.iter().filter(|(_, text)| text.is_empty()) {
             let key = format!("ring{link}_addr");
             let message = format!("`{key}` is empty");
-            report.error("no-address", config.place(&node.path(&key)), message);
+            report.error("no-address", config.span_of(&node.path(&key)), message);
         }
         if !has_address(node) && config.nodes.iter().any(has_address) {
             let message = format!(
@@ -60,8 +63,9 @@ pub(super) fn addresses(config: &Config, report: &mut Report) {
     }
 }
 
+/// Returns the location of a node's section.
 fn section(config: &Config, node: &Node) -> Span {
-    config.place(&format!("nodelist.node.{}", node.position))
+    config.span_of(&format!("nodelist.node.{}", node.position))
 }
 
 /// All nodes with addresses must have them on the same links. With several links, nodes need a name.
@@ -107,16 +111,16 @@ pub(super) fn family(config: &Config, report: &mut Report) {
     let mut first: BTreeMap<u32, IpAddr> = BTreeMap::new();
     for node in &config.nodes {
         for (&link, text) in &node.ring_addrs {
-            let Some(address) = address::read(text) else {
+            let Some(address) = address::parse_numeric(text) else {
                 continue;
             };
-            let place = config.place(&node.path(&format!("ring{link}_addr")));
+            let place = config.span_of(&node.path(&format!("ring{link}_addr")));
             if config.totem.ip_version.choose(&[address]).is_none() {
                 let message = format!("`ip_version` does not allow the address {address}");
                 report.error("address-family", place, message);
                 continue;
             }
-            other_family(
+            check_same_family(
                 *first.entry(link).or_insert(address),
                 address,
                 place,
@@ -133,18 +137,18 @@ pub(super) fn resolved_family(config: &Config, report: &mut Report) {
     };
     for node in &config.nodes {
         if let Some(address) = node.address {
-            other_family(
+            check_same_family(
                 first,
                 address,
-                config.place(&node.path("ring0_addr")),
+                config.span_of(&node.path("ring0_addr")),
                 report,
             );
         }
     }
 }
 
-/// Reports an address of another family than the first one of its link.
-pub(crate) fn other_family(first: IpAddr, address: IpAddr, place: Span, report: &mut Report) {
+/// Reports an error if one of `address` and `first`, the first address of the same link, is IPv4 and the other is IPv6.
+pub(crate) fn check_same_family(first: IpAddr, address: IpAddr, place: Span, report: &mut Report) {
     if first.is_ipv4() != address.is_ipv4() {
         let message = format!(
             "{address} is of another family than {first}: all addresses of a link must be of the same family"
@@ -153,7 +157,7 @@ pub(crate) fn other_family(first: IpAddr, address: IpAddr, place: Span, report: 
     }
 }
 
-/// knet needs small ids; udp and udpu can generate ids, but only from IPv4 addresses.
+/// Checks that every node has a valid id. knet needs an explicit id up to 65535; udp and udpu can generate one from an IPv4 address.
 pub(super) fn ids(config: &Config, report: &mut Report) {
     let knet = config.totem.transport == Transport::Knet;
     let read = |node: &&Node| !config.cmap.is_invalid(&node.path("nodeid"));
@@ -195,6 +199,7 @@ pub(super) fn ids(config: &Config, report: &mut Report) {
     }
 }
 
+/// Rejects two nodes with the same id.
 pub(super) fn duplicate_ids(config: &Config, report: &mut Report) {
     let mut seen: BTreeMap<NodeId, &Node> = BTreeMap::new();
     for node in &config.nodes {

@@ -1,22 +1,24 @@
-//! Obsolete keys that are harmless.
+//! Warns about keys from corosync 2 setups that have no effect with a nodelist or a unicast transport. A node still starts with them.
 
 use std::net::{IpAddr, Ipv4Addr};
 
 use crate::diagnostic::Report;
 use crate::{Config, Transport};
 
+/// Warns about `broadcast: yes` with a transport other than udp.
 pub(super) fn broadcast(config: &Config, report: &mut Report) {
     if config.totem.interface.broadcast && config.totem.transport != Transport::Udp {
         let entry = config.cmap.get("totem.interface.0.broadcast");
         let message = "`broadcast` has no effect: only `transport: udp` broadcasts, the others send to the nodelist";
         report.warn(
             "broadcast",
-            entry.map_or_else(|| config.place("totem"), |entry| entry.key_span),
+            entry.map_or_else(|| config.span_of("totem"), |entry| entry.key_span),
             message,
         );
     }
 }
 
+/// Warns about `bindnetaddr` in a file with a nodelist.
 pub(super) fn bindnetaddr(config: &Config, report: &mut Report) {
     if let Some(entry) = config.cmap.get("totem.interface.0.bindnetaddr")
         && !config.nodes.is_empty()
@@ -32,7 +34,8 @@ pub(super) fn bindnetaddr(config: &Config, report: &mut Report) {
     }
 }
 
-/// Returns the address in `bindnetaddr` if it is close to the nodes' addresses but not one of them.
+/// Returns the address in `bindnetaddr` if it looks like a host in the nodes' /24 network, but isn't in the nodelist. This suggests that
+/// the node has been left out of the nodelist.
 fn nearby_bindnetaddr(config: &Config) -> Option<Ipv4Addr> {
     let written = config.totem.interface.bindnetaddr.as_deref()?;
     let address: Ipv4Addr = written.parse().ok()?;
@@ -47,6 +50,7 @@ fn nearby_bindnetaddr(config: &Config) -> Option<Ipv4Addr> {
     (is_host && listed().any(beside) && listed().all(|listed| listed != address)).then_some(address)
 }
 
+/// Warns about `member` sections in a file with a nodelist.
 pub(super) fn members(config: &Config, report: &mut Report) {
     for (path, entry) in config.cmap.under("totem.interface.") {
         if path.contains(".member.") && !config.nodes.is_empty() {

@@ -1,4 +1,6 @@
-//! votequorum options that conflict with each other or with the nodes.
+//! Checks for votequorum options that conflict with each other or with the nodelist.
+//!
+//! The rules aren't duplicated here: this module creates a trial `Votequorum`, and turns its refusals and notices into diagnostics.
 
 use ringwright_totem::NodeId;
 use ringwright_totem::quorum::{Notice, Options, Refusal, TwoNode, Votequorum};
@@ -26,7 +28,7 @@ pub(super) fn options(config: &Config, report: &mut Report) {
                 match notice {
                     // If corosync also disables the option, report corosync's reason.
                     Notice::TwoNodeOff { .. } if is_two_node_disabled(config) => {
-                        report_notice(config, &Notice::TwoNodeYields, report);
+                        report_notice(config, &Notice::TwoNodeOverridden, report);
                     }
                     notice => report_notice(config, &notice, report),
                 }
@@ -35,7 +37,8 @@ pub(super) fn options(config: &Config, report: &mut Report) {
     }
 }
 
-/// Returns the options with numbered nodes, since ids don't matter here and may depend on unresolved addresses.
+/// Returns the quorum options with the nodes numbered 1, 2, 3 and so on. The real ids don't matter for validation, and may be unknown until
+/// host names are resolved.
 fn numbered_options(config: &Config) -> Options {
     let votes = config.nodes.iter().map(|node| node.votes);
     Options {
@@ -51,9 +54,10 @@ pub(crate) fn is_two_node_disabled(config: &Config) -> bool {
         ..numbered_options(config)
     };
     Votequorum::new(NodeId(1), &options, None)
-        .is_ok_and(|(_, notices)| notices.contains(&Notice::TwoNodeYields))
+        .is_ok_and(|(_, notices)| notices.contains(&Notice::TwoNodeOverridden))
 }
 
+/// Adds a warning for a notice from votequorum, unless the notice concerns no key of the file.
 fn report_notice(config: &Config, notice: &Notice, report: &mut Report) {
     if notice.keys().is_empty() {
         return;
@@ -94,8 +98,8 @@ fn notice_help(notice: &Notice) -> Option<&'static str> {
         Notice::TieBreakerNodeUnreadable => {
             "write `lowest`, `highest`, or node ids separated by blanks"
         }
-        Notice::TwoNodeYields => "remove `two_node`",
-        Notice::TieBreakerYields { .. } => "write `wait_for_all: 1` beside it",
+        Notice::TwoNodeOverridden => "remove `two_node`",
+        Notice::TieBreakerOverridden { .. } => "write `wait_for_all: 1` beside it",
         Notice::ExpectedVotesTracked { .. } => "remove `expected_votes`",
         _ => return None,
     })
@@ -111,7 +115,7 @@ pub(super) fn warn_of_two_node_splits(config: &Config, report: &mut Report) {
     if config.quorum.provider == Some(Provider::Votequorum) && asked && nodes > 2 {
         let message =
             format!("two_node makes every part of one or two of the {nodes} nodes quorate");
-        let found = report.warn("two-node", config.place("quorum.two_node"), message);
+        let found = report.warn("two-node", config.span_of("quorum.two_node"), message);
         found.help("remove the key, or `two_node_semantics: corosync`");
     }
 }
@@ -122,5 +126,5 @@ fn place(config: &Config, keys: &[&str]) -> Span {
         .iter()
         .find_map(|key| config.cmap.get(key))
         .map(|entry| entry.span);
-    written.unwrap_or_else(|| config.place(keys.first().unwrap_or(&"quorum")))
+    written.unwrap_or_else(|| config.span_of(keys.first().unwrap_or(&"quorum")))
 }

@@ -1,4 +1,5 @@
-//! Checks for transport features and ring timing.
+//! Checks the section `totem`: that the configured transport supports the links, encryption and multicast settings that are used, and that
+//! the timeouts are in range.
 
 use std::net::IpAddr;
 
@@ -15,8 +16,9 @@ pub(super) fn is_known(config: &Config) -> bool {
     named.is_none_or(|text| text == config.totem.transport.as_str())
 }
 
+/// Checks that `totem.version` is 2.
 pub(super) fn version(config: &Config, report: &mut Report) {
-    let place = config.place("totem.version");
+    let place = config.span_of("totem.version");
     match config.cmap.u32("totem.version") {
         Some(2) => {}
         None if config.cmap.may_be_unparsed("totem.version") => {}
@@ -44,7 +46,7 @@ pub(super) fn version(config: &Config, report: &mut Report) {
     }
 }
 
-/// udp and udpu only have link 0; knet has links 0 to 7.
+/// Rejects links that the transport doesn't have: udp and udpu only have link 0, and knet has links 0 to 7.
 pub(super) fn links(config: &Config, report: &mut Report) {
     let transport = config.totem.transport;
     let last = if transport == Transport::Knet {
@@ -57,7 +59,7 @@ pub(super) fn links(config: &Config, report: &mut Report) {
         last => format!("has links 0 to {last} only"),
     };
     let say = |what: &str| format!("{what} is not possible: `transport: {transport}` {links}");
-    // Rings 0 and 1 of corosync 2 use the same keys as links.
+    // corosync 2 accepts a second ring with these transports, and its keys are those of link 1.
     let since = |link| {
         if link == 1 {
             CorosyncVersion::KNET
@@ -71,7 +73,7 @@ pub(super) fn links(config: &Config, report: &mut Report) {
             let place = config
                 .cmap
                 .get(&node.path(&key))
-                .map_or_else(|| config.place(&node.path(&key)), |e| e.key_span);
+                .map_or_else(|| config.span_of(&node.path(&key)), |e| e.key_span);
             let found = report.error("too-many-links", place, say(&format!("`{key}`")));
             found.since(since(link));
         }
@@ -87,7 +89,7 @@ pub(super) fn links(config: &Config, report: &mut Report) {
     }
 }
 
-/// knet links need addresses.
+/// Rejects a knet `interface` section for a link on which no node has an address.
 pub(super) fn unused_links(config: &Config, report: &mut Report) {
     if config.totem.transport != Transport::Knet {
         return;
@@ -111,6 +113,7 @@ pub(super) fn unused_links(config: &Config, report: &mut Report) {
     }
 }
 
+/// Returns the link number, name and entry of every key in the `interface` sections.
 fn interfaces(config: &Config) -> impl Iterator<Item = (u32, &str, &crate::Entry)> {
     config
         .cmap
@@ -121,6 +124,7 @@ fn interfaces(config: &Config) -> impl Iterator<Item = (u32, &str, &crate::Entry
         })
 }
 
+/// Rejects a `ttl` other than 1, unless the transport is udp.
 pub(super) fn multicast_only(config: &Config, report: &mut Report) {
     let transport = config.totem.transport;
     for (_, _, entry) in interfaces(config).filter(|(_, key, _)| *key == "ttl") {
@@ -135,6 +139,7 @@ pub(super) fn multicast_only(config: &Config, report: &mut Report) {
     }
 }
 
+/// Rejects a `knet_link_priority` other than the default, unless the transport is knet.
 pub(super) fn knet_only(config: &Config, report: &mut Report) {
     let transport = config.totem.transport;
     for (_, _, entry) in interfaces(config).filter(|(_, key, _)| *key == "knet_link_priority") {
@@ -148,13 +153,14 @@ pub(super) fn knet_only(config: &Config, report: &mut Report) {
     }
 }
 
+/// Checks that a cipher comes with a hash, that an inline key is long enough, and that the transport can encrypt.
 pub(super) fn crypto(config: &Config, report: &mut Report) {
     let Some(crypto) = &config.totem.crypto else {
         return;
     };
     let written = ["totem.crypto_cipher", "totem.crypto_hash", "totem.secauth"];
     let on = |path: &&&str| config.cmap.text(path).is_some_and(|text| text != "none");
-    let place = config.place(written.iter().find(on).unwrap_or(&"totem.crypto_cipher"));
+    let place = config.span_of(written.iter().find(on).unwrap_or(&"totem.crypto_cipher"));
     if crypto.cipher != Cipher::None && crypto.hash == Hash::None {
         let message = format!(
             "`crypto_cipher: {}` needs a `crypto_hash` other than none",
@@ -191,13 +197,13 @@ pub(super) fn crypto(config: &Config, report: &mut Report) {
 pub(super) fn group(config: &Config, report: &mut Report) {
     let transport = config.totem.transport;
     let path = "totem.interface.0.mcastaddr";
-    let place = config.place(path);
+    let place = config.span_of(path);
     let Some(text) = config.cmap.text(path) else {
         let interface = &config.totem.interface;
         if transport == Transport::Udp && interface.mcastaddr.is_none() && !interface.broadcast {
             let message =
                 "udp needs a group to send to: `cluster_name`, `mcastaddr` or `broadcast: yes`";
-            report.error("no-group", config.place("totem.transport"), message);
+            report.error("no-group", config.span_of("totem.transport"), message);
         }
         return;
     };
@@ -233,7 +239,8 @@ pub(super) fn group(config: &Config, report: &mut Report) {
     }
 }
 
-/// Reports all timers that are out of range. Each configured one is removed to find the next.
+/// Reports every timing key that is out of range. `Timing::resolve` only returns the first error, so each offending key is removed and the
+/// rest is resolved again.
 pub(super) fn timing(config: &Config, report: &mut Report) {
     let mut keys = config.totem.timing_keys.clone();
     while let Err(error) = Timing::resolve(&keys, config.nodes.len()) {
@@ -244,6 +251,7 @@ pub(super) fn timing(config: &Config, report: &mut Report) {
             report.error("timing", entry.span, message);
             continue;
         }
+        // The offending value isn't set in the file, but derived. Report it at the key from which it follows.
         let source = match error.rule {
             TimingRule::AtLeastJoin(_) if config.cmap.get("totem.join").is_some() => "join",
             _ => "token",
@@ -253,7 +261,11 @@ pub(super) fn timing(config: &Config, report: &mut Report) {
             error.key
         );
         report
-            .error("timing", config.place(&format!("totem.{source}")), message)
+            .error(
+                "timing",
+                config.span_of(&format!("totem.{source}")),
+                message,
+            )
             .help(help);
         return;
     }

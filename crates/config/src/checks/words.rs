@@ -1,12 +1,16 @@
-//! Values that are only checked at the last occurrence of a key.
+//! Validates the keys that corosync only checks after the whole file has been read. If such a key is repeated, an invalid earlier value is
+//! harmless, so this can't be done while the keys are stored.
 
 use crate::diagnostic::Report;
 use crate::{Config, lookalike, schema, value};
 
+/// Rejects each stored value that isn't among the words allowed for its key.
 pub(super) fn last_word(config: &Config, report: &mut Report) {
     for (path, entry) in config.cmap.iter() {
         let text = entry.value.to_string();
-        let Some(row) = entry.row else { continue };
+        let Some(row) = entry.schema_key else {
+            continue;
+        };
         if let Some(expected) = value::invalid_word(row.kind, &text) {
             let key = path.rsplit('.').next().unwrap_or(path);
             let seen = lookalike::displayed(text.as_bytes());
@@ -22,7 +26,7 @@ pub(super) fn last_word(config: &Config, report: &mut Report) {
             let message = format!("`{key}` must be {expected}, found \"{text}\"");
             let found = report.error("wrong-value", entry.span, message);
             found.since(schema::rejected_since(path, &text));
-            if let Some(help) = value::help(key, row.kind, &text) {
+            if let Some(help) = value::suggest_correction(key, row.kind, &text) {
                 found.help(help);
             }
         }

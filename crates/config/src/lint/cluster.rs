@@ -1,4 +1,7 @@
-//! Input of the lint rules.
+//! The input of the lint rules: the parsed files of a cluster, and what is known about their environment.
+//!
+//! The rules do no I/O. The caller looks up names, key files and the local host, and adds the results to a [`ClusterConfigs`]. This module
+//! also has the helpers that several rules share.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -7,20 +10,23 @@ use crate::{Config, CorosyncVersion, Node, Parsed, Provider, Span, Transport, ad
 
 /// The configuration of a cluster: one shared file, or the files of several nodes, which must agree.
 #[derive(Clone, Debug, Default)]
-pub struct Cluster {
+pub struct ClusterConfigs {
+    /// The parsed files. Findings refer to a file by its index in this list.
     files: Vec<Parsed>,
     /// Addresses of resolved names; `None` if names have not been looked up.
     names: Option<BTreeMap<String, Vec<IpAddr>>>,
-    host: Option<Host>,
+    /// The host on which the files are checked; `None` skips the rules about the local host.
+    host: Option<LocalHost>,
+    /// The corosync version that the cluster runs, if the caller named one.
     version: Option<CorosyncVersion>,
-    /// The key file of each file's node, in order.
+    /// The key file of each node, with the same indices as `files`; `None` if it is unknown or missing.
     keys: Vec<Option<KeyFile>>,
 }
 
-/// The key file of a node, without the key.
+/// What the lint rules need to know about a node's key file. It doesn't contain the key itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyFile {
-    /// [`key_hash`] of the bytes; `None` if they may not be read.
+    /// The [`key_hash`] of the file's contents; `None` if the caller isn't permitted to read the file.
     pub hash: Option<u64>,
     /// The length in bytes.
     pub bytes: u64,
@@ -30,16 +36,16 @@ pub struct KeyFile {
 
 /// The host to which a configuration belongs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Host {
+pub struct LocalHost {
     /// The host name, as printed by `uname -n`.
     pub name: String,
     /// All addresses of its interfaces in system order, including loopback.
     pub addresses: Vec<IpAddr>,
-    /// Directories of log files that do not exist on the host; see [`Cluster::log_dirs`].
+    /// Directories of log files that do not exist on the host; see [`ClusterConfigs::log_dirs`].
     pub missing_dirs: Vec<String>,
 }
 
-impl Cluster {
+impl ClusterConfigs {
     /// Creates a cluster from its files.
     #[must_use]
     pub fn new(files: impl IntoIterator<Item = Parsed>) -> Self {
@@ -49,14 +55,14 @@ impl Cluster {
         }
     }
 
-    /// Looks up every name used as an address once. `resolver` returns its addresses, if any. Without this call, they are not
-    /// checked.
+    /// Resolves every host name that the files use as an address, calling `resolver` once per name. Without this call, the rules don't
+    /// check host names.
     #[must_use]
     pub fn with_names(mut self, mut resolver: impl FnMut(&str) -> Vec<IpAddr>) -> Self {
         let nodes = self.files.iter().flat_map(|file| &file.config.nodes);
         let written = nodes.flat_map(|node| node.ring_addrs.values());
         let mut names: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
-        for name in written.filter(|text| address::read(text).is_none()) {
+        for name in written.filter(|text| address::parse_numeric(text).is_none()) {
             if !names.contains_key(name) {
                 names.insert(name.clone(), resolver(name));
             }
@@ -67,7 +73,7 @@ impl Cluster {
 
     /// Sets the host to which the files belong, so that its own entry is checked.
     #[must_use]
-    pub fn on_host(mut self, host: Host) -> Self {
+    pub fn on_host(mut self, host: LocalHost) -> Self {
         self.host = Some(host);
         self
     }
@@ -101,7 +107,8 @@ impl Cluster {
         &self.files
     }
 
-    /// Returns the configurations with balanced braces and their file indices.
+    /// Returns each configuration with the index of its file. Files with unbalanced braces are skipped, because their keys may be in the
+    /// wrong sections.
     pub(super) fn configs(&self) -> impl Iterator<Item = (usize, &Config)> {
         let files = self.files.iter().enumerate();
         files
@@ -110,26 +117,27 @@ impl Cluster {
     }
 
     /// Returns all node addresses of all files, with their locations.
-    pub(super) fn addressed(&self) -> impl Iterator<Item = Addressed<'_>> {
+    pub(super) fn node_addresses(&self) -> impl Iterator<Item = NodeAddress<'_>> {
         self.configs().flat_map(|(file, config)| {
             let links = config.nodes.iter().flat_map(|node| {
                 let links = node.ring_addrs.iter();
                 links.map(move |(&link, text)| (node, link, text.as_str()))
             });
-            links.map(move |(node, link, text)| Addressed {
+            links.map(move |(node, link, text)| NodeAddress {
                 file,
                 node,
-                span: config.place(&node.path(&format!("ring{link}_addr"))),
+                span: config.span_of(&node.path(&format!("ring{link}_addr"))),
                 text,
             })
         })
     }
 
-    pub(super) fn name(&self, file: usize) -> &str {
+    /// Returns the name of the file with this index.
+    pub(super) fn file_name(&self, file: usize) -> &str {
         self.files[file].document.name()
     }
 
-    pub(super) fn host(&self) -> Option<&Host> {
+    pub(super) fn host(&self) -> Option<&LocalHost> {
         self.host.as_ref()
     }
 
@@ -148,19 +156,20 @@ impl Cluster {
         }
     }
 
+    /// Returns true if the nodelist has addresses, and all of them are on the loopback interface.
     pub(super) fn is_on_loopback(config: &Config) -> bool {
         let mut addresses = config
             .nodes
             .iter()
             .flat_map(|node| node.ring_addrs.values());
         let on_loopback = |text: &String| {
-            let address = address::read(text);
+            let address = address::parse_numeric(text);
             text == "localhost" || address.is_some_and(|address| address.is_loopback())
         };
         addresses.clone().next().is_some() && addresses.all(on_loopback)
     }
 
-    /// Returns the hash of a node's key: from the file itself, otherwise from its key file.
+    /// Returns the hash of a node's key, which is either inline in its configuration or in its key file.
     pub(super) fn key(&self, file: usize) -> Option<u64> {
         let cmap = &self.files[file].config.cmap;
         let own = cmap.text("totem.key").map(|key| key_hash(key.as_bytes()));
@@ -179,9 +188,9 @@ impl Cluster {
         self.names.as_ref()?.get(name).map(Vec::as_slice)
     }
 
-    /// Returns the known addresses of an entry.
+    /// Returns the IP addresses for the value of a `ringN_addr`: the address itself, or what the host name resolved to.
     pub(super) fn addresses(&self, text: &str) -> Vec<IpAddr> {
-        address::read(text).map_or_else(
+        address::parse_numeric(text).map_or_else(
             || self.lookup(text).unwrap_or_default().to_vec(),
             |address| vec![address],
         )
@@ -195,12 +204,16 @@ pub fn key_hash(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xCBF2_9CE4_8422_2325, step)
 }
 
-/// A `ringN_addr`.
+/// One `ringN_addr` key in one of the files.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Addressed<'a> {
+pub(super) struct NodeAddress<'a> {
+    /// The index of the file.
     pub(super) file: usize,
+    /// The node that has this address.
     pub(super) node: &'a Node,
+    /// The location of the value.
     pub(super) span: Span,
+    /// The value as written: an IP address or a host name.
     pub(super) text: &'a str,
 }
 
@@ -215,10 +228,10 @@ impl Config {
     }
 
     /// Returns the location of the key that enables or disables encryption.
-    pub(super) fn crypto_place(&self) -> Span {
+    pub(super) fn crypto_span(&self) -> Span {
         let keys = ["totem.crypto_cipher", "totem.crypto_hash", "totem.secauth"];
         let key = keys.iter().find(|key| self.cmap.get(key).is_some());
-        self.place(key.unwrap_or(&keys[0]))
+        self.span_of(key.unwrap_or(&keys[0]))
     }
 
     /// Returns the sum of the nodelist's votes.
@@ -226,7 +239,8 @@ impl Config {
         self.nodes.iter().map(|node| u64::from(node.votes)).sum()
     }
 
-    /// Returns true if `expected_votes` is used. With tracking, the stored value overrides it.
+    /// Returns true if votequorum uses the `expected_votes` of the file. With `expected_votes_tracking` or `allow_downscale`, a value
+    /// stored on disk overrides it.
     pub(super) fn reads_expected_votes(&self) -> bool {
         let options = self.quorum_options();
         options.expected_votes_tracking == 0 && options.allow_downscale == 0
@@ -238,7 +252,7 @@ impl Config {
         device.and_then(|device| device.votes).map_or(0, u64::from)
     }
 
-    /// Returns true if `expected_votes` is so low that two parts of the cluster are quorate.
+    /// Returns true if `expected_votes` is so low that two partitions of the cluster can be quorate at the same time.
     pub(super) fn allows_two_quorate_parts(&self) -> bool {
         let expected = u64::from(self.quorum_options().expected_votes);
         let majority = expected / 2 + 1;

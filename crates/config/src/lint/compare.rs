@@ -1,23 +1,27 @@
-//! Comparison of a value across several files.
+//! Helpers for the lint rules that compare a setting across the files of several nodes.
+//!
+//! A rule collects one [`FileValue`] per file and passes them to [`report_difference`], which points to the odd one out.
 
 use std::collections::BTreeMap;
 
-use super::cluster::Cluster;
+use super::cluster::ClusterConfigs;
 use super::rule::{Finding, Findings};
 use crate::{Config, Node, Span};
 
-/// The value in one file.
+/// The value that a setting has in one file.
 #[derive(Clone, Debug)]
 pub(super) struct FileValue {
+    /// The index of the file.
     pub(super) file: usize,
+    /// The location of the value, or of the section in which it is missing.
     pub(super) span: Span,
     /// The value as displayed and compared.
     pub(super) value: String,
 }
 
-/// Collects a value from every file; `None` skips a file.
+/// Calls `answer` to extract a value from each file. A file for which it returns `None` is skipped.
 pub(super) fn values<'a>(
-    cluster: &'a Cluster,
+    cluster: &'a ClusterConfigs,
     mut answer: impl FnMut(&'a Config) -> Option<(Span, String)>,
 ) -> Vec<FileValue> {
     let answers = cluster.configs().filter_map(|(file, config)| {
@@ -27,9 +31,10 @@ pub(super) fn values<'a>(
     answers.collect()
 }
 
-/// Collects a value from every node of every file, grouped by key. Nodes listed twice count once.
+/// Calls `answer` for every node of every file, and groups the values by the key that it returns, such as the node id. If a key occurs
+/// twice in one file, only its first value counts.
 pub(super) fn values_by_node<'a, K: Ord>(
-    cluster: &'a Cluster,
+    cluster: &'a ClusterConfigs,
     mut answer: impl FnMut(&'a Config, &'a Node) -> Option<(K, Span, String)>,
 ) -> BTreeMap<K, Vec<FileValue>> {
     let mut values: BTreeMap<K, Vec<FileValue>> = BTreeMap::new();
@@ -47,18 +52,19 @@ pub(super) fn values_by_node<'a, K: Ord>(
     values
 }
 
-/// Collects the values at a path from all files, including files without one.
-pub(super) fn configured(cluster: &Cluster, path: &str) -> Vec<FileValue> {
+/// Collects the value of the key at `path` from each file. A file without the key has the value "nothing".
+pub(super) fn configured(cluster: &ClusterConfigs, path: &str) -> Vec<FileValue> {
     values(cluster, |config| {
         let entry = config.cmap.get(path);
         let value = entry.map_or_else(|| "nothing".into(), |entry| entry.value.to_string());
-        Some((config.place(path), value))
+        Some((config.span_of(path), value))
     })
 }
 
-/// Reports differing values at the least common one, with one location for each other value.
+/// Adds a finding if the values aren't all equal. Its main location is at the rarest value, which is the most likely mistake, and it has
+/// one more location for each other value. `what` names the setting in the message.
 pub(super) fn report_difference<'f>(
-    cluster: &Cluster,
+    cluster: &ClusterConfigs,
     found: &'f mut Findings,
     what: &str,
     values: Vec<FileValue>,
@@ -72,7 +78,7 @@ pub(super) fn report_difference<'f>(
         .map(|values| format!("{} in {}", values[0].value, files(cluster, values)))
         .collect();
     let odd = &groups[0][0];
-    let finding = found.at(
+    let finding = found.add_at(
         odd.file,
         odd.span,
         format!("{what} differs: {}", described.join(", ")),
@@ -84,7 +90,7 @@ pub(super) fn report_difference<'f>(
     Some(finding)
 }
 
-/// Groups the values, smallest group first; among groups of equal size, that of the later file first.
+/// Groups equal values, smallest group first. Among groups of equal size, the group that first appears in a later file comes first.
 fn grouped(values: Vec<FileValue>) -> Vec<Vec<FileValue>> {
     let mut groups: Vec<Vec<FileValue>> = Vec::new();
     for entry in values {
@@ -111,10 +117,14 @@ fn label(values: &[FileValue]) -> String {
 }
 
 /// Returns the names of the files with these values, or their number if there are more than two.
-pub(super) fn files(cluster: &Cluster, values: &[FileValue]) -> String {
+pub(super) fn files(cluster: &ClusterConfigs, values: &[FileValue]) -> String {
     match values {
-        [one] => cluster.name(one.file).to_owned(),
-        [one, two] => format!("{} and {}", cluster.name(one.file), cluster.name(two.file)),
+        [one] => cluster.file_name(one.file).to_owned(),
+        [one, two] => format!(
+            "{} and {}",
+            cluster.file_name(one.file),
+            cluster.file_name(two.file)
+        ),
         many => format!("{} files", many.len()),
     }
 }

@@ -1,15 +1,18 @@
-//! Automatic fixes for findings that can be corrected safely.
+//! Automatic fixes, as applied by `ringwright check --fix`.
+//!
+//! A rule whose findings can be corrected safely has a function that returns [`Edit`]s. [`fix`] applies them, and leaves all other bytes of
+//! the file unchanged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::{Cluster, Finding, KeyFile, Rule, lint};
+use super::{ClusterConfigs, Finding, KeyFile, Rule, lint};
 use crate::document::{Document, LineKind};
 use crate::schema::join;
 use crate::store::PATH_BYTES_LIMIT;
 use crate::{Parsed, Severity, lookalike};
 
-/// Returns the edits at the first location of a finding that resolve it.
+/// A function that returns the edits that resolve a finding. They apply to the file of the finding's first location.
 pub(super) type Fix = fn(&Parsed, &Finding) -> Vec<Edit>;
 
 /// A replacement for a range of bytes in a file.
@@ -41,11 +44,12 @@ pub fn fix(
     key: Option<KeyFile>,
     wanted: impl Fn(&Rule) -> bool,
 ) -> Fixed {
-    let read = |bytes: &[u8]| Cluster::new([crate::parse(name, bytes)]).with_keys(vec![key]);
+    let read = |bytes: &[u8]| ClusterConfigs::new([crate::parse(name, bytes)]).with_keys(vec![key]);
     let mut fixed = Fixed {
         bytes: bytes.to_vec(),
         findings: Vec::new(),
     };
+    // The rules whose fix would introduce a new error.
     let mut rejected = BTreeSet::new();
     loop {
         let cluster = read(&fixed.bytes);
@@ -56,6 +60,7 @@ pub fn fix(
             let open = wanted(found.rule) && !rejected.contains(found.rule.name);
             open && !found.edits(file).is_empty()
         });
+        // Fix one rule per round and parse again, because edits invalidate the locations of all other findings.
         let Some(rule) = findings.first().map(|found| found.rule.name) else {
             return fixed;
         };
@@ -71,6 +76,7 @@ pub fn fix(
         } else {
             fixed.bytes = bytes;
             fixed.findings.append(&mut findings);
+            // The file has changed, so a fix that was rejected before may be safe now.
             rejected.clear();
         }
     }
@@ -118,7 +124,7 @@ pub(super) fn replace_lookalikes(file: &Parsed, found: &Finding) -> Vec<Edit> {
     edits.collect()
 }
 
-/// Removes all lines that set the key. The last one counts, so removing only some would not be enough.
+/// Removes every line that sets the key of the finding. If only the last were removed, an earlier one would take effect.
 pub(super) fn remove_key(file: &Parsed, found: &Finding) -> Vec<Edit> {
     let document = &file.document;
     let wanted = path(document, found.place().span.line - 1);
@@ -167,7 +173,7 @@ pub(super) fn line_after(document: &Document, after: usize, text: &str) -> Edit 
     Edit { range, text }
 }
 
-/// Returns the blanks with which a line begins.
+/// Returns the leading spaces and tabs of a line.
 pub(super) fn indent(document: &Document, line: usize) -> String {
     let text = document.text(document.lines()[line].span);
     let blanks = text.chars().take_while(|c| [' ', '\t'].contains(c));

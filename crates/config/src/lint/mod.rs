@@ -1,17 +1,17 @@
 //! Lint rules for the configuration of a whole cluster: risks of a split, differences between files, and options without effect.
 //!
-//! [`parse`](crate::parse) checks whether a node would start with a single file. A [`Cluster`] combines that file, or the files
+//! [`parse`](crate::parse) checks whether a node would start with a single file. A [`ClusterConfigs`] combines that file, or the files
 //! of all nodes, with information about the host, and [`lint`] applies every [`Rule`] to it. Parser diagnostics are included;
 //! each code is also the name of a rule.
 //!
 //! ```
-//! use ringwright_config::lint::{Cluster, lint};
+//! use ringwright_config::lint::{ClusterConfigs, lint};
 //!
 //! let file = |port: u16| {
 //!     format!("totem {{\nversion: 2\nsecauth: on\ninterface {{\nmcastport: {port}\n}}\n}}\n")
 //! };
 //! let files = [("a.conf", 5405), ("b.conf", 5406)];
-//! let cluster = Cluster::new(files.map(|(name, port)| ringwright_config::parse(name, file(port))));
+//! let cluster = ClusterConfigs::new(files.map(|(name, port)| ringwright_config::parse(name, file(port))));
 //! let found = lint(&cluster);
 //! let differs = found.iter().find(|found| found.rule.name == "port-differs").expect("a finding");
 //! assert_eq!(differs.message, "`mcastport` differs: 5406 in b.conf, 5405 in a.conf");
@@ -28,7 +28,7 @@ mod rule;
 mod rules;
 
 pub use crate::CorosyncVersion;
-pub use cluster::{Cluster, Host, KeyFile, key_hash};
+pub use cluster::{ClusterConfigs, KeyFile, LocalHost, key_hash};
 pub use fix::{Edit, Fixed, fix};
 pub use rule::{Finding, Label, Rule};
 pub use rules::device_starts;
@@ -50,7 +50,7 @@ pub fn rule(name: &str) -> Option<&'static Rule> {
 
 /// Returns the findings of all rules, ordered by severity, file and location.
 #[must_use]
-pub fn lint(cluster: &Cluster) -> Vec<Finding> {
+pub fn lint(cluster: &ClusterConfigs) -> Vec<Finding> {
     let mut findings = Vec::new();
     for rule in RULES.iter().copied().flatten() {
         let mut found = Findings::new(rule);
@@ -68,12 +68,12 @@ pub fn lint(cluster: &Cluster) -> Vec<Finding> {
 }
 
 /// Adds the parser diagnostics that apply to the cluster's corosync version.
-fn add_diagnostics(cluster: &Cluster, found: &mut Findings) {
-    let holds = |since| cluster.version().is_none_or(|version| since <= version);
+fn add_diagnostics(cluster: &ClusterConfigs, found: &mut Findings) {
+    let applies = |since| cluster.version().is_none_or(|version| since <= version);
     for (file, parsed) in cluster.files().iter().enumerate() {
         for diagnostic in &parsed.diagnostics {
-            if diagnostic.code == found.rule().name && holds(diagnostic.since) {
-                let finding = found.at(file, diagnostic.span, diagnostic.message.clone());
+            if diagnostic.code == found.rule().name && applies(diagnostic.since) {
+                let finding = found.add_at(file, diagnostic.span, diagnostic.message.clone());
                 finding.help.clone_from(&diagnostic.help);
             }
         }

@@ -1,6 +1,7 @@
-//! Rules and their findings.
+//! The types that all lint rules share: a [`Rule`] describes a kind of problem, and a [`Finding`] is one occurrence of it, with its
+//! locations in the files.
 
-use super::cluster::Cluster;
+use super::cluster::ClusterConfigs;
 use super::fix::Fix;
 use crate::{Severity, Span};
 
@@ -9,28 +10,30 @@ use crate::{Severity, Span};
 pub struct Rule {
     /// A stable name in kebab case.
     pub name: &'static str,
-    /// Severity of its findings. [`Severity::Error`] also applies to problems that keep a node out, stop the cluster, or allow a
-    /// split into two quorate sides.
+    /// The severity of the rule's findings. A rule is an [`Error`](Severity::Error) not only if a node doesn't start, but also if the
+    /// problem keeps a node out of the cluster, stops the cluster, or allows two quorate partitions.
     pub severity: Severity,
-    /// The corosync versions concerned, in plain text.
+    /// The corosync versions to which the rule applies, as text for the user.
     pub concerns: &'static str,
-    /// Short description of what it finds.
+    /// A short description of what the rule finds.
     pub summary: &'static str,
-    /// Why it matters.
+    /// Why the problem matters.
     pub explanation: &'static str,
     /// Short description of the fix: what to write instead.
     pub remedy: &'static str,
+    /// How the rule's findings are produced.
     pub(super) check: Check,
+    /// The automatic fix, if there is a safe one.
     pub(super) fix: Option<Fix>,
 }
 
 /// Source of a rule's findings.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Check {
-    /// The parser, with a code equal to the rule's name.
+    /// The findings are the parser's diagnostics whose code equals the rule's name.
     Parser,
-    /// The rule itself.
-    Cluster(fn(&Cluster, &mut Findings)),
+    /// The findings are produced by this function.
+    Cluster(fn(&ClusterConfigs, &mut Findings)),
 }
 
 impl Rule {
@@ -48,13 +51,13 @@ pub struct Finding {
     pub rule: &'static Rule,
     /// Description of the problem.
     pub message: String,
-    /// At least one location, the most relevant first. With several files, one for each side.
+    /// The locations, of which there is at least one; the most relevant comes first. If files differ, each value has a location.
     pub places: Vec<Label>,
     /// Specific remedy, if it is more precise than [`Rule::remedy`].
     pub help: Option<String>,
 }
 
-/// A location in one of the files of a [`Cluster`](super::Cluster).
+/// A location in one of the files of a [`ClusterConfigs`](super::ClusterConfigs).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Label {
     /// Index of the file.
@@ -81,6 +84,7 @@ impl Finding {
         self
     }
 
+    /// Adds another location to the finding.
     pub(super) fn label_at(
         &mut self,
         file: usize,
@@ -101,7 +105,9 @@ impl Finding {
 /// Collects the findings of one rule.
 #[derive(Debug)]
 pub(super) struct Findings {
+    /// The rule that is being checked.
     rule: &'static Rule,
+    /// The findings so far.
     findings: Vec<Finding>,
 }
 
@@ -117,7 +123,8 @@ impl Findings {
         self.rule
     }
 
-    pub(super) fn at(
+    /// Adds a finding at this location, and returns it so that the caller can add labels and help.
+    pub(super) fn add_at(
         &mut self,
         file: usize,
         span: Span,

@@ -1,4 +1,4 @@
-//! Answers about the links of `transport: knet`.
+//! Builds the answer for `ringwright links`, by combining the addresses in the nodelist with the state of each knet link.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Answers of the control socket, as pure functions of the node, in the types of `ringwright-control`.
+//! Converts the node's internal state to the types of `ringwright-control`. The module `server` sends the results to its clients.
 
 pub(crate) mod links;
 pub(crate) mod resources;

@@ -1,4 +1,5 @@
-//! Answers about resources, and changes requested by clients.
+//! Builds the answers about resources, nodes and failures from the state of the resource manager, and converts clients' changes for it. It
+//! also detects whether Pacemaker is running, by its process groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -23,7 +24,7 @@ pub(crate) fn change(change: Change) -> manager::Change {
     match change {
         Change::Replace { xml, base } => manager::Change::Replace {
             text: xml.into(),
-            base,
+            based_on: base,
         },
         Change::Cleanup { resource, node } => manager::Change::Cleanup { resource, node },
         Change::Attribute {
@@ -36,7 +37,7 @@ pub(crate) fn change(change: Change) -> manager::Change {
 
 /// Returns the configuration with its status.
 pub(crate) fn cib(manager: &Manager) -> Cib {
-    let version = manager.shared().base.version();
+    let version = manager.shared().config.version();
     Cib {
         version: version.to_string(),
         base: (version.admin_epoch, version.epoch),
@@ -61,7 +62,7 @@ pub(crate) fn all_nodes(node: &Node, manager: &Manager) -> Nodes {
     }
 }
 
-/// Returns everything about the resources; `now` is the node's time, and `links` are those to the other nodes.
+/// Returns the state of all resources and nodes. `now` is the time on the node's clock, and `links` are the links to the other nodes.
 pub(crate) fn resources(node: &Node, manager: &Manager, now: Instant, links: &Links) -> Resources {
     let shared = manager.shared();
     let name = |id: NodeId| node_name(node, id);
@@ -71,12 +72,12 @@ pub(crate) fn resources(node: &Node, manager: &Manager, now: Instant, links: &Li
         pacemaker: defers_to_pacemaker(node) && !has_resources(node),
         quorate: manager.is_quorate(),
         dc: manager.dc().map(name),
-        version: shared.base.version().to_string(),
+        version: shared.config.version().to_string(),
         now: shared.now,
         nodes: nodes(node, manager, links),
         resources: list(manager, &name),
         failures: failures(manager),
-        lease_ms: manager.hold_lease().map(millis),
+        lease_ms: manager.own_lease_length().map(millis),
         leases: manager
             .leases()
             .map(|(resource, until)| Lease {
@@ -111,7 +112,7 @@ pub(crate) fn resources(node: &Node, manager: &Manager, now: Instant, links: &Li
             })
             .collect(),
         fencings: fencings(manager, now, name),
-        impossible: manager.impossible().map(str::to_owned).collect(),
+        impossible: manager.planning_errors().map(str::to_owned).collect(),
     }
 }
 
@@ -128,6 +129,7 @@ fn fencings(manager: &Manager, now: Instant, name: impl Fn(NodeId) -> String) ->
     past.collect()
 }
 
+/// Explains why the partition has no quorum, and what would change that. Returns `None` if it has quorum.
 fn no_quorum(node: &Node, manager: &Manager) -> Option<String> {
     if manager.is_quorate() {
         return None;
@@ -137,7 +139,7 @@ fn no_quorum(node: &Node, manager: &Manager) -> Option<String> {
     };
     let why = votequorum.explain();
     let describe = |change: &quorum::Change| match change {
-        // If both halves do so, both run everything.
+        // Add a caution: if the operator lowers the expected votes on both sides of a split, both run all resources.
         quorum::Change::LowerExpected(_) => {
             format!("{change}, if the other nodes are certainly off")
         }
@@ -171,10 +173,11 @@ fn why_fenced(manager: &Manager, node: NodeId) -> &'static str {
     }
 }
 
+/// Describes a step that is in progress, for `ringwright status`.
 fn describe(work: &manager::Work, manager: &Manager, name: &impl Fn(NodeId) -> String) -> String {
     use manager::Work;
     match work {
-        Work::Point(point) => point.clone(),
+        Work::Pseudo(point) => point.clone(),
         Work::Agent { node, action, .. } => {
             let every = action.interval.as_millis();
             format!(
@@ -189,8 +192,8 @@ fn describe(work: &manager::Work, manager: &Manager, name: &impl Fn(NodeId) -> S
             resource,
             key,
         } => format!("{resource} cancel {key} on {}", name(*node)),
-        Work::Forgive { node, resource } => format!("{resource} forgive on {}", name(*node)),
-        Work::Forget { node, resource } => format!("{resource} forget on {}", name(*node)),
+        Work::ClearFailCount { node, resource } => format!("{resource} forgive on {}", name(*node)),
+        Work::DeleteHistory { node, resource } => format!("{resource} forget on {}", name(*node)),
         Work::Fence {
             target, operation, ..
         } => format!(
@@ -209,7 +212,7 @@ fn nodes(node: &Node, manager: &Manager, links: &Links) -> Vec<ClusterNode> {
     let known = shared.nodes.iter();
     let known = known.filter(|(_, status)| status.presence != Presence::Left);
     ids.extend(known.map(|(id, _)| id));
-    let cib = shared.base.document();
+    let cib = shared.config.document();
     let switch = |id: NodeId, option: &str| {
         let id = id.to_string();
         let configured = cib.nodes.iter().find(|node| node.attrs.id() == id);
@@ -258,7 +261,7 @@ fn nodes(node: &Node, manager: &Manager, links: &Links) -> Vec<ClusterNode> {
         .collect()
 }
 
-/// Returns the reason if only its key keeps a node out of the ring.
+/// Returns an explanation if the node is unreachable because it uses a different encryption key.
 fn key_mismatch(links: &Links, id: NodeId) -> Option<String> {
     let node = links.nodes.iter().find(|node| node.node == id.0)?;
     let differs = !node.reachable && node.links.iter().any(|link| link.other_key);
@@ -296,9 +299,10 @@ pub(crate) fn defers_to_pacemaker(node: &Node) -> bool {
 /// Returns true if resources are configured here, so that Pacemaker must not run any.
 pub(crate) fn has_resources(node: &Node) -> bool {
     let manager = node.manager();
-    manager.is_some_and(|manager| !manager.shared().base.cib().resources.is_empty())
+    manager.is_some_and(|manager| !manager.shared().config.cib().resources.is_empty())
 }
 
+/// Lists every configured primitive with its role, the nodes on which it runs, and the action that is changing it.
 fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
     let shared = manager.shared();
     let maybe = |id: &str| {
@@ -315,7 +319,7 @@ fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
     for (id, agent) in configured(&cib.resources) {
         list.push(Resource {
             maybe: maybe(&id),
-            disabled: shared.base.is_disabled(&id),
+            disabled: shared.config.is_disabled(&id),
             id,
             agent,
             role: "Stopped".to_owned(),
@@ -352,7 +356,8 @@ fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
     list
 }
 
-/// Returns the entry for instances in this role: those of a promotable clone share an id, and may have two roles.
+/// Returns the entry for a resource's instances in `role`, inserting one if necessary. `first` is the index of the resource's first entry.
+/// The instances of a promotable clone share an id, and get one entry per role.
 fn in_role<'a>(list: &'a mut Vec<Resource>, first: usize, role: &str) -> &'a mut Resource {
     let id = list[first].id.clone();
     let same = list.iter().skip(first).take_while(|it| it.id == id);
@@ -421,7 +426,8 @@ fn configured(resources: &[ringwright_cib::Resource]) -> Vec<(String, String)> {
     list
 }
 
-/// Returns true for a probe that found an instance running, promoted or not (8), or running in a degraded state (190, 191).
+/// Returns true for a probe that found the resource running: it expected "not running" (7), but got running (0), promoted (8) or degraded
+/// (190, 191). That is no failure.
 fn found_running(record: &manager::Record) -> bool {
     record.expected == 7 && record.status == 0 && matches!(record.code, 0 | 8 | 190 | 191)
 }
@@ -513,13 +519,13 @@ fn convert(event: manager::Event) -> ResourceEvent {
             expected,
             reason,
         },
-        E::Waits {
+        E::WaitingForLeases {
             resource, holders, ..
         } => ResourceEvent::Waits {
             resource,
             holders: holders.into_iter().map(|node| node.0).collect(),
         },
-        E::Pauses {
+        E::RestartDelayed {
             resource,
             failures,
             pause,
@@ -529,7 +535,7 @@ fn convert(event: manager::Event) -> ResourceEvent {
             pause_ms: millis(pause),
         },
         E::Revoked { node } => ResourceEvent::Revoked { node: node.0 },
-        E::Lapsed { resource } => ResourceEvent::Lapsed { resource },
+        E::LeaseExpired { resource } => ResourceEvent::Lapsed { resource },
         E::NotRenewed { resource, renewal } => ResourceEvent::NotRenewed {
             resource,
             why: renewal.to_string(),

@@ -1,4 +1,4 @@
-//! Answers about the ring, its quorum and its groups.
+//! Builds the answers for `ringwright status`, `members` and `quorum`, and converts the events of process groups for `cpg watch`.
 
 use ringwright_control::report::{
     Change, Detection, Device, GroupEvent, Member, Payload, Quorum, Sender, Voter, Votes,
@@ -25,7 +25,7 @@ pub(crate) fn members(node: &Node) -> Vec<Member> {
     members.collect()
 }
 
-/// Returns how the node's ring judges silence.
+/// Returns the mode of failure detection that is in force in the node's ring.
 pub(crate) fn detection(node: &Node) -> Detection {
     let ring = node.engine().ring();
     let (mode, pause) = (ring.mode(), ring.timing().pause_survived());
@@ -96,7 +96,7 @@ fn votes(info: &Info) -> Votes {
     }
 }
 
-/// Formats the flags for alive, cast vote and master wins.
+/// Formats the quorum device's flags (alive, casts its vote, master wins) as corosync-quorumtool does.
 fn device_state(info: &Info) -> Option<String> {
     let has = |flag| info.flags & flag != 0;
     has(info_flag::DEVICE_REGISTERED).then(|| {

@@ -1,4 +1,5 @@
-//! The keys of the `stats` map that the driver measures, with the names, types and units of corosync 3.1.7.
+//! Adds the statistics that the node's I/O driver measures to the `stats` map, with the names, types and units of corosync 3.1.7.
+//! Monitoring tools written for corosync can thus read them.
 
 use std::time::Duration;
 
@@ -8,8 +9,9 @@ use ringwright_node::{Cmap, CmapValue, NodeId};
 
 use super::links::micros;
 
-/// Numbers of consecutive gather phases and of failed sends above which corosync suspects a firewall or the interface.
+/// Above this number of consecutive gather phases, corosync suspects a firewall or a broken interface.
 const GATHERS_MAX: u32 = 3;
+/// Above this number of consecutive failed sends, corosync suspects the same.
 const FAILED_SENDS_MAX: u32 = 10;
 
 /// Adds the driver's keys to those of node `me`.
@@ -29,14 +31,14 @@ pub(crate) fn add(keys: &mut Cmap, me: NodeId, measured: &Statistics) {
         return;
     };
     add_handle(keys, knet);
-    // Corosync lists a link to itself. Here it carries nothing.
+    // corosync lists a link from the node to itself. We have no such link, so its counters are zero.
     add_link(keys, (me, 0), true, u16::MAX, &LinkStats::default());
     for it in &knet.links {
         add_link(keys, (it.node, it.link), it.is_up, it.payload, &it.stats);
     }
 }
 
-/// Messages are sent uncompressed, so those keys are as with corosync's default.
+/// Adds the keys `stats.knet.handle.*`. We never compress outgoing messages, so those counters are zero.
 fn add_handle(keys: &mut Cmap, knet: &KnetStatistics) {
     let counters = &knet.counters;
     let counts = [
@@ -114,7 +116,7 @@ fn add_link(keys: &mut Cmap, (node, link): (NodeId, u8), is_up: bool, mtu: u16, 
         let totals = [("packets", U64(packets)), ("bytes", U64(bytes))];
         put(keys, &format!("{prefix}{direction}_total_"), totals);
         if direction == "tx" {
-            // Corosync has no `tx_total_retries`: its key begins with `rx`.
+            // corosync really calls this key `rx_total_retries`, although it counts retries of sends.
             put(
                 keys,
                 &prefix,

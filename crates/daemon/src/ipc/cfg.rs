@@ -1,4 +1,5 @@
-//! Sessions of the `cfg` service: links, reload and shutdown.
+//! The `cfg` service, as used by `corosync-cfgtool` and Pacemaker. Through it, a client reads the state of the links, reloads the
+//! configuration, kills another node, or shuts this node down.
 
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -13,32 +14,36 @@ use tracing::{info, warn};
 
 use super::hub::Hub;
 use super::outbox::Outbox;
-use super::shutdown::Program;
+use super::shutdown::CfgClient;
 
-/// Default of `cfg.shutdown_timeout`, the time for programs to agree to a shutdown.
+/// The default of `cfg.shutdown_timeout`: how long clients have to agree to a shutdown.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The MTU that corosync reports for udpu.
 const UDPU_MTU: u32 = 1410;
 
+/// One client's connection to the `cfg` service.
 pub(super) struct Session {
+    /// The state that all sessions share.
     hub: Rc<Hub>,
-    program: Rc<Program>,
+    /// This client's entry among those that may be asked about a shutdown.
+    client: Rc<CfgClient>,
+    /// True if the client is `pacemakerd`.
     is_pacemaker: bool,
 }
 
 impl Drop for Session {
     fn drop(&mut self) {
-        self.hub.shutdowns.disconnect(&self.program);
+        self.hub.shutdowns.disconnect(&self.client);
     }
 }
 
 impl Session {
     pub(super) fn new(hub: Rc<Hub>, outbox: Rc<Outbox>, is_pacemaker: bool) -> Self {
-        let program = hub.shutdowns.connect(outbox);
+        let client = hub.shutdowns.connect(outbox);
         Self {
             hub,
-            program,
+            client,
             is_pacemaker,
         }
     }
@@ -54,7 +59,7 @@ impl Session {
             Request::Kill(node, reason) => cfg::done(Done::Kill, self.kill(node, reason).await),
             Request::Shutdown(kind) => cfg::done(Done::Shutdown, self.shut_down(kind).await),
             Request::Answer(yes) => {
-                let is_pending = self.hub.shutdowns.answer(&self.program, yes);
+                let is_pending = self.hub.shutdowns.answer(&self.client, yes);
                 let code = if is_pending { Code::Ok } else { Code::Access };
                 cfg::done(Done::Answer, code)
             }
@@ -63,7 +68,7 @@ impl Session {
             Request::Reload => {
                 let reloaded = daemon.reload().await;
                 if let Err(why) = &reloaded {
-                    warn!("a program requested a reload: {why}");
+                    warn!("a reload that a client requested has failed: {why}");
                 }
                 let code = reloaded.map_or(Code::InvalidParam, |_| Code::Ok);
                 cfg::done(Done::Reload, code)
@@ -87,12 +92,13 @@ impl Session {
                 cfg::node(node, version, reachable, &links)
             }
             Request::Track => {
-                self.program.tracks_shutdown.set(true);
+                self.client.tracks_shutdown.set(true);
                 cfg::done(Done::Track, Code::Ok)
             }
             Request::Untrack => {
-                self.program.tracks_shutdown.set(false);
-                self.hub.shutdowns.answer(&self.program, true);
+                self.client.tracks_shutdown.set(false);
+                // A client that stops tracking no longer holds up a pending shutdown.
+                self.hub.shutdowns.answer(&self.client, true);
                 cfg::done(Done::Untrack, Code::Ok)
             }
         })
@@ -102,32 +108,32 @@ impl Session {
         if !self.hub.view.borrow().members.contains(&node) {
             return Code::NotExist;
         }
-        info!("a program requests that node {node} exits: {reason}");
+        info!("a client requests that node {node} exits: {reason}");
         match self.hub.daemon.handle.kill(node, reason).await {
             Ok(()) => Code::Ok,
             Err(_) => Code::TryAgain,
         }
     }
 
-    /// Stops the daemon if the programs agree.
+    /// Stops the daemon if the other clients agree.
     async fn shut_down(&self, kind: Shutdown) -> Code {
-        // Pacemaker takes being kept out for a fatal error, after which it stops the cluster daemon.
+        // If Pacemaker is refused its process groups, it treats that as a fatal error and tries to stop the cluster daemon too.
         if self.is_pacemaker && self.hub.daemon.has_resources().await {
             warn!("Pacemaker may not shut this node down: ringwright runs resources here");
             return Code::Access;
         }
         if kind != Shutdown::Immediate {
             let time = self.answer_time();
-            if let Err(code) = self.hub.shutdowns.ask(kind, &self.program, time).await {
+            if let Err(code) = self.hub.shutdowns.ask(kind, &self.client, time).await {
                 return code;
             }
         }
-        info!("a program requested a shutdown of this node");
+        info!("a client requested a shutdown of this node");
         self.hub.stop.notify_one();
         Code::Ok
     }
 
-    /// Returns the time for programs to agree to a shutdown.
+    /// Returns how long clients have to agree to a shutdown.
     fn answer_time(&self) -> Duration {
         let map = self.hub.daemon.map.borrow();
         match map.values().get("cfg.shutdown_timeout") {
@@ -136,6 +142,7 @@ impl Session {
         }
     }
 
+    /// Returns the addresses of a node. The id 0 stands for the local node.
     fn addresses(&self, node: NodeId) -> Vec<IpAddr> {
         let daemon = &self.hub.daemon;
         let node = if node.0 == 0 {

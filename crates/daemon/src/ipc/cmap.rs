@@ -1,4 +1,5 @@
-//! Sessions of the `cmap` service, which read and change the configuration map.
+//! The `cmap` service, as used by `corosync-cmapctl`. Through it, a client reads, changes and tracks the keys of the configuration map or
+//! the statistics.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -15,10 +16,10 @@ use super::hub::Hub;
 use super::outbox::Outbox;
 use crate::map::{self, Map};
 
-/// Maximum number of trackers of one program.
+/// Maximum number of trackers of one client.
 const TRACKERS_MAX: usize = 200;
 
-/// Read-only keys, as in corosync 3.1.7.
+/// The prefixes of the keys that clients can't change, as in corosync 3.1.7.
 const READ_ONLY: [&str; 7] = [
     "internal_configuration.",
     "nodelist.",
@@ -29,7 +30,8 @@ const READ_ONLY: [&str; 7] = [
     "uidgid.config.",
 ];
 
-/// Keys to which corosync reacts but this daemon doesn't: it only follows corosync.conf, and has no blackbox.
+/// The prefixes of the keys whose change corosync acts on, but this daemon wouldn't: it takes its settings only from corosync.conf, and has
+/// no blackbox. Changing them is refused rather than ignored.
 const WITHOUT_EFFECT: [&str; 5] = [
     "logging.",
     "quorum.",
@@ -38,26 +40,36 @@ const WITHOUT_EFFECT: [&str; 5] = [
     "totem.",
 ];
 
-/// The key that ends waiting for all nodes.
+/// The key that a client sets to end `wait_for_all`.
 const CANCEL_WAIT_FOR_ALL: &str = "quorum.cancel_wait_for_all";
 
+/// One client's connection to the `cmap` service.
 pub(super) struct Session {
+    /// The state that all sessions share.
     hub: Rc<Hub>,
+    /// The queue of events for this client.
     outbox: Rc<Outbox>,
-    /// True if the program has selected the statistics.
+    /// True if the client has selected the statistics instead of the configuration map.
     reads_stats: bool,
+    /// The client's open iterations.
     iterations: Handles<Iteration>,
+    /// The client's subscriptions to changes.
     trackers: Handles<Tracker>,
 }
 
+/// A client's iteration over the keys with a prefix.
 struct Iteration {
+    /// The prefix of the keys.
     prefix: String,
+    /// The key that was returned last; `None` before the first.
     last: Option<String>,
 }
 
+/// A client's subscription to the changes of a key.
 struct Tracker {
-    /// Number of the tracker in the map.
+    /// The handle of the subscription in the [`Map`].
     number: u64,
+    /// A value chosen by the client's library, which is sent back with each notification.
     cookie: u64,
 }
 
@@ -90,7 +102,9 @@ impl Session {
                 cmap::done(Done::Set, Code::from(&set))
             }
             Request::Delete(key) => cmap::done(Done::Delete, Code::from(&self.delete(&key))),
-            Request::Get(key, room) => cmap::got(self.map().borrow().values().get(&key), room),
+            Request::Get(key, capacity) => {
+                cmap::got(self.map().borrow().values().get(&key), capacity)
+            }
             Request::Adjust(key, step) => {
                 cmap::done(Done::Adjust, Code::from(&self.adjust(&key, step)))
             }
@@ -148,6 +162,7 @@ impl Session {
         message
     }
 
+    /// Switches the session to the configuration map (0) or the statistics (1).
     async fn select(&mut self, map: u32) -> Code {
         if !self.iterations.is_empty() || !self.trackers.is_empty() {
             return Code::Busy;
@@ -178,7 +193,7 @@ impl Session {
             return Err(Code::Access);
         }
         if starts_with(&WITHOUT_EFFECT) {
-            info!("a program tried to change {key}: refused, since it would have no effect here");
+            info!("a client tried to change {key}: refused, since it would have no effect here");
             return Err(Code::NotSupported);
         }
         Ok(())
@@ -239,7 +254,7 @@ impl Session {
             return Err(Code::NoResources);
         }
         if self.reads_stats {
-            self.hub.stats_followed.notify_one();
+            self.hub.stats_tracked.notify_one();
         }
         let outbox = Rc::clone(&self.outbox);
         let notify = move |key: &str, old: Option<&CmapValue>, new: Option<&CmapValue>| {

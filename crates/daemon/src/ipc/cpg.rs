@@ -1,4 +1,5 @@
-//! Sessions of the `cpg` service: processes in groups.
+//! The `cpg` service (closed process groups), on which Pacemaker, dlm and pmxcfs are built. Through it, a client joins a group and sends
+//! totally ordered messages. The module `groups` delivers the group's events.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -12,28 +13,36 @@ use ringwright_node::group::{JoinError, Process as Member};
 use ringwright_node::{GroupName, Rejected};
 use tracing::{debug, warn};
 
-use super::followers::Following;
 use super::groups::{Process, State};
 use super::handles::Handles;
 use super::hub::Hub;
 use super::outbox::Outbox;
+use super::subscribers::Subscription;
 
-/// A program's connection.
+/// One client's connection to the `cpg` service.
 pub(super) struct Session {
+    /// The state that all sessions share.
     hub: Rc<Hub>,
+    /// The queue of events for this client.
     outbox: Rc<Outbox>,
-    /// The membership in a group, from the request to join on.
+    /// The client's membership in a group, from the moment that it asks to join.
     membership: Option<Membership>,
+    /// The client's open iterations, each with its remaining groups and members.
     iterations: Handles<std::vec::IntoIter<(GroupName, Option<Member>)>>,
 }
 
 /// A process's membership in a group, removed when dropped.
 struct Membership {
+    /// The shared state, from which the process is removed on drop.
     hub: Rc<Hub>,
+    /// The name of the group.
     group: GroupName,
+    /// The process as the module `groups` knows it.
     process: Rc<Process>,
+    /// The node's session in the group; `None` until the node has accepted the join.
     session: Option<GroupSession>,
-    _following: Following,
+    /// Keeps the ring on corosync's timeouts for as long as the client is in the group.
+    _subscription: Subscription,
 }
 
 impl Drop for Membership {
@@ -53,6 +62,7 @@ impl Session {
         }
     }
 
+    /// Handles one request. Returns `None` for a request that has no response.
     pub(super) async fn answer(&mut self, request: &Bytes) -> Result<Option<Message>, Malformed> {
         Ok(Some(match Request::decode(request)? {
             Request::Join { group, pid, ring } => {
@@ -128,7 +138,7 @@ impl Session {
             let busy = is_leaving && membership.group != group;
             return Err(if busy { Code::Busy } else { Code::Exist });
         }
-        let following = self.hub.add_follower().await;
+        let subscription = self.hub.subscribe_to_membership().await;
         if self.hub.groups.has(&group, pid) {
             return Err(Code::Exist);
         }
@@ -151,7 +161,7 @@ impl Session {
             group: group.clone(),
             process,
             session: None,
-            _following: following,
+            _subscription: subscription,
         };
         match handle.join_as(pid, group).await {
             Ok(mut session) => {
@@ -195,7 +205,7 @@ impl Session {
         membership.session.as_ref().filter(|_| may_send)
     }
 
-    /// Sends a message. While the ring has no room, this waits, which delays the program's next requests.
+    /// Sends a message. This waits while the ring's send queue is full, which holds back the client's further requests.
     async fn send(&self, session: &GroupSession, payload: Bytes) {
         self.outbox.wait_for_reader().await;
         if let Err(error) = session.send(payload).await {

@@ -1,4 +1,5 @@
-//! Local processes in groups, and their events.
+//! Delivers the events of process groups to the local clients of the `cpg` service. It knows which local process is in which group, and
+//! converts each message or membership change to corosync's format.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -14,17 +15,22 @@ use super::view::View;
 
 /// A local process that is in a group, joining or leaving it.
 pub(super) struct Process {
+    /// The node id and process id by which the group knows the process.
     pub(super) member: Member,
+    /// The queue of events for the process.
     pub(super) outbox: Rc<Outbox>,
+    /// How far the process has got with joining or leaving.
     pub(super) state: Cell<State>,
-    /// True if the program wants an event with the ring after its own join.
+    /// True if the client wants to be told the ring's members right after its own join.
     pub(super) wants_ring: bool,
 }
 
+/// The state of a local process in its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
     /// The join has not been delivered yet, but the process may already send.
     Joining,
+    /// The process is a member, and receives the group's events.
     Joined,
     /// The process gets no more events. As in corosync, the connection can't join again.
     Leaving,
@@ -33,8 +39,9 @@ pub(super) enum State {
 /// The local processes by group, and all connections.
 #[derive(Default)]
 pub(super) struct Groups {
+    /// The local processes in each group.
     processes: RefCell<BTreeMap<GroupName, Vec<Rc<Process>>>>,
-    /// Every connection, in a group or not.
+    /// Every connection to the `cpg` service, whether it is in a group or not. All of them are told about new rings.
     connections: RefCell<Vec<Weak<Outbox>>>,
 }
 
@@ -129,7 +136,8 @@ fn push(processes: &[Rc<Process>], events: impl Iterator<Item = Message>) {
 }
 
 impl Process {
-    /// Reports changed members: first those that left, then those that joined, as corosync does.
+    /// Reports a change of the group's members. As in corosync, those that left and those that joined are two separate events, in this
+    /// order.
     fn notify_members(
         &self,
         group: &GroupName,

@@ -1,14 +1,16 @@
-//! Handles: objects that a program refers to by number.
+//! A table of the objects that a client refers to by number, such as its open iterations and trackers.
 
 use std::collections::BTreeMap;
 
-/// Maximum number of open handles. corosync's tools often don't close theirs.
+/// Maximum number of open handles of one connection. corosync's tools often don't close theirs, so the oldest is dropped beyond this.
 const OPEN_MAX: usize = 256;
 
 /// The open handles of one connection.
 #[derive(Debug)]
 pub(super) struct Handles<T> {
+    /// The objects, by handle.
     open: BTreeMap<u64, T>,
+    /// The last handle that was given out.
     last: u64,
 }
 

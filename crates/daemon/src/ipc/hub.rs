@@ -1,38 +1,45 @@
-//! State shared by all sessions.
+//! [`Hub`], the state that all sessions of corosync's services share. The module `dispatch` updates it, and the sessions read it to answer
+//! requests.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use tokio::sync::Notify;
 
-use super::followers::{Followers, Following};
 use super::groups::Groups;
 use super::shutdown::Shutdowns;
+use super::subscribers::{MembershipSubscribers, Subscription};
 use super::view::{Listeners, View};
 use crate::server::Daemon;
 
-/// The node as seen by the sessions.
+/// The state that all sessions share.
 pub(super) struct Hub {
+    /// The running node and its configuration.
     pub(super) daemon: Rc<Daemon>,
     /// Notified to stop the daemon.
     pub(super) stop: Rc<Notify>,
     /// True if votequorum is configured; otherwise, every ring is quorate.
     pub(super) has_votes: bool,
+    /// The ring and its quorum, as last reported to clients.
     pub(super) view: RefCell<View>,
-    /// True once the services were synchronised for the first time.
+    /// True once the services have been synchronised for the first time. Until then, clients are told to try again.
     pub(super) is_ready: Cell<bool>,
+    /// The sessions that are told about new rings and changes of quorum.
     pub(super) listeners: Listeners,
-    pub(super) followers: Rc<Followers>,
+    /// The clients for whose sake the ring uses conservative timeouts.
+    pub(super) subscribers: Rc<MembershipSubscribers>,
+    /// The local processes in process groups.
     pub(super) groups: Groups,
+    /// The clients that must agree to a shutdown.
     pub(super) shutdowns: Shutdowns,
-    /// Notified when a program starts to track the statistics.
-    pub(super) stats_followed: Notify,
+    /// Notified when a client starts to track the statistics.
+    pub(super) stats_tracked: Notify,
 }
 
 impl Hub {
-    /// Counts a program as a follower of the membership while the result exists.
-    pub(super) async fn add_follower(&self) -> Following {
-        self.followers.add(&self.daemon.handle).await
+    /// Counts a client as a membership subscriber until the result is dropped.
+    pub(super) async fn subscribe_to_membership(&self) -> Subscription {
+        self.subscribers.add(&self.daemon.handle).await
     }
 
     pub(super) fn new(daemon: Rc<Daemon>, stop: Rc<Notify>) -> Self {
@@ -43,10 +50,10 @@ impl Hub {
             view: RefCell::default(),
             is_ready: Cell::new(false),
             listeners: Listeners::default(),
-            followers: Rc::default(),
+            subscribers: Rc::default(),
             groups: Groups::default(),
             shutdowns: Shutdowns::default(),
-            stats_followed: Notify::new(),
+            stats_tracked: Notify::new(),
         }
     }
 }

@@ -1,13 +1,14 @@
-//! Serves programs written for corosync: its own tools, Pacemaker, quorum devices.
+//! Serves the clients of corosync's libraries, such as corosync's own tools, Pacemaker and quorum devices. The wire format is in
+//! `ringwright-ipc`.
 //!
-//! `server` accepts clients. Each has its own task, with a session of one service: `cmap`, `cfg`, `cpg`, `quorum` or `votequorum`. The
-//! sessions share the `hub`. `follow` reads the node's events and notifies all sessions in the same order.
+//! `server` accepts the clients. Each connection has its own task, with a session of one service: `cmap`, `cfg`, `cpg`, `quorum` or
+//! `votequorum`. The sessions share their state in `hub`. `dispatch` reads the node's events, and passes them to all sessions in the same
+//! order.
 
 mod cfg;
 mod cmap;
 mod cpg;
-mod follow;
-mod followers;
+mod dispatch;
 mod groups;
 mod handles;
 mod hub;
@@ -15,6 +16,7 @@ mod outbox;
 mod quorum;
 mod server;
 mod shutdown;
+mod subscribers;
 mod view;
 mod votequorum;
 

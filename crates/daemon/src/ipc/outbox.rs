@@ -1,4 +1,7 @@
-//! Events for a program.
+//! The queue of events for one client.
+//!
+//! The node can't wait for a slow client, so events that don't fit into the client's buffer are queued here. A client that falls too far
+//! behind is disconnected.
 
 use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
@@ -9,23 +12,26 @@ use ringwright_ipc::{Events, Message};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
-/// Shortest and longest pause between attempts to send to a program whose ring is full, since programs don't signal reads.
+/// The shortest and the longest pause between attempts to send to a client whose ring buffer is full. Polling is necessary, because clients
+/// don't signal that they have read.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(10));
 
-/// Time for which the requests of a program that reads no events are delayed. Many read nothing while they send, or while they repeat a
-/// call that found the queue of requests full.
+/// The longest delay of a message from a client that reads no events. Many clients read nothing while they send, or while they retry a call
+/// that found the request queue full.
 const STALL_MAX: Duration = Duration::from_millis(20);
 
-/// Queues events for a program and sends them.
+/// Queues the events for one client, and sends them.
 #[derive(Debug)]
 pub(super) struct Outbox {
+    /// The client's event channel, with the events that are waiting for it.
     events: RefCell<Events>,
+    /// Wakes [`Outbox::run`] when an event has been queued or the connection must end.
     has_events: Notify,
-    /// The number of times that events were sent.
+    /// The number of flushes that have sent at least one event. A change shows that the client is reading.
     sent: Cell<u64>,
-    /// True if the program has read no event for [`STALL_MAX`], and none since.
+    /// True if the client has read no event for [`STALL_MAX`], and none since.
     is_stalled: Cell<bool>,
-    /// Why the connection must end. The program has missed an event, so it gets no later one.
+    /// If set, the reason why the connection must end. The client has missed an event, so it must not get any later one.
     closed: Cell<Option<&'static str>>,
 }
 
@@ -40,10 +46,10 @@ impl Outbox {
         }
     }
 
-    /// Sends an event at once if there is room, before its cause is acknowledged.
+    /// Sends an event at once if it fits, so that the client has it before the response to the request that caused it.
     pub(super) fn send(&self, event: Message) {
         self.push(event);
-        // If the program has disconnected, its own task notices.
+        // If the client has disconnected, its own task notices.
         let _ = self.flush();
     }
 
@@ -55,14 +61,14 @@ impl Outbox {
         self.has_events.notify_one();
     }
 
-    /// Ends the connection, as events were lost before they came here.
+    /// Ends the connection, because the daemon has lost events that were meant for the client.
     pub(super) fn close(&self) {
         self.closed
             .set(Some("the daemon has lost some of its events"));
         self.has_events.notify_one();
     }
 
-    /// Sends queued events while there is room; returns true if none is left.
+    /// Sends as many queued events as fit. Returns true if none is left.
     pub(super) fn flush(&self) -> io::Result<bool> {
         let mut events = self.events.borrow_mut();
         let before = events.waiting();
@@ -74,19 +80,21 @@ impl Outbox {
         flushed
     }
 
-    /// Returns true if the program has many unread events.
+    /// Returns true if the client has many unread events.
     fn is_behind(&self) -> bool {
         self.events.borrow().is_behind()
     }
 
-    /// Lets a program that is far behind read an event for each message, as long as it reads any: one that sends faster than it reads
-    /// would lose its connection. Waiting for more is in vain, as it may read nothing until its next message is taken.
+    /// Backpressure for a client that sends faster than it reads, and would eventually be disconnected.
+    ///
+    /// If the client is far behind, this waits until it has read one more event, but at most [`STALL_MAX`]. Waiting for more could
+    /// deadlock, because the client may read nothing until its next message has been accepted.
     pub(super) async fn wait_for_reader(&self) {
         if !self.is_behind() || self.is_stalled.get() {
             return;
         }
         let (before, end) = (self.sent.get(), Instant::now() + STALL_MAX);
-        // If the program has disconnected, its own task notices.
+        // If the client has disconnected, its own task notices.
         while self.flush().is_ok() && self.sent.get() == before {
             if Instant::now() >= end {
                 return self.is_stalled.set(true);
@@ -95,7 +103,7 @@ impl Outbox {
         }
     }
 
-    /// Sends events until the program disconnects or is too slow.
+    /// Sends events until the client disconnects or falls too far behind.
     pub(super) async fn run(&self) -> io::Result<Infallible> {
         loop {
             self.has_events.notified().await;

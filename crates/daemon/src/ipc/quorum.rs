@@ -1,4 +1,5 @@
-//! Sessions of the `quorum` service.
+//! The `quorum` service, through which a client such as Pacemaker asks whether the partition is quorate, and subscribes to changes of
+//! quorum and membership.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -9,22 +10,28 @@ use ringwright_ipc::message::quorum::{self, Request, track};
 use ringwright_ipc::{Code, Message};
 use ringwright_node::NodeId;
 
-use super::followers::Following;
 use super::hub::Hub;
 use super::outbox::Outbox;
-use super::view::{Subscriber, Update, View};
+use super::subscribers::Subscription;
+use super::view::{Update, UpdateListener, View};
 
+/// One client's connection to the `quorum` service.
 pub(super) struct Session {
+    /// The state that all sessions share.
     hub: Rc<Hub>,
+    /// Sends updates to the client. It is registered in the hub for as long as the session exists.
     tracker: Rc<Tracker>,
-    following: Option<Following>,
+    /// Keeps the ring on corosync's timeouts while the client tracks changes.
+    subscription: Option<Subscription>,
 }
 
 /// The part of a session that receives events.
 struct Tracker {
+    /// The queue of events for this client.
     outbox: Rc<Outbox>,
-    /// The program's event model, 0 or 1.
+    /// The version of libquorum's callbacks that the client uses: 0, or 1 with separate events for the membership.
     model: Cell<u32>,
+    /// True if the client has subscribed to changes.
     is_tracking: Cell<bool>,
 }
 
@@ -39,7 +46,7 @@ impl Session {
         Self {
             hub,
             tracker,
-            following: None,
+            subscription: None,
         }
     }
 
@@ -51,7 +58,7 @@ impl Session {
             Request::Track(flags) => {
                 let changes = flags & (track::CHANGES | track::CHANGES_ONLY) != 0;
                 if changes {
-                    self.following = Some(self.hub.add_follower().await);
+                    self.subscription = Some(self.hub.subscribe_to_membership().await);
                 }
                 if flags & (track::CURRENT | track::CHANGES) != 0 && has_provider {
                     let view = self.hub.view.borrow();
@@ -65,7 +72,7 @@ impl Session {
             }
             Request::Untrack => {
                 tracker.is_tracking.set(false);
-                self.following = None;
+                self.subscription = None;
                 quorum::untracked()
             }
             Request::Provider => quorum::provider(has_provider),
@@ -79,12 +86,14 @@ impl Session {
 }
 
 impl Tracker {
+    /// Queues an event with the quorum state.
     fn state(&self, view: &View) {
         let model = self.model.get();
         let event = quorum::state(model, view.quorate, view.ring, &view.members);
         self.outbox.push(event);
     }
 
+    /// Queues an event with the ring's members, if the client's model has such events.
     fn nodes(&self, view: &View, joined: &[NodeId], left: &[NodeId]) {
         if self.model.get() == 1 {
             let event = quorum::nodes(view.ring, &view.members, joined, left);
@@ -93,7 +102,7 @@ impl Tracker {
     }
 }
 
-impl Subscriber for Tracker {
+impl UpdateListener for Tracker {
     fn notify(&self, update: Update<'_>) {
         if !self.is_tracking.get() {
             return;

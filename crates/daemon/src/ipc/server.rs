@@ -1,4 +1,5 @@
-//! Accepts programs and answers their requests.
+//! Listens on the sockets of corosync's services, checks each client's permissions, and runs a task for each connection. The task passes
+//! the client's requests to a session of the service.
 
 use std::io;
 use std::rc::Rc;
@@ -16,15 +17,15 @@ use tracing::{debug, info, warn};
 
 use super::hub::Hub;
 use super::outbox::Outbox;
-use super::{cfg, cmap, cpg, follow, quorum, votequorum};
+use super::{cfg, cmap, cpg, dispatch, quorum, votequorum};
+use crate::ipc_clients::IpcClient;
 use crate::peer;
-use crate::programs::Program;
 use crate::server::Daemon;
 
-/// How often statistics are computed while a program tracks them.
+/// How often the statistics are refreshed while a client tracks them.
 const STATS_PERIOD: Duration = Duration::from_millis(1500);
 
-/// Serves programs while the node runs; never returns. `stop` is notified when a program requests a shutdown.
+/// Serves clients while the node runs. Returns early if the sockets can't be opened. `stop` is notified when a client requests a shutdown.
 pub(crate) async fn serve(daemon: Rc<Daemon>, stop: Rc<Notify>) {
     if !SUPPORTED {
         info!("corosync's tools and Pacemaker can't connect: they need a 64-bit machine");
@@ -45,9 +46,9 @@ pub(crate) async fn serve(daemon: Rc<Daemon>, stop: Rc<Notify>) {
             }
         };
     }
-    tasks.spawn_local(Rc::clone(&hub).follow_stats());
-    let followers = hub.followers.watch(&hub.daemon.handle);
-    tokio::join!(follow::follow(&hub), followers);
+    tasks.spawn_local(Rc::clone(&hub).refresh_tracked_stats());
+    let subscribers = hub.subscribers.watch(&hub.daemon.handle);
+    tokio::join!(dispatch::dispatch_events(&hub), subscribers);
 }
 
 impl Hub {
@@ -65,10 +66,10 @@ impl Hub {
         }
     }
 
-    /// Accepts and serves a program, or refuses it.
+    /// Completes the handshake with a client, and serves it until it disconnects. A client without permission is refused.
     async fn receive(self: Rc<Self>, service: Service, handshake: Handshake) {
         let (name, pid, uid) = (service.name(), handshake.pid(), handshake.uid());
-        let Some(pending) = self.daemon.programs.begin_handshake(uid) else {
+        let Some(pending) = self.daemon.ipc_clients.begin_handshake(uid) else {
             debug!("{name}: process {pid} is dropped: its user has too many unfinished handshakes");
             return;
         };
@@ -77,8 +78,8 @@ impl Hub {
             return;
         }
         drop(pending);
-        let Some(connected) = self.daemon.programs.connect(service, pid, uid) else {
-            warn!("{name}: process {pid} is refused: too many programs are connected");
+        let Some(connected) = self.daemon.ipc_clients.connect(service, pid, uid) else {
+            warn!("{name}: process {pid} is refused: too many clients are connected");
             return handshake.refuse(Refusal::Exhausted);
         };
         if !self.is_ready.get() {
@@ -93,9 +94,9 @@ impl Hub {
         match handshake.accept(self.transport()) {
             Ok((requests, events)) => {
                 let outbox = Rc::new(Outbox::new(events));
-                let session = Session::new(&self, service, &outbox, &connected.program);
+                let session = Session::new(&self, service, &outbox, &connected.client);
                 let ended = tokio::select! {
-                    Err(ended) = answer(session, requests, &outbox, &connected.program) => ended,
+                    Err(ended) = answer(session, requests, &outbox, &connected.client) => ended,
                     Err(ended) = outbox.run() => ended,
                 };
                 if ended.kind() == io::ErrorKind::QuotaExceeded {
@@ -108,10 +109,10 @@ impl Hub {
         }
     }
 
-    /// Computes the statistics periodically while a program tracks them.
-    async fn follow_stats(self: Rc<Self>) {
+    /// Refreshes the statistics periodically while a client tracks them.
+    async fn refresh_tracked_stats(self: Rc<Self>) {
         loop {
-            self.stats_followed.notified().await;
+            self.stats_tracked.notified().await;
             while self.daemon.stats.borrow().is_tracked() {
                 sleep(STATS_PERIOD).await;
                 self.daemon.refresh_stats().await;
@@ -138,63 +139,68 @@ impl Hub {
 }
 
 async fn accept(hub: Rc<Hub>, listener: Listener) {
-    let mut programs = JoinSet::new();
+    let mut ipc_clients = JoinSet::new();
     loop {
         tokio::select! {
             handshake = listener.accept() => match handshake {
                 Ok(handshake) => {
-                    programs.spawn_local(Rc::clone(&hub).receive(listener.service(), handshake));
+                    ipc_clients.spawn_local(Rc::clone(&hub).receive(listener.service(), handshake));
                 }
                 Err(error) => {
-                    // Probably out of file descriptors: wait for programs to disconnect.
+                    // The daemon is probably out of file descriptors, so wait for clients to disconnect.
                     warn!("socket {}: {error}", listener.service().name());
                     sleep(Duration::from_secs(1)).await;
                 }
             },
-            Some(_) = programs.join_next() => {}
+            Some(_) = ipc_clients.join_next() => {}
         }
     }
 }
 
-/// Answers requests in order until the program disconnects.
+/// Answers requests in order until the client disconnects.
 async fn answer(
     mut session: Session,
     mut requests: Requests,
     outbox: &Outbox,
-    program: &Program,
+    client: &IpcClient,
 ) -> io::Result<std::convert::Infallible> {
     let mut batch = Vec::new();
     loop {
         requests.recv(&mut batch).await?;
-        // A program that sends may have read events just before, which it doesn't signal.
+        // Clients don't signal that they have read events, but one that sends a request may just have done so.
         outbox.flush()?;
         for request in batch.drain(..) {
-            program.requests.update(|count| count + 1);
+            client.requests.update(|count| count + 1);
             if let Some(response) = session.answer(&request).await {
-                // Programs expect the events of a request before its response.
+                // Clients expect the events that a request causes before its response.
                 outbox.flush()?;
                 requests.respond(&response)?;
-                program.responses.update(|count| count + 1);
+                client.responses.update(|count| count + 1);
             }
         }
     }
 }
 
-/// A program's session.
+/// A client's session with one of the services.
 enum Session {
+    /// The configuration map.
     Cmap(cmap::Session),
+    /// Links, reload and shutdown.
     Cfg(cfg::Session),
+    /// Process groups.
     Cpg(Box<cpg::Session>),
+    /// The quorum state.
     Quorum(quorum::Session),
+    /// Votes and the quorum device.
     Votequorum(votequorum::Session),
 }
 
 impl Session {
-    fn new(hub: &Rc<Hub>, service: Service, outbox: &Rc<Outbox>, program: &Program) -> Self {
+    fn new(hub: &Rc<Hub>, service: Service, outbox: &Rc<Outbox>, client: &IpcClient) -> Self {
         let (hub, outbox) = (Rc::clone(hub), Rc::clone(outbox));
         match service {
             Service::Cmap => Self::Cmap(cmap::Session::new(hub, outbox)),
-            Service::Cfg => Self::Cfg(cfg::Session::new(hub, outbox, program.is_pacemaker())),
+            Service::Cfg => Self::Cfg(cfg::Session::new(hub, outbox, client.is_pacemaker())),
             Service::Cpg => Self::Cpg(Box::new(cpg::Session::new(hub, outbox))),
             Service::Quorum => Self::Quorum(quorum::Session::new(hub, outbox)),
             Service::Votequorum => Self::Votequorum(votequorum::Session::new(hub, outbox)),

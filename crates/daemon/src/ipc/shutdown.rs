@@ -1,4 +1,7 @@
-//! Shutdowns that other programs must agree to.
+//! The vote on a shutdown that a client has requested through the `cfg` service.
+//!
+//! As in corosync, every other client that tracks shutdowns is asked first and can veto it. This keeps `corosync-cfgtool -H` from stopping
+//! the daemon under a running Pacemaker.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -11,65 +14,70 @@ use tokio::time::timeout;
 
 use super::outbox::Outbox;
 
-/// A connected program.
-pub(super) struct Program {
+/// A client of the `cfg` service.
+pub(super) struct CfgClient {
+    /// The queue through which the client is asked.
     outbox: Rc<Outbox>,
-    /// True if the program must agree to a shutdown.
+    /// True if the client wants to be asked before a shutdown.
     pub(super) tracks_shutdown: Cell<bool>,
 }
 
-/// A requested shutdown.
+/// A shutdown that is waiting for the clients' answers.
 struct Pending {
+    /// Whether an objection prevents the shutdown.
     kind: Shutdown,
-    /// Programs that have not answered yet.
-    unanswered: Vec<Rc<Program>>,
-    /// True if a program has objected.
+    /// The clients that have not answered yet.
+    unanswered: Vec<Rc<CfgClient>>,
+    /// True if a client has objected.
     is_refused: bool,
+    /// Tells the requesting session whether the daemon may stop.
     decided: oneshot::Sender<bool>,
 }
 
-/// The connected programs, and a shutdown in progress.
+/// The clients of the `cfg` service, and the vote that is in progress.
 #[derive(Default)]
 pub(super) struct Shutdowns {
-    programs: RefCell<Vec<Rc<Program>>>,
+    /// All connected clients.
+    clients: RefCell<Vec<Rc<CfgClient>>>,
+    /// The shutdown that is being voted on, if any.
     pending: RefCell<Option<Pending>>,
 }
 
 impl Shutdowns {
-    /// Adds a program, which isn't asked unless it tracks shutdowns.
-    pub(super) fn connect(&self, outbox: Rc<Outbox>) -> Rc<Program> {
-        let program = Rc::new(Program {
+    /// Adds a client. It is only asked about shutdowns once it tracks them.
+    pub(super) fn connect(&self, outbox: Rc<Outbox>) -> Rc<CfgClient> {
+        let client = Rc::new(CfgClient {
             outbox,
             tracks_shutdown: Cell::new(false),
         });
-        self.programs.borrow_mut().push(Rc::clone(&program));
-        program
+        self.clients.borrow_mut().push(Rc::clone(&client));
+        client
     }
 
-    /// Removes a disconnected program, which counts as agreeing.
-    pub(super) fn disconnect(&self, program: &Rc<Program>) {
-        self.answer(program, true);
-        let mut programs = self.programs.borrow_mut();
-        programs.retain(|other| !Rc::ptr_eq(other, program));
+    /// Removes a client that has disconnected. If it has been asked, this counts as its agreement.
+    pub(super) fn disconnect(&self, client: &Rc<CfgClient>) {
+        self.answer(client, true);
+        let mut clients = self.clients.borrow_mut();
+        clients.retain(|other| !Rc::ptr_eq(other, client));
     }
 
-    /// Asks the other programs whether the daemon may stop. A program that doesn't answer in time objects.
+    /// Asks the other clients whether the daemon may stop. Not answering within `time` counts as an objection.
     pub(super) async fn ask(
         &self,
         kind: Shutdown,
-        program: &Rc<Program>,
+        client: &Rc<CfgClient>,
         time: Duration,
     ) -> Result<(), Code> {
         if self.pending.borrow().is_some() {
             return Err(Code::Exist);
         }
-        let unanswered = self.others(program);
+        let unanswered = self.others(client);
         if unanswered.is_empty() {
             return Ok(());
         }
         let (decided, decision) = oneshot::channel();
-        for program in &unanswered {
-            program.outbox.send(cfg::may_stop(kind));
+        for client in &unanswered {
+            client.outbox.send(cfg::may_stop(kind));
         }
         self.pending.replace(Some(Pending {
             kind,
@@ -86,17 +94,17 @@ impl Shutdowns {
         if may_stop { Ok(()) } else { Err(Code::Busy) }
     }
 
-    /// Returns the other programs that must agree to a shutdown.
-    fn others(&self, program: &Rc<Program>) -> Vec<Rc<Program>> {
-        let programs = self.programs.borrow();
-        let others = programs.iter();
+    /// Returns the other clients that must agree to a shutdown.
+    fn others(&self, client: &Rc<CfgClient>) -> Vec<Rc<CfgClient>> {
+        let clients = self.clients.borrow();
+        let others = clients.iter();
         let others =
-            others.filter(|other| other.tracks_shutdown.get() && !Rc::ptr_eq(other, program));
+            others.filter(|other| other.tracks_shutdown.get() && !Rc::ptr_eq(other, client));
         others.cloned().collect()
     }
 
     /// Records an answer; returns false if no shutdown is pending.
-    pub(super) fn answer(&self, program: &Rc<Program>, yes: bool) -> bool {
+    pub(super) fn answer(&self, client: &Rc<CfgClient>, yes: bool) -> bool {
         let mut pending = self.pending.borrow_mut();
         let Some(shutdown) = pending.as_mut() else {
             return false;
@@ -104,13 +112,13 @@ impl Shutdowns {
         let before = shutdown.unanswered.len();
         shutdown
             .unanswered
-            .retain(|other| !Rc::ptr_eq(other, program));
+            .retain(|other| !Rc::ptr_eq(other, client));
         shutdown.is_refused |= !yes && shutdown.unanswered.len() < before;
         if shutdown.unanswered.is_empty()
             && let Some(shutdown) = pending.take()
         {
             let may_stop = !shutdown.is_refused || shutdown.kind == Shutdown::Regardless;
-            // The requesting program may have disconnected.
+            // The requesting client may have disconnected.
             let _ = shutdown.decided.send(may_stop);
         }
         true

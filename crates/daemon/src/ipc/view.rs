@@ -1,16 +1,21 @@
-//! The ring and its quorum, as last reported to programs.
+//! The ring and its quorum as clients see them, and the updates that are sent to sessions when they change.
 
 use std::rc::Rc;
 
 use ringwright_node::quorum::{NodeState, info_flag};
 use ringwright_node::{Node, NodeId, RingId};
 
-/// The state visible to programs. It changes at the end of a synchronisation, and when votes are counted.
+/// The state that clients see. It only changes at the end of a synchronisation and when votes are counted, so clients never see a ring that
+/// is still forming.
 #[derive(Clone, Debug, Default)]
 pub(super) struct View {
+    /// The id of the ring.
     pub(super) ring: RingId,
+    /// The members of the ring.
     pub(super) members: Vec<NodeId>,
+    /// True if the partition has quorum.
     pub(super) quorate: bool,
+    /// The details for the `votequorum` service.
     pub(super) votes: Votes,
 }
 
@@ -36,15 +41,18 @@ impl Votes {
     }
 }
 
-/// A change that programs can track.
+/// A change that clients can subscribe to.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Update<'a> {
     /// A new ring has been formed; its services are being synchronised.
     Ring(RingId, &'a [NodeId]),
     /// The services are synchronised.
     Synchronised {
+        /// The state with the new ring.
         view: &'a View,
+        /// The nodes that have joined since the previous ring.
         joined: &'a [NodeId],
+        /// The nodes that have left since the previous ring.
         left: &'a [NodeId],
     },
     /// Votes were counted.
@@ -54,16 +62,16 @@ pub(super) enum Update<'a> {
 }
 
 /// A session that receives updates.
-pub(super) trait Subscriber {
+pub(super) trait UpdateListener {
     fn notify(&self, update: Update<'_>);
 }
 
 /// The sessions that receive updates.
 #[derive(Default)]
-pub(super) struct Listeners(std::cell::RefCell<Vec<std::rc::Weak<dyn Subscriber>>>);
+pub(super) struct Listeners(std::cell::RefCell<Vec<std::rc::Weak<dyn UpdateListener>>>);
 
 impl Listeners {
-    pub(super) fn add(&self, listener: &Rc<impl Subscriber + 'static>) {
+    pub(super) fn add(&self, listener: &Rc<impl UpdateListener + 'static>) {
         let listener = Rc::downgrade(listener);
         self.0.borrow_mut().push(listener);
     }

@@ -1,4 +1,5 @@
-//! Sessions of the `votequorum` service, including this node's quorum device.
+//! The `votequorum` service, as used by `corosync-quorumtool` and `corosync-qdevice`. Through it, a client reads and changes votes, and
+//! registers and operates this node's quorum device.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -12,21 +13,26 @@ use ringwright_ipc::{Code, Message};
 use ringwright_node::quorum::CallError;
 use ringwright_node::{DeviceCall, Event, QuorumCall, Rejected};
 
-use super::followers::Following;
 use super::hub::Hub;
 use super::outbox::Outbox;
-use super::view::{Subscriber, Update, View};
+use super::subscribers::Subscription;
+use super::view::{Update, UpdateListener, View};
 
+/// One client's connection to the `votequorum` service.
 pub(super) struct Session {
+    /// The state that all sessions share.
     hub: Rc<Hub>,
+    /// Sends updates to the client. It is registered in the hub for as long as the session exists.
     tracker: Rc<Tracker>,
-    following: Option<Following>,
+    /// Keeps the ring on corosync's timeouts while the client tracks changes.
+    subscription: Option<Subscription>,
 }
 
 /// The part of a session that receives events.
 struct Tracker {
+    /// The queue of events for this client.
     outbox: Rc<Outbox>,
-    /// The number that the program gets back with each event; `None` if it isn't tracking.
+    /// A value chosen by the client, which is sent back with each event; `None` if the client isn't tracking.
     context: Cell<Option<u64>>,
 }
 
@@ -40,7 +46,7 @@ impl Session {
         Self {
             hub,
             tracker,
-            following: None,
+            subscription: None,
         }
     }
 
@@ -54,12 +60,12 @@ impl Session {
             Request::Call(call) => votequorum::done(code(&self.call(call).await)),
             Request::Track(context, flags) => {
                 if flags & (track::CHANGES | track::CHANGES_ONLY) != 0 {
-                    self.following = Some(self.hub.add_follower().await);
+                    self.subscription = Some(self.hub.subscribe_to_membership().await);
                 }
                 votequorum::done(self.track(context, flags))
             }
             Request::Untrack => {
-                self.following = None;
+                self.subscription = None;
                 let tracked = self.tracker.context.take();
                 votequorum::done(tracked.map_or(Code::NotExist, |_| Code::Ok))
             }
@@ -82,6 +88,7 @@ impl Session {
         Code::Ok
     }
 
+    /// Passes a call to votequorum. If the services are being synchronised, it waits for the end and tries once more.
     async fn call(&self, call: QuorumCall) -> Result<(), Refused> {
         let handle = &self.hub.daemon.handle;
         if let QuorumCall::Device(DeviceCall::Register(_)) = call {
@@ -134,7 +141,7 @@ impl Tracker {
     }
 }
 
-impl Subscriber for Tracker {
+impl UpdateListener for Tracker {
     fn notify(&self, update: Update<'_>) {
         let Some(context) = self.context.get() else {
             return;

@@ -32,7 +32,7 @@ const EXIT_WAIT: Duration = Duration::from_secs(2);
 /// Time for which a panic waits for its message to be written, in case the process aborts. It is short, as the ring may go on.
 const PANIC_WAIT: Duration = Duration::from_millis(50);
 
-/// The queues of all outputs, once the log has started. The first is that of standard error.
+/// The queues of all outputs, once the log has started. The first is the queue of standard error.
 static QUEUES: OnceLock<Vec<Queue>> = OnceLock::new();
 
 /// Log levels for each output, which can change while the daemon is running.
@@ -192,7 +192,7 @@ fn open_path(path: &str) -> Result<File, Failure> {
     })
 }
 
-/// Logs only warnings and errors from libraries.
+/// Returns a filter with `level` for ringwright's own crates. Other libraries only log warnings and errors.
 fn filter(level: LevelFilter) -> Targets {
     // The prefix of all ringwright crates.
     Targets::new()

@@ -1,4 +1,5 @@
-//! The destinations of the log. Each is written by its own thread, which may block.
+//! The destinations of the log: standard error, a file, syslog and systemd's journal. Each implements [`Output`], and is written by its own
+//! thread, so it may block.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -22,7 +23,7 @@ const DAEMON: u8 = 3 << 3;
 /// Longer messages are cut, so that they fit into a datagram.
 const MESSAGE_MAX: usize = 1 << 16;
 
-/// Returns a line's text behind its local time. Looking up the time zone reads files, so this is not left to the thread that logs.
+/// Returns a line's text, prefixed with its local time. This is done on the writing thread, because looking up the time zone reads files.
 fn stamped(line: &Line, timestamp: Timestamp) -> String {
     let format = match timestamp {
         Timestamp::On if line.level.is_some() => "%b %d %H:%M:%S",
@@ -106,7 +107,8 @@ fn syslog_message(line: &Line) -> String {
     format!("<{priority}>ringwrightd[{pid}]: {}", message(line))
 }
 
-/// systemd's journal. Source: <https://systemd.io/JOURNAL_NATIVE_PROTOCOL/>. `tracing-journald` can only send on the thread that logs.
+/// systemd's journal, through its native protocol: <https://systemd.io/JOURNAL_NATIVE_PROTOCOL/>. We don't use `tracing-journald`, because
+/// it sends on the thread that logs, which could block the ring.
 pub(super) struct Journald(UnixDatagram);
 
 impl Journald {
@@ -137,7 +139,7 @@ fn journal_entry(line: &Line) -> Vec<u8> {
         _ => 7,
     };
     let head = format!("PRIORITY={priority}\nSYSLOG_IDENTIFIER=ringwrightd\nMESSAGE\n");
-    // A value that follows its length may contain newlines.
+    // The message is sent in the protocol's length-prefixed form, which allows newlines.
     let message = message(line).as_bytes();
     let length = (message.len() as u64).to_le_bytes();
     [head.as_bytes(), &length, message, b"\n"].concat()

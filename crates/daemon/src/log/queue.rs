@@ -1,4 +1,6 @@
-//! Hands log lines to a thread that writes them, so that no caller waits for a disk or a reader.
+//! A bounded queue that hands log lines to a writing thread, so that logging never waits for a disk or a slow reader.
+//!
+//! If the queue is full, lines are dropped and counted, and a warning takes their place once the output works again.
 
 use std::io;
 use std::sync::atomic::Ordering::SeqCst;
@@ -121,13 +123,13 @@ fn write_all(queued: &Receiver<(u64, Line)>, counters: &Counters, mut output: im
             unreported += 1;
             counters.dropped.fetch_add(1, SeqCst);
         }
-        // After the last queued line, it may be hours until another line brings the count along.
+        // This is the last queued line. Report lost lines now, because the next line may not come for hours.
         if counters.bytes.load(SeqCst) == line.size() {
             unreported += counters.refused.swap(0, SeqCst);
             report(&mut output, &mut unreported, SystemTime::now());
         }
         if counters.bytes.fetch_sub(line.size(), SeqCst) == line.size() {
-            // With the lock, the notification can't fall between a waiter's look at `bytes` and its wait.
+            // Take the lock, so that the notification can't fall between a waiter's check of `bytes` and its wait.
             let _waiting = counters.waiting.lock();
             counters.emptied.notify_all();
         }

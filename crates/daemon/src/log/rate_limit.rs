@@ -1,4 +1,5 @@
-//! Limits the number of log lines from each place in the program.
+//! Limits the number of log lines from each call site, so that a fault which repeats itself can't flood the log. Suppressed lines are
+//! counted, and reported every ten minutes.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,27 +11,32 @@ use tracing::{Event, Subscriber, warn};
 use tracing_subscriber::Layer;
 use tracing_subscriber::layer::Context;
 
-/// Maximum number of lines per place and period; a thousand resources may start at once.
+/// Maximum number of lines per call site and [`PERIOD`]. It is this high because a thousand resources may start at once.
 const LINES_MAX: u32 = 1000;
 const PERIOD: Duration = Duration::from_mins(10);
 
 /// The target of cluster events, which have their own limits and summaries.
 const CLUSTER_EVENTS: &str = "ringwright::log";
 
-/// Passes a limited number of lines per place, and counts the rest.
+/// A `tracing` layer that passes a limited number of lines per call site, and counts the rest.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RateLimit {
-    places: Arc<Mutex<BTreeMap<Place, (Instant, u32)>>>,
+    /// For each call site, the start of its current period and the number of lines since then.
+    call_sites: Arc<Mutex<BTreeMap<CallSite, (Instant, u32)>>>,
+    /// The number of lines suppressed since the last report.
     suppressed: Arc<AtomicU64>,
 }
 
-/// A file and a line.
-type Place = (Option<&'static str>, Option<u32>);
+/// The source file and line number of a logging call.
+type CallSite = (Option<&'static str>, Option<u32>);
 
 impl RateLimit {
-    fn passes(&self, place: Place, now: Instant) -> bool {
-        let mut places = self.places.lock().unwrap_or_else(PoisonError::into_inner);
-        let (since, lines) = places.entry(place).or_insert((now, 0));
+    fn passes(&self, call_site: CallSite, now: Instant) -> bool {
+        let mut call_sites = self
+            .call_sites
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let (since, lines) = call_sites.entry(call_site).or_insert((now, 0));
         if now.saturating_duration_since(*since) >= PERIOD {
             (*since, *lines) = (now, 0);
         }

@@ -1,9 +1,12 @@
-//! The catalogue of causes. A new one is a file in `logs` or `splits`, and a row here.
+//! The catalogue of all causes that `explain` knows, and the ranking of their answers.
+//!
+//! To add a cause, write a rule in `logs` (if logs or tools show it) or a file in `splits` (if it is simulated), and add a row to
+//! [`CATALOGUE`]. The module `report` calls [`in_logs`], [`faults`] and [`judges`].
 
 mod logs;
 mod splits;
 
-use ringwright_config::lint::Cluster;
+use ringwright_config::lint::ClusterConfigs;
 
 use self::Kind::{Fault, Reason, Sign};
 use self::Row::{Log, Split, Weighed};
@@ -17,32 +20,32 @@ use crate::evidence::judge::Judge;
 use crate::logs::case::Case;
 use crate::logs::incident::{self, Incident};
 use crate::logs::story::Item;
-use crate::logs::time::Asked;
+use crate::logs::time::RequestedTime;
 use crate::logs::{Facts, Input};
 use crate::simulate;
 
-/// A cause, and where it shows.
+/// A row of the catalogue: a cause, and the way in which it is detected.
 enum Row {
-    /// In logs or the output of tools, where this rule looks for it.
+    /// A rule that looks for one cause in logs and the output of tools.
     Log(Kind, fn(&Case) -> Option<Answer>),
-    /// In logs, where clues for and against several causes are weighed.
+    /// A rule that weighs clues in logs for and against several causes, and may give several answers.
     Weighed(Kind, fn(&Case) -> Vec<Answer>),
-    /// In simulations, and perhaps in a capture or a journal.
+    /// A cause that is simulated, and that a capture or a journal may also show.
     Split(splits::Split),
 }
 
-/// The kind of a finding.
+/// What an answer says about the incident.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Kind {
-    /// The reason why nodes are outside.
+    /// It gives the reason why nodes are missing from the ring.
     Reason,
-    /// Only which nodes are outside; redundant if the reason is certain.
+    /// It only describes a symptom, such as which nodes are missing. It is dropped if a `Reason` is certain.
     Sign,
-    /// Another fault of the cluster.
+    /// It reports another fault of the cluster, whether or not nodes are missing.
     Fault,
 }
 
-/// All causes. Of two answers with the same confidence, the first explains the other.
+/// All causes. Answers with the same confidence keep this order, so a root cause must come before its consequences.
 const CATALOGUE: &[Row] = &[
     Log(Reason, files::outdated),
     Log(Reason, packets::other_version),
@@ -119,6 +122,7 @@ const CATALOGUE: &[Row] = &[
     Split(splits::start_order::SPLIT),
 ];
 
+/// Returns the causes in the catalogue that can be simulated.
 fn splits() -> impl Iterator<Item = &'static splits::Split> {
     CATALOGUE.iter().filter_map(|row| match row {
         Split(split) => Some(split),
@@ -131,7 +135,7 @@ pub(crate) fn faults() -> Vec<&'static simulate::Fault> {
     splits().flat_map(|it| it.faults).collect()
 }
 
-/// Returns the causes that a capture or a journal can speak of, by letter.
+/// Returns the causes that a capture or a journal can confirm or rule out, each with the function that decides it, sorted by letter.
 pub(crate) fn judges() -> Vec<(&'static Cause, Judge)> {
     let mut judges: Vec<_> = splits()
         .filter_map(|it| Some((it.cause, it.judge?)))
@@ -140,18 +144,21 @@ pub(crate) fn judges() -> Vec<(&'static Cause, Judge)> {
     judges
 }
 
-/// Seconds within which an incident is the one that was asked for.
+/// If the nearest incident is more than this many seconds from the time that the user asked for, the report says so.
 const NEAR: f64 = 86_400.0;
 
-/// Other incidents that are listed.
+/// The maximum number of other incidents that the report lists.
 const INCIDENTS_MAX: usize = 12;
 
-/// Returns the causes that logs and outputs show, the most likely one first, and the facts in them. There is no cause if nothing is
-/// wrong. `cluster` holds the corosync.conf files, if there are any. Of several incidents, the one at `asked` or the latest is explained.
+/// Returns the causes that logs and the output of tools show, the most likely first, and the facts that they rest on. There is no cause if
+/// nothing is wrong.
+///
+/// `cluster` holds the corosync.conf files, if there are any. If the logs contain several incidents, this explains the one nearest to
+/// `asked`, or by default the latest.
 pub(crate) fn in_logs(
     input: Input,
-    cluster: &Cluster,
-    asked: Option<Asked>,
+    cluster: &ClusterConfigs,
+    asked: Option<RequestedTime>,
 ) -> (Vec<Answer>, Facts) {
     let all = Case::new(input, cluster);
     let incidents = incident::split(&all);
@@ -166,13 +173,13 @@ pub(crate) fn in_logs(
         .enumerate()
         .rev()
         .filter(|(index, it)| *index != chosen && it.is_trouble());
-    // Slight ones give way, and the rest is listed from the latest on.
+    // If there are too many, drop the slight incidents first. List the rest from the latest backwards.
     let mut others: Vec<_> = others.collect();
     others.sort_by_key(|(_, it)| it.is_slight());
     facts.story.older_incidents = others.len().saturating_sub(INCIDENTS_MAX);
     others.truncate(INCIDENTS_MAX);
     others.sort_by_key(|(index, _)| std::cmp::Reverse(*index));
-    facts.story.is_elsewhen = asked.is_some_and(|it| incidents[chosen].distance(it) > NEAR);
+    facts.story.is_at_another_time = asked.is_some_and(|it| incidents[chosen].distance(it) > NEAR);
     let line = |(_, it): (usize, &Incident)| {
         let first = in_case(&all.during(it, false)).into_iter().next();
         Item {
@@ -185,6 +192,7 @@ pub(crate) fn in_logs(
     (in_case(&case), facts)
 }
 
+/// Applies all rules for logs to one incident, and returns their answers, ranked.
 fn in_case(case: &Case) -> Vec<Answer> {
     let found = CATALOGUE.iter().filter_map(|row| match row {
         Log(kind, rule) => Some((*kind, vec![rule(case)?])),
@@ -200,6 +208,7 @@ fn in_case(case: &Case) -> Vec<Answer> {
     let is_known = found
         .iter()
         .any(|(kind, answers)| *kind == Reason && is_certain(answers));
+    // A description of the symptom adds nothing once the reason is certain.
     found.retain(|(kind, _)| *kind != Sign || !is_known);
     let mut answers: Vec<Answer> = found.into_iter().flat_map(|(_, answers)| answers).collect();
     rank(&mut answers);
@@ -207,12 +216,12 @@ fn in_case(case: &Case) -> Vec<Answer> {
     answers
 }
 
-/// Sorts the answers of all sources by their confidence. A rival stays behind its answer.
+/// Sorts answers by their confidence. An answer with [`Confidence::Rival`] stays directly behind the answer that it rivals.
 pub(crate) fn rank(answers: &mut Vec<Answer>) {
     let mut groups: Vec<_> = answers
         .chunk_by(|_, next| next.confidence == Confidence::Rival)
         .collect();
-    // Two candidates are likely together.
+    // An answer and its rival rank as "likely", because it is likely that one of the two is right.
     groups.sort_by_key(|group| {
         if group.len() > 1 {
             Confidence::Likely
@@ -223,8 +232,8 @@ pub(crate) fn rank(answers: &mut Vec<Answer>) {
     *answers = groups.concat();
 }
 
-/// Returns true if the answers explain how the nodelists of these files differ.
-pub(crate) fn explains_nodelists(cluster: &Cluster) -> bool {
+/// Returns true if the nodelists of the files differ in a way that an answer will explain.
+pub(crate) fn explains_nodelists(cluster: &ClusterConfigs) -> bool {
     let files = cluster.files().iter().map(|file| file.config.clone());
     files::explains(&files.collect::<Vec<_>>())
 }

@@ -1,11 +1,14 @@
-//! Extracts facts from a capture.
+//! Extracts facts from a packet capture.
+//!
+//! The crate `ringwright-trace` decodes the packets. This module first collects the Totem frames, knet pings, ARP and ICMP packets. At the
+//! end it works out which address belongs to which node, replays the frames through `rings`, and adds facts about addresses and ports.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use ringwright_config::lint::Cluster;
+use ringwright_config::lint::ClusterConfigs;
 use ringwright_knet::Key;
 use ringwright_node::NodeId;
 use ringwright_totem::wire::Frame;
@@ -13,7 +16,7 @@ use ringwright_trace::decode::{
     self, Arp, Capture, Control, Datagram, Item, Kind, Mac, Signal, Unreachable,
 };
 
-use super::fact::{CapturePoint, Fact, FactKind, Facts, Mark, UnreadableReason};
+use super::fact::{CapturePoint, Fact, FactKind, Facts, Position, UnreadableReason};
 use super::links::Links;
 use super::rings::{Rings, Visibility};
 use super::traffic::{RingDatagram, RingInfo};
@@ -22,7 +25,7 @@ use super::{Failure, files, hosts};
 /// Minimum number of unanswered ARP requests that are reported as a fact.
 const QUESTIONS_MIN: u64 = 2;
 
-/// Linux sends at most one refusal per second: after this many seconds without one, the port is open.
+/// A closed port that is being sent to causes about one ICMP error per second, so after this many seconds without one it is open.
 const REFUSED_PAUSE: f64 = 2.0;
 
 /// After this many seconds without an answer, Linux drops an Ethernet address and requests it again.
@@ -34,60 +37,68 @@ const REMEMBERED: f64 = 5.0;
 /// corosync's ports: one for each link of knet.
 const DEFAULT_PORTS: RangeInclusive<u16> = 5405..=5412;
 
-/// Data that can only be evaluated once the whole capture has been read.
+/// Collects the data that can only be evaluated once the whole capture has been read.
 #[derive(Default)]
-struct Reading {
-    frames: Vec<(SocketAddr, SocketAddr, Mark, NodeId, RingInfo)>,
-    /// The nodes that send from an address.
-    nodes: BTreeMap<IpAddr, BTreeMap<NodeId, Mark>>,
-    owners: BTreeMap<IpAddr, BTreeMap<Mac, Mark>>,
-    /// The first and the last frame to an address, by sender and machine.
-    destinations: BTreeMap<(IpAddr, IpAddr, Mac), (Mark, Mark)>,
+struct CaptureReader {
+    /// Each Totem frame or knet signal: source, destination, time, sending node, and content.
+    frames: Vec<(SocketAddr, SocketAddr, Position, NodeId, RingInfo)>,
+    /// The nodes that send from each address, with their first datagram.
+    nodes: BTreeMap<IpAddr, BTreeMap<NodeId, Position>>,
+    /// The Ethernet addresses that used each IP address, with the first use.
+    owners: BTreeMap<IpAddr, BTreeMap<Mac, Position>>,
+    /// The first and the last frame for each combination of destination address, source address and destination Ethernet address.
+    destinations: BTreeMap<(IpAddr, IpAddr, Mac), (Position, Position)>,
+    /// The source and destination addresses of all cluster traffic.
     pairs: BTreeSet<(IpAddr, IpAddr)>,
-    /// The first datagram of each host to a port, for each link of knet, or for none.
-    ports: BTreeMap<Option<u8>, BTreeMap<(IpAddr, u16), Mark>>,
-    /// Datagrams that can't be read, by sender and port.
-    unreadable: BTreeMap<(IpAddr, u16), (u64, Mark)>,
+    /// By knet link (`None` without knet), the first datagram from each host to each port.
+    ports: BTreeMap<Option<u8>, BTreeMap<(IpAddr, u16), Position>>,
+    /// The number of unreadable datagrams and the first of them, by sender and destination port.
+    unreadable: BTreeMap<(IpAddr, u16), (u64, Position)>,
+    /// What is known about knet's links.
     links: Links,
-    /// The first and the last refusal.
-    refused: BTreeMap<(IpAddr, u16), (Mark, Mark)>,
-    /// When a machine answered an ARP request for its address, and when it broadcast one for another.
-    answers: Vec<(IpAddr, Mark)>,
-    asks: Vec<(IpAddr, Mark)>,
-    /// ARP requests since the last reply.
-    questions: BTreeMap<IpAddr, (u64, Mark)>,
-    loopback: BTreeMap<IpAddr, Mark>,
-    end: Mark,
+    /// The first and the last ICMP "port unreachable" for each address and port.
+    refused: BTreeMap<(IpAddr, u16), (Position, Position)>,
+    /// The times at which the machine with an address showed that it is up, by an ARP reply or an ICMP error.
+    answers: Vec<(IpAddr, Position)>,
+    /// The times at which the machine with an address broadcast an ARP request for another address.
+    arp_broadcasts: Vec<(IpAddr, Position)>,
+    /// For each address, the number of ARP requests since its last reply, and the first of them.
+    questions: BTreeMap<IpAddr, (u64, Position)>,
+    /// The first cluster traffic on each loopback address.
+    loopback: BTreeMap<IpAddr, Position>,
+    /// The last packet so far.
+    end: Position,
 }
 
+/// Reads a capture, and returns its facts. Fails if a key is given but decrypts nothing.
 pub(crate) fn facts(
     path: &Path,
     key: Option<&(PathBuf, Key)>,
-    cluster: &Cluster,
+    cluster: &ClusterConfigs,
 ) -> Result<Facts, Failure> {
     let mut capture = Capture::open(path, key.map(|(_, key)| key))?;
     let (_, addresses) = files::known(cluster);
-    let mut reading = Reading {
+    let mut reader = CaptureReader {
         links: Links::new(addresses),
-        ..Reading::default()
+        ..CaptureReader::default()
     };
     while let Some(item) = capture.next()? {
-        reading.item(&item);
+        reader.item(&item);
     }
     if let (Some((key, _)), true, encrypted @ 1..) =
-        (key, reading.nodes.is_empty(), reading.links.encrypted())
+        (key, reader.nodes.is_empty(), reader.links.encrypted())
     {
         return Err(decode::wrong_key(key, encrypted));
     }
     let source = format!("capture {}", path.display());
-    Ok(reading.facts(source, capture.start(), cluster))
+    Ok(reader.facts(source, capture.start(), cluster))
 }
 
-impl Reading {
+impl CaptureReader {
     fn item(&mut self, item: &Item) {
         match item {
             Item::Datagram(datagram) => {
-                let at = Mark::new(datagram);
+                let at = Position::new(datagram);
                 self.end = at;
                 if let Ok(frame) = Frame::decode(&datagram.payload) {
                     self.record_frame(datagram, at, &frame);
@@ -103,7 +114,7 @@ impl Reading {
                 time,
                 packet,
             } => {
-                let at = Mark {
+                let at = Position {
                     seconds: time.as_secs_f64(),
                     number: *frame,
                 };
@@ -117,7 +128,7 @@ impl Reading {
         }
     }
 
-    fn record_frame(&mut self, datagram: &Datagram, at: Mark, frame: &Frame) {
+    fn record_frame(&mut self, datagram: &Datagram, at: Position, frame: &Frame) {
         let (from, to) = (datagram.from, datagram.to);
         let (node, info) = RingInfo::from_frame(frame);
         for address in [from.ip(), to.ip()] {
@@ -125,7 +136,7 @@ impl Reading {
                 self.loopback.entry(address).or_insert(at);
             }
         }
-        // Other nodes may forward a datagram; knet names the forwarder.
+        // Other nodes may retransmit a message, so its originator needn't be the sender. knet's header names the real sender.
         let sender = match datagram.carrier {
             Some(carrier) => Some(carrier.node),
             None => Some(node).filter(|_| !matches!(info, RingInfo::Message { .. }) && node.0 != 0),
@@ -145,7 +156,7 @@ impl Reading {
     /// address is listed.
     fn signal(&mut self, signal: &Signal) {
         let datagram = &signal.datagram;
-        let (at, from, to) = (Mark::new(datagram), datagram.from, datagram.to);
+        let (at, from, to) = (Position::new(datagram), datagram.from, datagram.to);
         self.end = at;
         self.links.record(signal);
         let node = datagram.carrier.map(|carrier| carrier.node);
@@ -166,19 +177,19 @@ impl Reading {
         self.record_hop(datagram, at);
     }
 
-    fn port(&mut self, link: Option<u8>, datagram: &Datagram, at: Mark) {
+    fn port(&mut self, link: Option<u8>, datagram: &Datagram, at: Position) {
         let (host, port) = (datagram.from.ip(), datagram.to.port());
         let ports = self.ports.entry(link).or_default();
         ports.entry((host, port)).or_insert(at);
     }
 
-    fn record_unreadable(&mut self, datagram: &Datagram, at: Mark) {
+    fn record_unreadable(&mut self, datagram: &Datagram, at: Position) {
         let sender = (datagram.from.ip(), datagram.to.port());
         self.unreadable.entry(sender).or_insert((0, at)).0 += 1;
     }
 
-    /// Records a datagram's Ethernet addresses.
-    fn record_hop(&mut self, datagram: &Datagram, at: Mark) {
+    /// Records a datagram's source and destination Ethernet addresses.
+    fn record_hop(&mut self, datagram: &Datagram, at: Position) {
         let (from, to) = (datagram.from.ip(), datagram.to.ip());
         if let Some(mac) = datagram.link.from {
             self.record_owner(from, mac, at);
@@ -191,7 +202,7 @@ impl Reading {
         }
     }
 
-    fn record_owner(&mut self, address: IpAddr, mac: Mac, at: Mark) {
+    fn record_owner(&mut self, address: IpAddr, mac: Mac, at: Position) {
         self.owners
             .entry(address)
             .or_default()
@@ -199,7 +210,7 @@ impl Reading {
             .or_insert(at);
     }
 
-    fn arp(&mut self, arp: Arp, at: Mark) {
+    fn arp(&mut self, arp: Arp, at: Position) {
         let (from, target) = (IpAddr::V4(arp.from), IpAddr::V4(arp.target));
         if !arp.from.is_unspecified() {
             self.record_owner(from, arp.mac, at);
@@ -207,7 +218,7 @@ impl Reading {
             if arp.reply {
                 self.answers.push((from, at));
             } else if arp.to_all && from != target {
-                self.asks.push((from, at));
+                self.arp_broadcasts.push((from, at));
             }
         }
         if !arp.reply && from != target {
@@ -216,7 +227,7 @@ impl Reading {
         }
     }
 
-    fn unreachable(&mut self, error: Unreachable, at: Mark) {
+    fn unreachable(&mut self, error: Unreachable, at: Position) {
         if error.port && error.by == error.to {
             let refused = self.refused.entry((error.to, error.to_port));
             refused.or_insert((at, at)).1 = at;
@@ -228,7 +239,8 @@ impl Reading {
         }
     }
 
-    fn facts(self, source: String, start: u64, cluster: &Cluster) -> Facts {
+    /// Evaluates the collected data. `source` names the capture, and `start` is its wall-clock time in nanoseconds since 1970.
+    fn facts(self, source: String, start: u64, cluster: &ClusterConfigs) -> Facts {
         let (mut names, mut addresses) = files::known(cluster);
         let listed: BTreeSet<_> = addresses.values().copied().collect();
         for (address, nodes) in &self.nodes {
@@ -260,7 +272,7 @@ impl Reading {
         }
         let mut nodes: BTreeSet<_> = rings.nodes().union(&listed).copied().collect();
         nodes.remove(&NodeId(0));
-        let strangers = files::unlisted(&nodes, &listed);
+        let unlisted_nodes = files::unlisted(&nodes, &listed);
         nodes.extend(silent.iter().filter_map(|address| addresses.get(address)));
         let capture_point = self.capture_point(&addresses);
         let visibility = match capture_point {
@@ -273,7 +285,7 @@ impl Reading {
         facts.extend(self.network_facts(&addresses));
         facts.extend(self.unreadable_facts());
         facts.extend(self.links.facts(&addresses, self.end));
-        facts.extend(strangers);
+        facts.extend(unlisted_nodes);
         facts.extend(files::facts(cluster));
         facts.sort_by(|one, other| one.at.seconds.total_cmp(&other.at.seconds));
         Facts {
@@ -323,9 +335,9 @@ impl Reading {
         }
     }
 
-    /// Returns the activity of a node's machine while the node is silent and when it returns.
+    /// Returns facts about what a node's machine did while the node was silent, and when it returned.
     fn silences(&self, facts: &[Fact], addresses: &BTreeMap<IpAddr, NodeId>) -> Vec<Fact> {
-        let first = |list: &[(IpAddr, Mark)], node: NodeId, from: f64, to: f64| {
+        let first = |list: &[(IpAddr, Position)], node: NodeId, from: f64, to: f64| {
             let of_node = |address: &IpAddr| addresses.get(address) == Some(&node);
             let mut marks = list
                 .iter()
@@ -351,8 +363,8 @@ impl Reading {
                     kind: FactKind::Answers { node },
                 });
             }
-            let asks = first(&self.asks, node, to - 0.5, to + 0.5);
-            if let Some(at) = asks.filter(|_| back && seconds < FORGOTTEN) {
+            let arp_broadcasts = first(&self.arp_broadcasts, node, to - 0.5, to + 0.5);
+            if let Some(at) = arp_broadcasts.filter(|_| back && seconds < FORGOTTEN) {
                 found.push(Fact {
                     at,
                     kind: FactKind::RepeatsArp { node },
@@ -362,6 +374,7 @@ impl Reading {
         found
     }
 
+    /// Returns facts about which machine has which address: duplicates, misdirected frames, or that there are none.
     fn ownership(&self, addresses: &BTreeMap<IpAddr, NodeId>) -> Vec<Fact> {
         let mut facts = Vec::new();
         for (&address, macs) in &self.owners {
@@ -405,7 +418,8 @@ impl Reading {
         facts
     }
 
-    /// Returns the machines behind the other addresses of the same node: Linux answers for an address on every interface.
+    /// Returns the Ethernet addresses of the same node's other IP addresses. They are no duplicates: Linux answers ARP for an address on
+    /// every interface.
     fn other_interfaces(
         &self,
         address: IpAddr,
@@ -465,10 +479,11 @@ impl Reading {
         hosts.map(|(&(_, port), _)| port)
     }
 
+    /// Returns facts about unreadable datagrams on the cluster's ports, and about addresses that several nodes share.
     fn unreadable_facts(&self) -> Vec<Fact> {
         let mut facts = Vec::new();
         let ports: BTreeSet<_> = self.used_ports().collect();
-        let mut unreadable: BTreeMap<UnreadableReason, (BTreeSet<IpAddr>, u64, Mark)> =
+        let mut unreadable: BTreeMap<UnreadableReason, (BTreeSet<IpAddr>, u64, Position)> =
             BTreeMap::new();
         for (&(host, port), &(datagrams, at)) in &self.unreadable {
             // Without any readable traffic, assume that the default ports belong to the cluster.
@@ -506,7 +521,7 @@ impl Reading {
 }
 
 /// Returns the hosts that don't use the most common port.
-fn other_ports(ports: &BTreeMap<(IpAddr, u16), Mark>) -> Vec<Fact> {
+fn other_ports(ports: &BTreeMap<(IpAddr, u16), Position>) -> Vec<Fact> {
     let mut users: BTreeMap<u16, BTreeSet<IpAddr>> = BTreeMap::new();
     for &(host, port) in ports.keys() {
         users.entry(port).or_default().insert(host);

@@ -1,4 +1,6 @@
-//! Facts: everything observed in the evidence.
+//! The facts that a capture or a journal can show, and their wording.
+//!
+//! The modules `capture` and `journal` produce [`Facts`]; the causes' judges query them, and `show` prints them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -7,9 +9,9 @@ use std::net::IpAddr;
 use ringwright_node::{NodeId, RingId};
 use ringwright_trace::decode::{Datagram, Gap, Mac};
 
-/// Time and position of an observation.
+/// The time of an observation, and its position in the evidence.
 #[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd)]
-pub(crate) struct Mark {
+pub(crate) struct Position {
     /// Seconds since the start of the evidence.
     pub(crate) seconds: f64,
     /// Number of the captured frame, or of the input in the journal.
@@ -29,7 +31,7 @@ pub(crate) enum CapturePoint {
     InNode(NodeId),
 }
 
-/// The ring with which a node returns after a silence.
+/// The state in which a node returns after a silence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReturnState {
     /// Still on its previous ring.
@@ -56,7 +58,9 @@ pub(crate) enum UnreadableReason {
 /// An observation.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Fact {
-    pub(crate) at: Mark,
+    /// When it was observed.
+    pub(crate) at: Position,
+    /// What was observed.
     pub(crate) kind: FactKind,
 }
 
@@ -64,93 +68,205 @@ pub(crate) struct Fact {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum FactKind {
     /// A ring became operational.
-    Ring { ring: RingId, members: Vec<NodeId> },
+    Ring {
+        /// The ring's id.
+        ring: RingId,
+        /// Its members.
+        members: Vec<NodeId>,
+    },
     /// The same members formed rings repeatedly.
     Flapping {
+        /// The members of each of these rings.
         members: Vec<NodeId>,
+        /// The number of rings.
         rings: usize,
+        /// The mean interval between the rings.
         seconds: f64,
     },
     /// A node is not in a ring of these members.
-    Outside { node: NodeId, members: Vec<NodeId> },
-    /// A node sent something while it was outside the ring.
-    SpeaksOutside { node: NodeId },
-    /// A node's first datagram.
-    Speaks { node: NodeId },
-    /// A node known to other nodes never sent anything.
-    NeverSpeaks { node: NodeId },
-    /// A node sent nothing for this long, while others did.
-    Silent {
+    Outside {
+        /// The missing node.
         node: NodeId,
+        /// The members of the ring.
+        members: Vec<NodeId>,
+    },
+    /// A node sent something while it was outside the ring.
+    SpeaksOutside {
+        /// The sender.
+        node: NodeId,
+    },
+    /// A node's first datagram.
+    Speaks {
+        /// The sender.
+        node: NodeId,
+    },
+    /// A node known to other nodes never sent anything.
+    NeverSpeaks {
+        /// The silent node.
+        node: NodeId,
+    },
+    /// A node sent nothing for a while, although others did.
+    Silent {
+        /// The silent node.
+        node: NodeId,
+        /// The length of the silence.
         seconds: f64,
+        /// True if the node sent again afterwards.
         back: bool,
     },
     /// The state shown by a node's first datagram after a silence.
-    Returns { node: NodeId, state: ReturnState },
-    /// `by` names `peer` as a candidate although it is outside its ring: `by` or another member hears it.
-    Hears { by: NodeId, peer: NodeId },
-    /// `by` never named `peer`, although `peer` sent it this many datagrams that require an answer.
-    DoesNotHear {
+    Returns {
+        /// The node that was silent.
+        node: NodeId,
+        /// The state in which it returns.
+        state: ReturnState,
+    },
+    /// `by` lists `peer` in a join message although `peer` is outside its ring, so `by` or another member receives from `peer`.
+    Hears {
+        /// The sender of the join message.
         by: NodeId,
+        /// The node that it lists.
         peer: NodeId,
+    },
+    /// `by` never listed `peer` in a join message, although `peer` sent it datagrams that require an answer.
+    DoesNotHear {
+        /// The node that doesn't react.
+        by: NodeId,
+        /// The node that sent the datagrams.
+        peer: NodeId,
+        /// The number of these datagrams.
         datagrams: u64,
     },
     /// Several machines claim an address, or send from it.
-    TwoOwners { address: IpAddr, macs: Vec<Mac> },
+    TwoOwners {
+        /// The IP address.
+        address: IpAddr,
+        /// The Ethernet addresses of the machines.
+        macs: Vec<Mac>,
+    },
     /// Frames to an address go to a different machine than the one that sends from it.
     Misdirected {
+        /// The destination IP address.
         address: IpAddr,
+        /// The sender of the frames.
         by: IpAddr,
+        /// The Ethernet address that the frames go to.
         mac: Mac,
+        /// The Ethernet address that sends from `address`.
         owner: Mac,
     },
-    /// Each of this many addresses belongs to one machine.
-    OneOwnerEach { addresses: usize },
-    /// A machine reports a closed port; `last` is true if it still does at the end.
-    Refused { host: IpAddr, port: u16, last: bool },
+    /// No address is used by more than one machine.
+    OneOwnerEach {
+        /// The number of addresses seen.
+        addresses: usize,
+    },
+    /// A machine reports a closed port by ICMP.
+    Refused {
+        /// The machine's address.
+        host: IpAddr,
+        /// The UDP port.
+        port: u16,
+        /// True if the port is still closed at the end of the evidence.
+        last: bool,
+    },
     /// A node's machine responds while the node is silent.
-    Answers { node: NodeId },
+    Answers {
+        /// The silent node.
+        node: NodeId,
+    },
     /// A returning node broadcasts ARP requests for the other nodes' addresses.
-    RepeatsArp { node: NodeId },
+    RepeatsArp {
+        /// The returning node.
+        node: NodeId,
+    },
     /// ARP requests for an address were not answered.
-    NoArpReply { address: IpAddr, questions: u64 },
+    NoArpReply {
+        /// The requested address.
+        address: IpAddr,
+        /// The number of requests.
+        questions: u64,
+    },
     /// Cluster traffic from or to the loopback network.
-    Loopback { address: IpAddr },
+    Loopback {
+        /// The loopback address.
+        address: IpAddr,
+    },
     /// Cluster traffic goes to a different port than usual.
-    OtherPort { host: IpAddr, port: u16, usual: u16 },
+    OtherPort {
+        /// The sender.
+        host: IpAddr,
+        /// The port that it sends to.
+        port: u16,
+        /// The port that most hosts send to.
+        usual: u16,
+    },
     /// Unreadable traffic on the cluster's port.
     Unreadable {
+        /// The senders.
         hosts: Vec<IpAddr>,
+        /// The number of datagrams.
         datagrams: u64,
+        /// Why they can't be read.
         reason: UnreadableReason,
     },
     /// A host uses another cipher or hash than the other hosts.
     OtherCrypto {
+        /// The host that differs.
         host: IpAddr,
+        /// Its cipher and hash, as text.
         crypto: String,
+        /// The cipher and hash of most hosts, as text.
         usual: String,
     },
     /// Traffic in a form that isn't supported.
-    Unsupported { why: String, packets: u64 },
+    Unsupported {
+        /// What isn't supported.
+        why: String,
+        /// The number of such packets.
+        packets: u64,
+    },
     /// Pings from some nodes to another got no pong for a while, over a link of knet.
     NoPong {
+        /// The nodes that sent the pings.
         by: Vec<NodeId>,
+        /// The node that didn't answer.
         peer: NodeId,
+        /// The link's number.
         link: u8,
+        /// The period without pongs, and what the peer did meanwhile.
         gap: Gap,
-        /// True if the other node misses their pongs, too.
+        /// True if the peer's own pings went unanswered as well.
         mutual: bool,
     },
     /// Almost all pings over a link of knet got a pong.
-    LinkWorks { link: u8, pings: u64 },
+    LinkWorks {
+        /// The link's number.
+        link: u8,
+        /// The number of pings.
+        pings: u64,
+    },
     /// Several nodes send from one address.
-    SharedAddress { address: IpAddr, nodes: Vec<NodeId> },
+    SharedAddress {
+        /// The source address.
+        address: IpAddr,
+        /// The nodes that use it.
+        nodes: Vec<NodeId>,
+    },
     /// A node that is not in the nodelist sends something or is named.
-    Unlisted { node: NodeId },
+    Unlisted {
+        /// The unlisted node.
+        node: NodeId,
+    },
     /// Datagrams from addresses outside the nodelist.
-    Rejected { datagrams: u64 },
+    Rejected {
+        /// The number of datagrams.
+        datagrams: u64,
+    },
     /// Members requested retransmissions.
-    Retransmissions { requests: u64 },
+    Retransmissions {
+        /// The number of requests.
+        requests: u64,
+    },
     /// The process noticed that it had been paused.
     Paused,
     /// The node's address was removed from its machine.
@@ -158,18 +274,28 @@ pub(crate) enum FactKind {
     /// The node's address was missing when it started.
     AddressMissing,
     /// Datagrams could not be sent.
-    SendFailed { why: String },
+    SendFailed {
+        /// The error message.
+        why: String,
+    },
     /// The specified files differ.
-    FilesDiffer { why: String },
-    /// All specified files agree; `files` nodes have one.
-    FilesAgree { files: usize },
+    FilesDiffer {
+        /// The message of the lint rule that found the difference.
+        why: String,
+    },
+    /// All specified files agree.
+    FilesAgree {
+        /// The number of files.
+        files: usize,
+    },
 }
 
 /// All observations in order of time.
 #[derive(Clone, Debug)]
 pub(crate) struct Facts {
-    /// Name of the evidence.
+    /// A description of the evidence, such as `capture FILE`.
     pub(crate) source: String,
+    /// Where the evidence was recorded.
     pub(crate) capture_point: CapturePoint,
     /// Clock at the start, in nanoseconds since 1970.
     pub(crate) start: u64,
@@ -179,7 +305,9 @@ pub(crate) struct Facts {
     pub(crate) nodes: BTreeSet<NodeId>,
     /// Names of the nodes.
     pub(crate) names: BTreeMap<NodeId, String>,
+    /// The node that each known address belongs to.
     pub(crate) addresses: BTreeMap<IpAddr, NodeId>,
+    /// The facts, in order of time.
     pub(crate) seen: Vec<Fact>,
 }
 
@@ -192,6 +320,7 @@ impl Facts {
         }
     }
 
+    /// Returns an address for display, with its node's name if that is known.
     pub(crate) fn host(&self, address: IpAddr) -> String {
         let name = self.addresses.get(&address).map(|&node| self.name(node));
         match name.filter(|name| *name != address.to_string()) {
@@ -448,7 +577,7 @@ impl FactKind {
             Self::NoArpReply { .. } => "no-arp-reply",
             Self::Loopback { .. } => "loopback",
             Self::OtherPort { .. } => "other-port",
-            Self::Unreadable { .. } => "sealed",
+            Self::Unreadable { .. } => "unreadable",
             Self::OtherCrypto { .. } => "other-crypto",
             Self::Unsupported { .. } => "unsupported",
             Self::NoPong { .. } => "no-pong",
@@ -467,7 +596,7 @@ impl FactKind {
     }
 }
 
-impl Mark {
+impl Position {
     /// Returns the time and the frame of a captured datagram.
     pub(crate) fn new(datagram: &Datagram) -> Self {
         Self {
@@ -477,7 +606,7 @@ impl Mark {
     }
 }
 
-impl fmt::Display for Mark {
+impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:.3} s, no. {}", self.seconds, self.number)
     }

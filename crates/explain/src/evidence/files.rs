@@ -1,20 +1,24 @@
-//! Adds facts from configuration files.
+//! What the corosync.conf files contribute to the evaluation of a capture or a journal.
+//!
+//! They give the nodes' names and addresses, and the facts that files differ or that a node isn't listed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use ringwright_config::lint::{Cluster, lint};
+use ringwright_config::lint::{ClusterConfigs, lint};
 use ringwright_node::NodeId;
 
-use super::fact::{Fact, FactKind, Mark};
+use super::fact::{Fact, FactKind, Position};
 
-/// Returns true for rules that detect nodes with different configurations.
+/// Returns true for the lint rules that detect differences between the nodes' files.
 fn is_of_difference(rule: &str) -> bool {
     rule.ends_with("-differs") || rule.ends_with("-differ")
 }
 
 /// Returns the names and addresses of the nodes.
-pub(crate) fn known(cluster: &Cluster) -> (BTreeMap<NodeId, String>, BTreeMap<IpAddr, NodeId>) {
+pub(crate) fn known(
+    cluster: &ClusterConfigs,
+) -> (BTreeMap<NodeId, String>, BTreeMap<IpAddr, NodeId>) {
     let (mut names, mut addresses) = (BTreeMap::new(), BTreeMap::new());
     for node in cluster.files().iter().flat_map(|file| &file.config.nodes) {
         let Some(id) = node.id else { continue };
@@ -32,21 +36,21 @@ pub(crate) fn known(cluster: &Cluster) -> (BTreeMap<NodeId, String>, BTreeMap<Ip
 
 /// Returns the nodes that are seen or named but not in any nodelist.
 pub(crate) fn unlisted(nodes: &BTreeSet<NodeId>, listed: &BTreeSet<NodeId>) -> Vec<Fact> {
-    let strangers = nodes
+    let unlisted_nodes = nodes
         .iter()
         .filter(|node| !listed.is_empty() && !listed.contains(node));
-    strangers
+    unlisted_nodes
         .map(|&node| Fact {
-            at: Mark::default(),
+            at: Position::default(),
             kind: FactKind::Unlisted { node },
         })
         .collect()
 }
 
-/// Compares the files.
-pub(crate) fn facts(cluster: &Cluster) -> Vec<Fact> {
+/// Returns a fact for each difference between the files, or one that says that they agree.
+pub(crate) fn facts(cluster: &ClusterConfigs) -> Vec<Fact> {
     let fact = |kind| Fact {
-        at: Mark::default(),
+        at: Position::default(),
         kind,
     };
     let found = lint(cluster);

@@ -1,4 +1,6 @@
-//! Addresses that receive traffic but never send any where the capture was taken.
+//! Guesses the nodes behind addresses that receive cluster traffic in a capture, but never send any.
+//!
+//! A node that never sends doesn't reveal its id, yet it is often the very node that the user asks about. The module `capture` uses this.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -20,9 +22,11 @@ pub(crate) fn silent(
     receivers.filter(is_host).collect()
 }
 
-/// Assigns the addresses to nodes. If exactly one node in `mentioned` has no address, a single address belongs to it; if none is
-/// missing one, the addresses belong to unnamed nodes, which get ids from the top. With several candidates, the assignment is
-/// unknown.
+/// Assigns the `silent` addresses to nodes.
+///
+/// If every node in `mentioned` has an address, they belong to further nodes, which get made-up ids counting down from the highest. If
+/// exactly one node lacks an address and one address is silent, the two belong together. Any other case is ambiguous, and nothing is
+/// assigned.
 pub(crate) fn owners(
     silent: &BTreeSet<IpAddr>,
     mentioned: &BTreeSet<NodeId>,

@@ -1,49 +1,60 @@
-//! Extracts facts from a node's journal.
+//! Extracts facts from a ringwright node's journal.
+//!
+//! The journal is replayed with `ringwright-trace`. The datagrams that the node received and sent go through `rings`, as those of a capture
+//! do, and its own events add facts that no capture has, such as pauses.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use ringwright::journal::HostEvent;
-use ringwright_config::lint::Cluster;
+use ringwright_config::lint::ClusterConfigs;
 use ringwright_node::{Event, Input, NodeId, Output, Target, ring};
 use ringwright_totem::wire::Frame;
 use ringwright_trace::journal::{ReplayEvent as Told, ReplayStep, replay};
 
-use super::fact::{CapturePoint, Fact, FactKind, Facts, Mark};
+use super::fact::{CapturePoint, Fact, FactKind, Facts, Position};
 use super::rings::{Rings, Visibility};
 use super::traffic::{RingDatagram, RingInfo};
 use super::{Failure, files};
 
+/// Collects facts while a journal is replayed.
 #[derive(Default)]
-struct Reading {
+struct JournalReader {
+    /// The rings in the node's traffic.
     rings: Rings,
+    /// The facts from the node's own events, each kind only once.
     facts: Vec<Fact>,
+    /// The node that wrote the journal, once its start has been read.
     me: Option<NodeId>,
+    /// The nodes in its nodelist.
     listed: BTreeSet<NodeId>,
     /// Clock at the start, in nanoseconds since 1970.
     start: Option<u64>,
+    /// The number of inputs replayed so far.
     inputs: u64,
+    /// The node's count of rejected datagrams at the last checkpoint.
     rejected: u64,
-    end: Mark,
+    /// The position of the last replayed step.
+    end: Position,
 }
 
-/// Uses the latest node if the journal covers several runs.
-pub(crate) fn facts(parts: &[PathBuf], cluster: &Cluster) -> Result<Facts, Failure> {
-    let mut reading = Reading::default();
-    let outcome = replay(parts, |moment| reading.moment(&moment));
-    if let (None, Some(damage)) = (reading.me, outcome.damaged.first()) {
+/// Replays the `parts` of a journal, and returns its facts. If it covers several runs, the node id of the last one is used.
+pub(crate) fn facts(parts: &[PathBuf], cluster: &ClusterConfigs) -> Result<Facts, Failure> {
+    let mut reader = JournalReader::default();
+    let outcome = replay(parts, |moment| reader.moment(&moment));
+    if let (None, Some(damage)) = (reader.me, outcome.damaged.first()) {
         return Err(Failure::new(damage));
     }
-    let me = reading
+    let me = reader
         .me
         .ok_or_else(|| Failure::new("the journal has no node's start"))?;
     let (names, addresses) = files::known(cluster);
-    let mut nodes = reading.rings.nodes();
-    nodes.extend(&reading.listed);
+    let mut nodes = reader.rings.nodes();
+    nodes.extend(&reader.listed);
     nodes.remove(&NodeId(0));
-    let mut facts = reading.rings.facts(&nodes, Visibility::Of(Some(me)));
-    facts.append(&mut reading.facts);
-    facts.extend(files::unlisted(&nodes, &reading.listed));
+    let mut facts = reader.rings.facts(&nodes, Visibility::Of(Some(me)));
+    facts.append(&mut reader.facts);
+    facts.extend(files::unlisted(&nodes, &reader.listed));
     facts.extend(files::facts(cluster));
     facts.sort_by(|one, other| one.at.seconds.total_cmp(&other.at.seconds));
     let source = parts
@@ -52,8 +63,8 @@ pub(crate) fn facts(parts: &[PathBuf], cluster: &Cluster) -> Result<Facts, Failu
     Ok(Facts {
         source,
         capture_point: CapturePoint::InNode(me),
-        start: reading.start.unwrap_or(0),
-        seconds: reading.end.seconds,
+        start: reader.start.unwrap_or(0),
+        seconds: reader.end.seconds,
         nodes,
         names,
         addresses,
@@ -61,11 +72,11 @@ pub(crate) fn facts(parts: &[PathBuf], cluster: &Cluster) -> Result<Facts, Failu
     })
 }
 
-impl Reading {
+impl JournalReader {
     fn moment(&mut self, moment: &ReplayStep<'_>) {
         let start = *self.start.get_or_insert(moment.wall);
         let nanos = moment.wall.saturating_sub(start);
-        self.end = Mark {
+        self.end = Position {
             seconds: std::time::Duration::from_nanos(nanos).as_secs_f64(),
             number: self.inputs,
         };

@@ -1,7 +1,7 @@
 //! Derives a verdict on each cause from the facts.
 //!
-//! The catalogue has a [`Judge`] for each cause. It looks for facts that the cause must produce, and for facts that it can't produce; if
-//! there are neither, the evidence is silent. Source: the table of external signs of each cause.
+//! Each cause in `causes::splits` has a [`Judge`]. That function looks for facts that the cause would produce, and for facts that
+//! contradict it; if it finds neither, the verdict is that the evidence is silent. This module provides the queries that judges use.
 
 mod links;
 
@@ -12,7 +12,7 @@ use super::fact::{Fact, FactKind, Facts, ReturnState};
 use super::verdict::{Finding, Reason, Verdict};
 use crate::cause::Cause;
 
-/// Says what speaks for and against one cause.
+/// A function that collects the reasons for and against one cause.
 pub(crate) type Judge = fn(&Case<'_>) -> Assessment;
 
 /// Returns the verdicts on these causes, in order.
@@ -27,8 +27,11 @@ pub(super) fn judge(facts: &Facts, judges: &[(&'static Cause, Judge)]) -> Vec<Ve
 /// Reasons for and against a cause.
 #[derive(Default)]
 pub(crate) struct Assessment {
+    /// Reasons that support the cause.
     pub(crate) supported: Vec<Reason>,
+    /// Reasons that contradict the cause.
     pub(crate) ruled_out: Vec<Reason>,
+    /// Reasons why the evidence can't decide. Any of them prevents the cause from being ruled out.
     pub(crate) silent: Vec<Reason>,
 }
 
@@ -50,10 +53,11 @@ impl Assessment {
     }
 }
 
-/// The facts, and the nodes outside the ring.
+/// The facts as a judge sees them, with helper queries.
 pub(crate) struct Case<'a> {
+    /// All facts.
     pub(crate) facts: &'a Facts,
-    /// Nodes outside a ring, and that ring's members.
+    /// Each node that is outside a ring, with that ring's members.
     pub(crate) outside: Vec<(NodeId, &'a [NodeId])>,
 }
 
@@ -69,6 +73,7 @@ impl<'a> Case<'a> {
         }
     }
 
+    /// Returns the facts whose kind satisfies `wanted`.
     pub(crate) fn seen(
         &self,
         wanted: impl Fn(&FactKind) -> bool,
@@ -79,7 +84,7 @@ impl<'a> Case<'a> {
             .filter(move |fact| wanted(&fact.kind))
     }
 
-    /// Converts a fact to a reason.
+    /// Converts a fact to a reason, appending `conclusion` unless it is empty.
     pub(crate) fn because(&self, fact: &Fact, conclusion: &str) -> Reason {
         let text = self.facts.text(&fact.kind);
         Reason {
@@ -92,6 +97,7 @@ impl<'a> Case<'a> {
         }
     }
 
+    /// Converts all facts whose kind satisfies `wanted` to reasons.
     pub(crate) fn because_all(
         &self,
         wanted: impl Fn(&FactKind) -> bool,
@@ -134,6 +140,7 @@ impl<'a> Case<'a> {
         self.seen(matching).next().is_some()
     }
 
+    /// Returns true if the node with this address is outside a ring.
     pub(crate) fn is_outside(&self, host: std::net::IpAddr) -> bool {
         let node = self.node_of(host);
         self.outside
@@ -141,6 +148,7 @@ impl<'a> Case<'a> {
             .any(|(outside, _)| Some(*outside) == node)
     }
 
+    /// Returns true if the node's port stays closed or its address gets no ARP reply, so that its daemon or machine is gone.
     pub(crate) fn is_absent(&self, node: NodeId) -> bool {
         self.seen(|kind| match kind {
             FactKind::Refused { host, last, .. } => *last && self.node_of(*host) == Some(node),
@@ -167,7 +175,7 @@ impl<'a> Case<'a> {
         matching.min_by_key(|(state, _)| *state != ReturnState::OwnRing)
     }
 
-    /// Adds a reason to an empty opinion: no node is outside the ring, or evidence is missing.
+    /// Completes an assessment that has no reason at all, with the reason that no node is outside the ring, or else with `missing`.
     pub(crate) fn or_silent(&self, mut assessment: Assessment, missing: &str) -> Assessment {
         let reasons = [
             &assessment.supported,
@@ -187,7 +195,7 @@ impl<'a> Case<'a> {
         assessment
     }
 
-    /// Adds a reason if no node is outside a ring: a node that sends but answers no pings rules out causes that would silence it.
+    /// Adds a reason if no node is outside a ring. If a node ignores pings but sends, that rules out the causes that would silence it.
     pub(crate) fn if_all_inside(&self, assessment: &mut Assessment, conclusion: &str) {
         if !self.outside.is_empty() {
             return;
@@ -204,6 +212,7 @@ impl<'a> Case<'a> {
         }
     }
 
+    /// Returns the reason to give if the evidence shows no split.
     pub(crate) fn no_split(&self) -> Reason {
         let text = if self.has_rings() {
             "no node is outside: this evidence shows no split"

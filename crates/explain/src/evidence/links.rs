@@ -1,4 +1,6 @@
-//! Facts about the links of knet.
+//! Extracts facts about knet's links from the pings and pongs in a capture.
+//!
+//! It reports links that work, periods without pongs, and hosts with another cipher or key. The module `capture` feeds it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -7,15 +9,18 @@ use ringwright_knet::Suite;
 use ringwright_node::NodeId;
 use ringwright_trace::decode::{Kind, PeerState, Pings, Signal};
 
-use super::fact::{Fact, FactKind, Mark, UnreadableReason};
+use super::fact::{Fact, FactKind, Position, UnreadableReason};
 
-/// Collects everything about links.
+/// Collects the knet packets of a capture that carry no Totem frame.
 #[derive(Debug, Default)]
 pub(crate) struct Links {
+    /// The pings and their pongs, by direction.
     pings: Pings,
+    /// The number of datagrams that couldn't be decrypted.
     encrypted: u64,
-    /// The suites of a host's readable packets, and its first packet.
-    crypto: BTreeMap<IpAddr, (BTreeSet<String>, Mark)>,
+    /// For each host, the cipher suites of its readable packets, and its first packet.
+    crypto: BTreeMap<IpAddr, (BTreeSet<String>, Position)>,
+    /// The number of packets in an unsupported form, by the reason.
     unsupported: BTreeMap<String, u64>,
 }
 
@@ -32,7 +37,7 @@ impl Links {
         self.pings.record(signal);
         self.encrypted += u64::from(signal.kind == Kind::Encrypted);
         if let Some(carrier) = signal.datagram.carrier {
-            let at = Mark::new(&signal.datagram);
+            let at = Position::new(&signal.datagram);
             let from = signal.datagram.from.ip();
             let host = self.crypto.entry(from).or_insert((BTreeSet::new(), at));
             host.0.insert(name(carrier.suite));
@@ -56,7 +61,7 @@ impl Links {
     /// Returns the reason why datagrams of a host can't be read.
     pub(crate) fn unreadable_reason(&self, host: IpAddr) -> UnreadableReason {
         let opened =
-            |(suites, _): &(BTreeSet<String>, Mark)| *suites != [name(Suite::CLEAR)].into();
+            |(suites, _): &(BTreeSet<String>, Position)| *suites != [name(Suite::CLEAR)].into();
         if self.encrypted == 0 {
             UnreadableReason::Unknown
         } else if self.crypto.get(&host).is_some_and(opened) {
@@ -97,7 +102,7 @@ impl Links {
                 silent.retain(|address| !unheard.contains(address));
             }
         }
-        // A node that is silent everywhere has an address on each link.
+        // A node that is silent on all links has one address on each. Keep only the first, so that it counts as one node.
         let mut silences = links.values().filter(|hosts| !hosts.is_disjoint(silent));
         silences.next();
         for address in silences.flatten().copied().collect::<Vec<_>>() {
@@ -105,7 +110,8 @@ impl Links {
         }
     }
 
-    pub(crate) fn facts(&self, addresses: &BTreeMap<IpAddr, NodeId>, end: Mark) -> Vec<Fact> {
+    /// Returns all facts about links. Those that concern the whole capture get the position `end`.
+    pub(crate) fn facts(&self, addresses: &BTreeMap<IpAddr, NodeId>, end: Position) -> Vec<Fact> {
         let mut facts = self.gaps(addresses);
         let mut links: BTreeMap<u8, (u64, u64)> = BTreeMap::new();
         for (direction, answers) in self.pings.directions() {
@@ -146,13 +152,13 @@ impl Links {
                 mutual: false,
             };
             if !facts.iter_mut().any(|fact| extend(&mut fact.kind, &kind)) {
-                let at = Mark::default();
+                let at = Position::default();
                 facts.push(Fact { at, kind });
             }
         }
         for fact in &mut facts {
             if let FactKind::NoPong { gap, .. } = &fact.kind {
-                fact.at = Mark {
+                fact.at = Position {
                     seconds: gap.first.0.as_secs_f64(),
                     number: gap.first.1,
                 };
@@ -174,7 +180,7 @@ impl Links {
         // Hosts that switch suites together use both.
         let others = self.crypto.iter();
         let others = others.filter(|(_, (names, _))| !names.contains(usual));
-        let fact = |(&host, (names, at)): (&IpAddr, &(BTreeSet<String>, Mark))| Fact {
+        let fact = |(&host, (names, at)): (&IpAddr, &(BTreeSet<String>, Position))| Fact {
             at: *at,
             kind: FactKind::OtherCrypto {
                 host,

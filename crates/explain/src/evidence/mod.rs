@@ -1,10 +1,8 @@
-//! Evaluates a capture or a journal of a split: first the facts, then a verdict on each known cause.
+//! Evaluates a packet capture or a node's journal: it extracts facts, and then gives a verdict on each known cause.
 //!
-//! ```text
-//! capture ─┐                             ┌─ cause a … h ─┐
-//!          ├─ traffic ─ rings ─ facts ───┤               ├─ Evidence
-//! journal ─┘         configurations ─────┘               ┘
-//! ```
+//! The modules `capture` and `journal` convert their input to the common form in `traffic`, from which `rings` reconstructs the rings
+//! and who heard whom. They add facts about links, addresses and configuration files. The module `judge` then applies each cause's test
+//! to the facts. The result is an [`Evidence`], which the report prints.
 
 mod capture;
 pub(crate) mod fact;
@@ -22,7 +20,7 @@ pub(crate) mod verdict;
 
 use std::path::{Path, PathBuf};
 
-use ringwright_config::lint::Cluster;
+use ringwright_config::lint::ClusterConfigs;
 use ringwright_knet::Key;
 use ringwright_term::Failure;
 
@@ -36,16 +34,18 @@ pub(crate) use verdict::Finding;
 /// The facts, and the verdicts derived from them.
 #[derive(Debug)]
 pub(crate) struct Evidence {
+    /// What was observed.
     facts: Facts,
+    /// A verdict for each cause that this kind of evidence can speak to, by letter.
     verdicts: Vec<Verdict>,
 }
 
-/// Evaluates a capture. `key` is that of a ring over knet, with its file; `cluster` contains the file shared by all nodes, each
-/// node's own file, or none.
+/// Evaluates a capture. `key` decrypts knet traffic, and comes with the path of its file. `cluster` contains one file shared by all nodes,
+/// a file for each node, or none.
 pub(crate) fn of_capture(
     path: &Path,
     key: Option<&(PathBuf, Key)>,
-    cluster: &Cluster,
+    cluster: &ClusterConfigs,
     judges: &[(&'static Cause, Judge)],
 ) -> Result<Evidence, Failure> {
     Ok(Evidence::new(capture::facts(path, key, cluster)?, judges))
@@ -54,14 +54,14 @@ pub(crate) fn of_capture(
 /// Evaluates a node's journal; `files` are its parts.
 pub(crate) fn of_journal(
     files: &[PathBuf],
-    cluster: &Cluster,
+    cluster: &ClusterConfigs,
     judges: &[(&'static Cause, Judge)],
 ) -> Result<Evidence, Failure> {
     Ok(Evidence::new(journal::facts(files, cluster)?, judges))
 }
 
 impl Evidence {
-    /// Returns the supported causes: each with the node that is outside, and the first reason.
+    /// Returns the supported causes, each with the name of a node that is outside the ring and the first reason.
     pub(crate) fn supported_with_reasons(&self) -> Vec<(&'static Cause, Option<String>, String)> {
         let outside = self.facts.seen.iter().find_map(|fact| match fact.kind {
             fact::FactKind::Outside { node, .. } => Some(self.facts.name(node)),

@@ -1,4 +1,7 @@
-//! Tracks rings, nodes outside them, and which nodes hear each other.
+//! Reconstructs from Totem traffic which rings existed, which nodes were outside them, and which nodes heard each other.
+//!
+//! The modules `capture` and `journal` pass every datagram to [`Rings::record`], and then ask for the facts. A node counts as hearing
+//! another if it lists that node in a join message.
 
 mod absence;
 
@@ -6,12 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ringwright_node::{NodeId, RingId};
 
-use super::fact::{Fact, FactKind, Mark};
+use super::fact::{Fact, FactKind, Position};
 use super::traffic::{RingDatagram, RingInfo};
 use absence::Sighting;
 
-/// A node that receives this many datagrams over this time would have answered: corosync announces a ring a few times a second.
+/// A node that leaves this many datagrams unanswered, over at least [`UNHEARD_SECONDS`], doesn't receive them. corosync announces a ring a
+/// few times a second.
 const UNHEARD_MIN: u64 = 5;
+/// The minimum duration of a run of unanswered datagrams that counts.
 const UNHEARD_SECONDS: f64 = 1.0;
 
 /// A node that sent something within this many seconds is alive: a lone corosync node announces itself a few times a second.
@@ -29,7 +34,7 @@ const JOINING_SECONDS: f64 = 5.0;
 /// Minimum duration of a partition in seconds; shorter ones are steps of a growing ring.
 const PARTITION_MIN: f64 = 1.0;
 
-/// The visible traffic.
+/// How much of the cluster's traffic the evidence contains.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Visibility {
     /// All traffic: silences are real, and all members of a ring are heard.
@@ -41,17 +46,24 @@ pub(crate) enum Visibility {
 /// A ring as seen in the traffic.
 #[derive(Clone, Debug)]
 struct Ring {
+    /// The ring's id.
     id: RingId,
+    /// Its members, as far as they are known.
     members: BTreeSet<NodeId>,
-    first: Mark,
-    last: Mark,
+    /// Its first datagram.
+    first: Position,
+    /// Its last datagram.
+    last: Position,
 }
 
-/// A period in which a node was not answered.
+/// A run of datagrams from one node to another that got no reaction.
 #[derive(Clone, Copy, Debug)]
 struct Unanswered {
-    first: Mark,
-    last: Mark,
+    /// The first datagram.
+    first: Position,
+    /// The last datagram.
+    last: Position,
+    /// The number of datagrams.
     datagrams: u64,
 }
 
@@ -64,27 +76,35 @@ pub(crate) struct Rings {
     proposed: BTreeMap<NodeId, (u64, BTreeSet<NodeId>)>,
     /// Known members of rings, from nodes that pass the token or come from the ring.
     senders: BTreeMap<RingId, BTreeSet<NodeId>>,
-    /// Rings whose members moved to the next one.
+    /// Rings that a commit token names as a member's previous ring.
     left_behind: BTreeSet<RingId>,
+    /// All operational rings, in the order of their first datagram.
     seen: Vec<Ring>,
     /// Each node's current ring.
     on: BTreeMap<NodeId, RingId>,
-    /// Times at which the first node named the second, sampled.
-    hears: BTreeMap<(NodeId, NodeId), Vec<Mark>>,
+    /// The times at which the first node listed the second in a join message, at most one per [`HEARS_PAUSE`].
+    hears: BTreeMap<(NodeId, NodeId), Vec<Position>>,
     /// Unanswered datagrams from the second node to the first. A run ends when the first node names the second, or both are in
     /// one ring.
     unanswered: BTreeMap<(NodeId, NodeId), Vec<Unanswered>>,
+    /// The pairs in `unanswered` whose last run has ended.
     ended: BTreeSet<(NodeId, NodeId)>,
     /// Datagrams sent by each node.
     sightings: BTreeMap<NodeId, Vec<Sighting>>,
-    requests: (u64, Option<Mark>),
+    /// The total number of retransmit requests, and the first token that had any.
+    requests: (u64, Option<Position>),
+    /// The nodes that sent a leave message.
     left: BTreeSet<NodeId>,
+    /// True if knet's pings were seen.
     has_links: bool,
+    /// All nodes that any join message lists.
     named: BTreeSet<NodeId>,
-    end: Mark,
+    /// The last datagram so far.
+    end: Position,
 }
 
 impl Rings {
+    /// Records one datagram. Datagrams must be recorded in order of time.
     pub(crate) fn record(&mut self, datagram: &RingDatagram) {
         let RingDatagram { at, from, to, info } = datagram;
         self.end = *at;
@@ -151,7 +171,8 @@ impl Rings {
         }
     }
 
-    fn record_request(&mut self, sender: NodeId, receiver: NodeId, at: Mark) {
+    /// Records that `sender` sent a datagram to which `receiver` has to react if it is in another ring.
+    fn record_request(&mut self, sender: NodeId, receiver: NodeId, at: Position) {
         let pair = (receiver, sender);
         if self.share_ring(sender, receiver) {
             self.ended.insert(pair);
@@ -180,14 +201,15 @@ impl Rings {
     }
 
     /// Records a ring from a reliable source: a node's own journal.
-    pub(crate) fn install(&mut self, ring: RingId, members: &[NodeId], me: NodeId, at: Mark) {
+    pub(crate) fn install(&mut self, ring: RingId, members: &[NodeId], me: NodeId, at: Position) {
         self.announced
             .insert(ring, members.iter().copied().collect());
         self.on.extend(members.iter().map(|&member| (member, ring)));
         self.record_ring(ring, me, at);
     }
 
-    fn record_ring(&mut self, id: RingId, from: NodeId, at: Mark) {
+    /// Records a datagram that `from` sent in the operational ring `id`.
+    fn record_ring(&mut self, id: RingId, from: NodeId, at: Position) {
         self.on.insert(from, id);
         if !self.seen.iter().rev().any(|ring| ring.id == id) {
             self.infer_members(id, from);
@@ -203,7 +225,7 @@ impl Rings {
             ring.members = members;
             return;
         }
-        // Its members' proposals are done.
+        // The ring is formed, so its members' earlier proposals are obsolete.
         self.proposed
             .retain(|node, (sequence, _)| *sequence >= id.seq || !members.contains(node));
         self.seen.push(Ring {
@@ -240,7 +262,7 @@ impl Rings {
         with(one, other) && with(other, one)
     }
 
-    fn join(&mut self, from: NodeId, names: &BTreeSet<NodeId>, at: Mark) {
+    fn join(&mut self, from: NodeId, names: &BTreeSet<NodeId>, at: Position) {
         self.named.extend(names);
         let ring = self.members_of(from).cloned().unwrap_or_default();
         for peer in names {
@@ -286,7 +308,7 @@ impl Rings {
         for node in known {
             match self.first_sign(*node) {
                 Some(first) => add(first, FactKind::Speaks { node: *node }),
-                None => add(Mark::default(), FactKind::NeverSpeaks { node: *node }),
+                None => add(Position::default(), FactKind::NeverSpeaks { node: *node }),
             }
         }
         let partition = self.largest_partition(known, visibility);
@@ -309,7 +331,7 @@ impl Rings {
     }
 
     /// Returns the node's first datagram, or the start of its first ring with other nodes, which must have heard it by then.
-    fn first_sign(&self, node: NodeId) -> Option<Mark> {
+    fn first_sign(&self, node: NodeId) -> Option<Position> {
         let sightings = self
             .sightings
             .get(&node)
@@ -322,9 +344,9 @@ impl Rings {
     }
 
     /// Returns which nodes hear each other, during a split if there is one.
-    fn hearing(&self, split: Option<&Partition<'_>>) -> Vec<(Mark, FactKind)> {
+    fn hearing(&self, split: Option<&Partition<'_>>) -> Vec<(Position, FactKind)> {
         let during =
-            |at: &&Mark| split.is_none_or(|split| **at >= split.first && **at <= split.last);
+            |at: &&Position| split.is_none_or(|split| **at >= split.first && **at <= split.last);
         let mut facts = Vec::new();
         for (&(by, peer), marks) in &self.hears {
             if let Some(&at) = marks.iter().find(during) {
@@ -351,7 +373,8 @@ impl Rings {
         facts
     }
 
-    fn flapping(&self) -> Vec<(Mark, FactKind)> {
+    /// Returns a fact for each series of successive rings with the same members.
+    fn flapping(&self) -> Vec<(Position, FactKind)> {
         let mut rows: Vec<&[Ring]> = self
             .seen
             .chunk_by(|one, next| one.members == next.members)
@@ -432,7 +455,8 @@ impl Rings {
             })
     }
 
-    fn outside(&self, known: &BTreeSet<NodeId>, ring: &Partition<'_>) -> Vec<(Mark, FactKind)> {
+    /// Returns facts about the known nodes that are missing from a partition without having left cleanly.
+    fn outside(&self, known: &BTreeSet<NodeId>, ring: &Partition<'_>) -> Vec<(Position, FactKind)> {
         let mut outside = Vec::new();
         for &node in known.difference(ring.members) {
             if self.left.contains(&node) {
@@ -442,7 +466,7 @@ impl Rings {
             outside.push((ring.first, FactKind::Outside { node, members }));
             // Datagrams just before the common ring are part of rejoining.
             let during =
-                |at: &Mark| *at > ring.first && at.seconds <= ring.last.seconds - PARTITION_MIN;
+                |at: &Position| *at > ring.first && at.seconds <= ring.last.seconds - PARTITION_MIN;
             if let Some(at) = self.settled(node).find(during) {
                 outside.push((at, FactKind::SpeaksOutside { node }));
             }
@@ -450,8 +474,8 @@ impl Rings {
         outside
     }
 
-    /// Returns when a node sent; over knet, without the time that it needs to join after a start or a silence.
-    fn settled(&self, node: NodeId) -> impl Iterator<Item = Mark> {
+    /// Returns the times at which a node sent datagrams. With knet, those within [`JOINING_SECONDS`] of a start or a silence are left out.
+    fn settled(&self, node: NodeId) -> impl Iterator<Item = Position> {
         let joining = if self.has_links { JOINING_SECONDS } else { 0.0 };
         let (mut begun, mut last) = (f64::MIN, f64::MIN);
         let sightings = self.sightings.get(&node).into_iter().flatten();
@@ -468,9 +492,12 @@ impl Rings {
 /// Nodes that were together for a period.
 #[derive(Clone, Copy, Debug)]
 struct Partition<'a> {
+    /// The nodes.
     members: &'a BTreeSet<NodeId>,
-    first: Mark,
-    last: Mark,
+    /// The first datagram of their first common ring.
+    first: Position,
+    /// The last datagram of their last common ring.
+    last: Position,
 }
 
 fn list(nodes: &BTreeSet<NodeId>) -> Vec<NodeId> {

@@ -1,4 +1,4 @@
-//! Prints the evidence as text or JSON.
+//! Prints the facts and verdicts from a capture or a journal, as text for `explain -v` or as JSON for `explain --json`.
 
 use std::io::{self, Write};
 
@@ -96,6 +96,7 @@ impl Evidence {
         Ok(())
     }
 
+    /// Returns true if `fact` is the last ring that is shown before the omitted ones.
     fn is_last_before_gap(&self, fact: &Fact) -> bool {
         let rings = self
             .facts

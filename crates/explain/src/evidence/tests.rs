@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use ringwright_node::NodeId;
 use ringwright_trace::decode::Mac;
 
-use super::fact::{CapturePoint, Fact, FactKind, Facts, Mark, ReturnState, UnreadableReason};
+use super::fact::{CapturePoint, Fact, FactKind, Facts, Position, ReturnState, UnreadableReason};
 use super::judge::judge;
 use super::verdict::{Finding, Verdict};
 
@@ -42,7 +42,7 @@ fn split(capture_point: CapturePoint, more: &[FactKind]) -> Vec<Verdict> {
         seen: seen
             .enumerate()
             .map(|(number, kind)| Fact {
-                at: Mark {
+                at: Position {
                     seconds: 1.0,
                     number: number as u64,
                 },

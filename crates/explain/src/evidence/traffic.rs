@@ -1,48 +1,72 @@
-//! Protocol traffic, in a common form for captures and journals.
+//! Totem traffic, reduced to what is needed for reconstructing rings.
+//!
+//! Captures and journals are both converted to [`RingDatagram`]s, so that the module `rings` can analyse either.
 
 use std::collections::BTreeSet;
 
 use ringwright_node::{NodeId, RingId};
 use ringwright_totem::wire::Frame;
 
-use super::fact::Mark;
+use super::fact::Position;
 
 /// A datagram of the protocol.
 #[derive(Clone, Debug)]
 pub(crate) struct RingDatagram {
-    pub(crate) at: Mark,
+    /// When it was seen.
+    pub(crate) at: Position,
     /// The sender.
     pub(crate) from: NodeId,
     /// The receiver, if known.
     pub(crate) to: Option<NodeId>,
+    /// What it says about rings.
     pub(crate) info: RingInfo,
 }
 
 /// The information about rings in a datagram.
 #[derive(Clone, Debug)]
 pub(crate) enum RingInfo {
-    /// A ring's token, with the number of retransmission requests.
-    Token { ring: RingId, requests: u64 },
+    /// A ring's token.
+    Token {
+        /// The ring's id.
+        ring: RingId,
+        /// The number of retransmit requests in the token.
+        requests: u64,
+    },
     /// A ring's message, from its originator.
-    Message { ring: RingId },
-    /// A ring that announces itself.
-    Merge { ring: RingId },
+    Message {
+        /// The ring's id.
+        ring: RingId,
+    },
+    /// A merge-detect message, with which a ring announces itself to other rings.
+    Merge {
+        /// The ring's id.
+        ring: RingId,
+    },
     /// A membership proposal.
     Join {
+        /// All nodes that the sender knows of.
         names: BTreeSet<NodeId>,
+        /// The nodes that it considers failed.
         failed: BTreeSet<NodeId>,
+        /// The sequence number of its last ring.
         sequence: u64,
     },
     /// A leave announcement.
     Leave,
     /// A ring being formed; members that have passed on the token have added their previous ring.
     Commit {
+        /// The new ring's id.
         ring: RingId,
+        /// The new ring's members.
         members: Vec<NodeId>,
+        /// The previous ring of each member that has passed the token on.
         origins: Vec<(NodeId, RingId)>,
     },
     /// A request to release the token.
-    Hold { ring: RingId },
+    Hold {
+        /// The ring's id.
+        ring: RingId,
+    },
     /// A ping or another signal on a link of knet, which only shows that the node runs.
     Signal,
 }

@@ -1,9 +1,11 @@
-//! The verdict of evidence on a cause.
+//! The types for the result of evaluating a capture or a journal: for each cause, a finding and its reasons.
+//!
+//! The module `judge` creates them, and `show` prints them.
 
-use super::fact::Mark;
+use super::fact::Position;
 use crate::cause::Cause;
 
-/// The result for a cause.
+/// What the evidence says about a cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Finding {
     /// The evidence matches the cause.
@@ -14,17 +16,22 @@ pub(crate) enum Finding {
     Silent,
 }
 
-/// A sentence, and the time of the observation.
+/// A reason for a finding.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Reason {
-    pub(crate) at: Option<Mark>,
+    /// When the underlying fact was observed; `None` if the reason is that something wasn't observed.
+    pub(crate) at: Option<Position>,
+    /// The reason as a sentence for the user.
     pub(crate) text: String,
 }
 
-/// The result of the evidence for a cause.
+/// The finding for one cause, with its reasons.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Verdict {
+    /// The cause.
     pub(crate) cause: &'static Cause,
+    /// What the evidence says about it.
     pub(crate) finding: Finding,
+    /// The reasons for that finding.
     pub(crate) reasons: Vec<Reason>,
 }

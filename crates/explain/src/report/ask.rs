@@ -1,11 +1,14 @@
-//! Reads the files and computes the answer.
+//! Prepares and runs the simulations for `explain`.
+//!
+//! It parses the corosync.conf files, builds a [`Question`] from the command line, and passes it to the module `simulate` while showing a
+//! progress bar. It also adds the errors that `ringwright check` finds in the files.
 
 use std::io::{IsTerminal, Write};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use ringwright_config::Diagnostic;
-use ringwright_config::lint::{Cluster, Finding, Rule, lint};
+use ringwright_config::lint::{ClusterConfigs, Finding, Rule, lint};
 use ringwright_sims::{Implementation, Setup};
 use ringwright_term::{CONFIG_REFUSED, Failure, cluster, diagnostic, source};
 
@@ -17,9 +20,11 @@ use crate::evidence::{self, Evidence};
 use crate::simulate::{self, File, Question, Symptom};
 
 /// Parses the files; fails, with a diagnostic, for those that corosync's own parser would reject as a whole.
-pub(super) fn files(read: &[ringwright_term::File]) -> Result<(Vec<File>, Cluster), Failure> {
+pub(super) fn files(
+    read: &[ringwright_term::File],
+) -> Result<(Vec<File>, ClusterConfigs), Failure> {
     if read.is_empty() {
-        return Ok((Vec::new(), Cluster::default()));
+        return Ok((Vec::new(), ClusterConfigs::default()));
     }
     let cluster = cluster(read);
     let mut files = Vec::new();
@@ -79,6 +84,7 @@ fn question(
 
 /// The most likely causes, without details.
 pub(super) struct Ranked {
+    /// The short answers, the most likely first.
     pub(super) answers: Vec<Answer>,
     /// True if the first answer was shown already.
     pub(super) is_first_shown: bool,
@@ -90,7 +96,7 @@ pub(super) struct Ranked {
 pub(super) fn rank(
     args: &ExplainArgs,
     files: &[File],
-    cluster: &Cluster,
+    cluster: &ClusterConfigs,
     implementation: Implementation,
     evidence: Option<&Evidence>,
 ) -> Result<Ranked, Failure> {
@@ -110,7 +116,7 @@ pub(super) fn rank(
     let able = ranking
         .able
         .iter()
-        .map(|(fault, account)| (*fault, account));
+        .map(|(fault, summary)| (*fault, summary));
     let causes = short::of_ranking(&question, &nodes, able);
     Ok(Ranked {
         answers: short::ordered(&question, causes, errors),
@@ -123,7 +129,7 @@ pub(super) fn rank(
 pub(super) fn ask(
     args: &ExplainArgs,
     files: &[File],
-    cluster: &Cluster,
+    cluster: &ClusterConfigs,
     implementation: Implementation,
     evidence: Option<&Evidence>,
 ) -> Result<Explanation, Failure> {
@@ -150,7 +156,7 @@ pub(super) fn ask(
 
 /// Returns the errors that keep nodes apart because their files differ. Logs and tools tell more about different nodelists: whether a node
 /// was removed or is new.
-pub(super) fn differences(files: &[File], cluster: &Cluster) -> Vec<Answer> {
+pub(super) fn differences(files: &[File], cluster: &ClusterConfigs) -> Vec<Answer> {
     let mut findings = findings(cluster, Implementation::Corosync3_1_7);
     if causes::explains_nodelists(cluster) {
         findings
@@ -160,7 +166,7 @@ pub(super) fn differences(files: &[File], cluster: &Cluster) -> Vec<Answer> {
 }
 
 /// Returns the rules of `check` with findings in the files, for one implementation.
-fn findings(cluster: &Cluster, implementation: Implementation) -> Vec<&'static Rule> {
+fn findings(cluster: &ClusterConfigs, implementation: Implementation) -> Vec<&'static Rule> {
     let mut findings: Vec<&'static Rule> = Vec::new();
     for finding in lint_as(cluster, implementation) {
         if findings.iter().all(|rule| rule.name != finding.rule.name) {
@@ -170,15 +176,16 @@ fn findings(cluster: &Cluster, implementation: Implementation) -> Vec<&'static R
     findings
 }
 
-/// Returns the warnings that may explain a split or a stop. With a symptom, the simulations know better.
-fn warnings(question: &Question, files: &[File], cluster: &Cluster) -> Vec<Answer> {
+/// Returns the lint warnings that may explain a split or a stop. There are none if a symptom is given, because simulations answer that
+/// better.
+fn warnings(question: &Question, files: &[File], cluster: &ClusterConfigs) -> Vec<Answer> {
     match question.symptom {
         None => short::of_warnings(files, &lint_as(cluster, question.implementation)),
         Some(_) => Vec::new(),
     }
 }
 
-fn lint_as(cluster: &Cluster, implementation: Implementation) -> Vec<Finding> {
+fn lint_as(cluster: &ClusterConfigs, implementation: Implementation) -> Vec<Finding> {
     match implementation.version() {
         Some(version) => lint(&cluster.clone().for_version(version)),
         None => lint(cluster),
@@ -188,11 +195,11 @@ fn lint_as(cluster: &Cluster, implementation: Implementation) -> Vec<Finding> {
 /// A cluster with more nodes than this takes many seconds to simulate.
 const LARGE: u64 = 8;
 
-/// All remedies together are tested on this many times more schedules.
+/// The combination of all remedies is tested on this many times the number of schedules per class.
 const PROOF: u64 = 25;
 
-/// Returns the number of schedules per class of fault, and with all remedies. The cost of a schedule grows with the square of the
-/// number of nodes.
+/// Returns the number of schedules per class of fault, and the number for testing all remedies together. Larger clusters get fewer, because
+/// the cost of a schedule grows with the square of the number of nodes.
 fn schedules(args: &ExplainArgs, nodes: u64) -> (u64, u64) {
     let fewer = |of: u64| of * 9 / (nodes * nodes).max(9);
     let seeds = args

@@ -1,10 +1,10 @@
-//! Compares several implementations.
+//! Prints the results of simulating several implementations side by side, for `explain --as all`.
 
 use std::io::{self, Write};
 
 use super::Explanation;
 use super::show::{HEADING, question_text, share};
-use crate::simulate::{Account, Fault};
+use crate::simulate::{Fault, FaultSummary};
 
 /// Prints a table with a row per class of fault and a column per implementation.
 pub(super) fn answers(out: &mut dyn Write, explained: &[Explanation]) -> io::Result<()> {
@@ -24,7 +24,7 @@ pub(super) fn answers(out: &mut dyn Write, explained: &[Explanation]) -> io::Res
     }
     writeln!(out, "{HEADING:#}")?;
     let mut faults: Vec<&'static Fault> = crate::causes::faults();
-    faults.retain(|fault| explained.iter().any(|one| account(one, fault).is_some()));
+    faults.retain(|fault| explained.iter().any(|one| summary(one, fault).is_some()));
     for fault in faults {
         write!(out, "  {} {:<18}", fault.cause.letter, fault.name)?;
         for one in explained {
@@ -52,11 +52,12 @@ pub(super) fn answers(out: &mut dyn Write, explained: &[Explanation]) -> io::Res
     Ok(())
 }
 
+/// Returns a cell of the table: the share of schedules that end with the symptom, and in brackets the share with two quorate sides.
 fn cell(explained: &Explanation, fault: &Fault) -> String {
     if explained.answer.by_itself {
         return "by itself".into();
     }
-    let Some(counts) = account(explained, fault).map(|account| &account.counts) else {
+    let Some(counts) = summary(explained, fault).map(|summary| &summary.counts) else {
         return "not possible".into();
     };
     let seen = share(counts.lasting, counts.runs);
@@ -66,12 +67,12 @@ fn cell(explained: &Explanation, fault: &Fault) -> String {
     }
 }
 
-fn account<'a>(explained: &'a Explanation, fault: &Fault) -> Option<&'a Account> {
+fn summary<'a>(explained: &'a Explanation, fault: &Fault) -> Option<&'a FaultSummary> {
     let ranked = explained.answer.ranked.iter();
-    let mut ranked = ranked.map(|ranked| (ranked.fault, &ranked.account));
+    let mut ranked = ranked.map(|ranked| (ranked.fault, &ranked.summary));
     let unable = explained.answer.unable.iter();
-    let mut unable = unable.map(|(fault, account)| (*fault, account));
-    let wanted = |(other, _): &(&'static Fault, &Account)| other.name == fault.name;
+    let mut unable = unable.map(|(fault, summary)| (*fault, summary));
+    let wanted = |(other, _): &(&'static Fault, &FaultSummary)| other.name == fault.name;
     let found = ranked.find(wanted).or_else(|| unable.find(wanted));
-    found.map(|(_, account)| account)
+    found.map(|(_, summary)| summary)
 }

@@ -1,4 +1,6 @@
-//! The answer as JSON.
+//! Formats the whole result of `explain` as one JSON object, for `--json`.
+//!
+//! Scripts depend on the keys that are written here.
 
 use ringwright_sims::script::text;
 use serde_json::{Value, json};
@@ -8,7 +10,7 @@ use super::show::changed_files;
 use crate::answer::Answer;
 use crate::evidence::Evidence;
 use crate::logs::Facts;
-use crate::simulate::{Account, Fault, Ranked};
+use crate::simulate::{Fault, FaultSummary, Ranked};
 
 /// Returns an object with `causes` that logs and captures show, the facts in `logs`, `evidence`, if there is any, and `answers`, one per
 /// implementation.
@@ -47,13 +49,13 @@ fn answer(explained: &Explanation) -> Value {
             "change": repair.what, "views": repair.outcome, "together": repair.helps,
         })).collect::<Vec<_>>(),
         "ranked": answer.ranked.iter().map(|ranked| self::ranked(explained, ranked)).collect::<Vec<_>>(),
-        "unable": answer.unable.iter().map(|(fault, account)| class(fault, account)).collect::<Vec<_>>(),
+        "unable": answer.unable.iter().map(|(fault, summary)| class(fault, summary)).collect::<Vec<_>>(),
         "remedied": answer.remedied,
     })
 }
 
-fn class(fault: &Fault, account: &Account) -> Value {
-    let ends = account.ends().into_iter();
+fn class(fault: &Fault, summary: &FaultSummary) -> Value {
+    let ends = summary.ends().into_iter();
     let ends = ends.map(
         |(outcome, tally)| json!({"views": outcome, "count": tally.count, "seed": tally.seed}),
     );
@@ -62,13 +64,13 @@ fn class(fault: &Fault, account: &Account) -> Value {
         "cause": fault.cause.letter.to_string(),
         "title": fault.cause.title,
         "needs": fault.circumstance,
-        "counts": account.counts,
+        "counts": summary.counts,
         "ends": ends.collect::<Vec<_>>(),
     })
 }
 
 fn ranked(explained: &Explanation, ranked: &Ranked) -> Value {
-    let mut value = class(ranked.fault, &ranked.account);
+    let mut value = class(ranked.fault, &ranked.summary);
     value["varies"] = ranked.varies.into();
     value["singles_out"] = ranked.singles_out.into();
     value["shortest"] = json!({

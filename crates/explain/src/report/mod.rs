@@ -1,4 +1,7 @@
-//! Puts the question to all sources, and shows the answer.
+//! The command `ringwright explain`: it consults every source of evidence that the arguments name, and shows the answer.
+//!
+//! Logs, captures and journals are evaluated first, because that is quick. Simulations run if there is nothing else but corosync.conf
+//! files, or if the user names a symptom or asks for a page. The submodules format the result as text, JSON or HTML.
 
 mod ask;
 mod compare;
@@ -16,7 +19,7 @@ use std::process::ExitCode;
 use std::str::FromStr;
 
 use ringwright::journal;
-use ringwright_config::lint::{Cluster, Rule};
+use ringwright_config::lint::{ClusterConfigs, Rule};
 use ringwright_knet::Key;
 use ringwright_sims::timeline::{Outcome as Views, View};
 use ringwright_sims::{Implementation, UnknownImplementation};
@@ -26,7 +29,7 @@ use ringwright_trace::{decode, html};
 use crate::answer::{self, Answer};
 use crate::causes;
 use crate::evidence::{self, Evidence};
-use crate::logs::time::Asked;
+use crate::logs::time::RequestedTime;
 use crate::logs::{self, Facts, Input};
 use crate::simulate::{self, File, Question};
 use nodes::Nodes;
@@ -44,32 +47,32 @@ pub struct ExplainArgs {
     pub at: Option<String>,
     /// The observed symptom, such as `alone=master1`.
     pub symptom: Option<String>,
-    /// The symptom always occurs.
+    /// True if the symptom always occurs, not only sometimes.
     pub steady: bool,
     /// The daemons to simulate.
     pub implementations: Implementations,
-    /// Schedules per class of fault.
+    /// The number of schedules to simulate per class of fault; by default it depends on the number of nodes.
     pub seeds: Option<u64>,
     /// Shows every detail.
     pub verbose: bool,
     /// A capture of the split.
     pub capture: Option<PathBuf>,
-    /// Key of a captured ring.
+    /// The key file with which to decrypt the capture.
     pub key: Option<PathBuf>,
     /// A node's journal of the split.
     pub journal: Option<PathBuf>,
     /// Prints one JSON object.
     pub json: bool,
-    /// Writes a page here.
+    /// The file to which an HTML report is written.
     pub html: Option<PathBuf>,
 }
 
-/// One implementation, or all.
+/// The daemons to simulate: one implementation, or all of them.
 #[derive(Clone, Copy, Debug)]
 pub enum Implementations {
-    /// This one.
+    /// A single implementation.
     One(Implementation),
-    /// Each, side by side.
+    /// Every implementation, compared side by side.
     All,
 }
 
@@ -84,10 +87,13 @@ impl FromStr for Implementations {
     }
 }
 
-/// A question with its answer and all related information.
+/// The full result of the simulations for one implementation.
 pub(super) struct Explanation {
+    /// What was simulated.
     question: Question,
+    /// The names of the nodes.
     nodes: Nodes,
+    /// The results of the simulations.
     answer: simulate::Answer,
     /// Changes that were tried if the files split the cluster without any fault.
     repairs: Vec<Repair>,
@@ -103,7 +109,7 @@ impl Explanation {
     /// Returns the short answers, the most likely cause first.
     fn answers(&self) -> Vec<Answer> {
         let ranked = self.answer.ranked.iter();
-        let able = ranked.map(|ranked| (ranked.fault, &ranked.account));
+        let able = ranked.map(|ranked| (ranked.fault, &ranked.summary));
         let causes = short::of_ranking(&self.question, &self.nodes, able);
         let mut errors = short::of_files(&self.files, &self.findings);
         errors.extend_from_slice(&self.warnings);
@@ -111,7 +117,7 @@ impl Explanation {
     }
 }
 
-/// Computes and shows the answer.
+/// Runs `ringwright explain`.
 pub fn run(mut args: ExplainArgs) -> Outcome {
     let (input, files) = logs::read(&args.files)?;
     for capture in &input.captures {
@@ -132,6 +138,7 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
     html::try_open(&args.html)?;
     let has_logs = !input.is_empty();
     let evidence = match args.evidence(&cluster) {
+        // A capture that was merely found among the logs must not prevent their evaluation.
         Err(why) if has_logs && !input.captures.is_empty() => {
             anstream::eprintln!("skipped: {why}");
             None
@@ -158,7 +165,7 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
     let simulates =
         !files.is_empty() && (!is_shown || args.symptom.is_some() || args.html.is_some());
     if is_shown && !args.json {
-        // Show them before the simulations, which take longer.
+        // Show these answers before the simulations, which take longer.
         show_answers(
             &answers,
             &facts,
@@ -198,6 +205,7 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
     ))
 }
 
+/// Warns if the logs were truncated or too long, because the answer may then be incomplete.
 fn warn_of_gaps(input: &Input) {
     if let Some(width) = input.cut {
         anstream::eprintln!(
@@ -215,6 +223,7 @@ fn is_any_alive(outcome: &Views) -> bool {
     outcome.0.values().any(|view| *view != View::Dead)
 }
 
+/// Returns the exit status: success, unless no daemon starts with its file.
 fn status(starts: bool) -> ExitCode {
     if starts {
         ExitCode::SUCCESS
@@ -248,7 +257,7 @@ fn unusable(why: impl Display) -> Failure {
 }
 
 impl ExplainArgs {
-    fn evidence(&self, cluster: &Cluster) -> Result<Option<Evidence>, Failure> {
+    fn evidence(&self, cluster: &ClusterConfigs) -> Result<Option<Evidence>, Failure> {
         let evidence = if let Some(capture) = &self.capture {
             evidence::of_capture(capture, self.key()?.as_ref(), cluster, &causes::judges())
         } else if let Some(file) = &self.journal {
@@ -261,13 +270,13 @@ impl ExplainArgs {
         evidence.map(Some).map_err(unusable)
     }
 
-    fn asked(&self) -> Result<Option<Asked>, Failure> {
+    fn asked(&self) -> Result<Option<RequestedTime>, Failure> {
         let wrong = || {
             Failure::new("--at takes a time such as `Dec 20 08:07`, `2026-12-20 08:07` or `08:07`")
         };
         self.at
             .as_deref()
-            .map(|text| Asked::parse(text).ok_or_else(wrong))
+            .map(|text| RequestedTime::parse(text).ok_or_else(wrong))
             .transpose()
     }
 
@@ -308,6 +317,7 @@ impl Implementations {
     }
 }
 
+/// Writes the HTML page if it was asked for, and prints the JSON or the details of the simulations.
 fn show(
     args: &ExplainArgs,
     answers: &[Answer],

@@ -1,4 +1,6 @@
-//! Names of the nodes.
+//! Translates between node ids and the names that the user knows.
+//!
+//! It resolves the node in `--symptom`, and words the outcome of a simulation as what each node's tools would show.
 
 use std::borrow::Cow;
 
@@ -8,19 +10,22 @@ use ringwright_term::Failure;
 
 /// A machine and its names.
 #[derive(Debug)]
-pub(super) struct Named {
+pub(super) struct NamedNode {
+    /// Its node id.
     pub(super) number: u32,
+    /// Its host name.
     pub(super) name: String,
+    /// Its addresses, as text.
     pub(super) addresses: Vec<String>,
 }
 
 /// The machines of a cluster, sorted by id.
 #[derive(Debug)]
-pub(super) struct Nodes(pub(super) Vec<Named>);
+pub(super) struct Nodes(pub(super) Vec<NamedNode>);
 
 impl Nodes {
     pub(super) fn new(setup: &Setup) -> Self {
-        let named = setup.machines.iter().map(|(node, machine)| Named {
+        let named = setup.machines.iter().map(|(node, machine)| NamedNode {
             number: node.0,
             name: machine.hostname.clone(),
             addresses: machine.addresses.iter().map(ToString::to_string).collect(),
@@ -28,7 +33,7 @@ impl Nodes {
         Self(named.collect())
     }
 
-    /// Finds the number of a node by name, address or id.
+    /// Returns the id of the node with this name, address or id.
     pub(super) fn find(&self, name: &str) -> Result<u32, Failure> {
         let by_name = self.0.iter().find(|node| node.name == name);
         let by_address = || {
@@ -53,8 +58,8 @@ impl Nodes {
         })
     }
 
-    /// Finds the second node for `master2` if no node has such a name.
-    fn by_position(&self, name: &str) -> Option<&Named> {
+    /// Resolves a name such as `master2` to the second node, if no node has a name of that pattern.
+    fn by_position(&self, name: &str) -> Option<&NamedNode> {
         let digits = name.trim_start_matches(|c: char| !c.is_ascii_digit());
         let word = &name[..name.len() - digits.len()];
         if word.is_empty()
@@ -118,7 +123,7 @@ impl Nodes {
         words.collect()
     }
 
-    /// Returns true if a node listed in a view shows a different one.
+    /// Returns true if a view is outdated: one of its members, other than `nodes`, shows a different view.
     fn is_old(&self, nodes: &[u32], view: &View, outcome: &Outcome) -> bool {
         let others = members(view)
             .iter()
@@ -166,7 +171,7 @@ mod tests {
     use super::*;
 
     fn nodes() -> Nodes {
-        let named = |number: u32, name: &str| Named {
+        let named = |number: u32, name: &str| NamedNode {
             number,
             name: name.into(),
             addresses: vec![format!("10.0.0.{number}")],

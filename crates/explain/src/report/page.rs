@@ -1,4 +1,7 @@
-//! Writes the answer as an HTML page, with a timeline for each class of fault.
+//! Writes the result of `explain` as an HTML page, for `--html`.
+//!
+//! It has the same content as the verbose text from `show`, and in addition a timeline for each class of fault. The crate
+//! `ringwright-trace` renders the page.
 
 use std::path::Path;
 
@@ -162,7 +165,7 @@ fn faults(page: &mut Page, explained: &Explanation) {
         .ranked
         .iter()
         .map(|ranked| {
-            let counts = &ranked.account.counts;
+            let counts = &ranked.summary.counts;
             let yes = |is: bool| if is { "yes" } else { "-" }.to_owned();
             vec![
                 describe(explained, ranked.fault),
@@ -215,15 +218,16 @@ fn faults(page: &mut Page, explained: &Explanation) {
     remedied(page, explained);
 }
 
+/// Adds the section for one class of fault: its outcomes, its shortest schedule, and the effect of remedies.
 fn class(page: &mut Page, explained: &Explanation, ranked: &crate::simulate::Ranked) {
-    let counts = &ranked.account.counts;
+    let counts = &ranked.summary.counts;
     page.text(&format!(
         "{}: {}",
         ranked.fault.name,
         describe(explained, ranked.fault)
     ));
     let shares: Vec<Share> = ranked
-        .account
+        .summary
         .ends()
         .into_iter()
         .take(6)

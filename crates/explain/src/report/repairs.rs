@@ -1,4 +1,6 @@
-//! Finds changes that fix configuration files which split the cluster without any fault.
+//! Looks for changes that fix configuration files with which the cluster splits without any fault.
+//!
+//! Each obvious change, such as giving all nodes the same file, is simulated, and the report shows whether it brought the nodes together.
 
 use ringwright_config::lint;
 use ringwright_sims::setup::Machine;
@@ -8,7 +10,9 @@ use crate::simulate::{File, Question};
 
 /// A change to the files, and the output of the tools after it without any fault.
 pub(super) struct Repair {
+    /// A description of the change.
     pub(super) what: String,
+    /// What each node's tools show after the change.
     pub(super) outcome: Outcome,
     /// True if all nodes are in one ring.
     pub(super) helps: bool,
@@ -35,7 +39,7 @@ pub(super) fn repairs(question: &Question, files: &[File]) -> Vec<Repair> {
         }
     }
     let mut machines = question.setup.machines.values();
-    if question.setup.is_sealed() && machines.any(|machine| machine.key != Some(0)) {
+    if question.setup.is_encrypted() && machines.any(|machine| machine.key != Some(0)) {
         tried("one `authkey` on every node".into(), &|machine| {
             machine.key = Some(0);
         });

@@ -1,4 +1,6 @@
-//! The answer in five lines, for each cause that simulations or evidence support.
+//! Converts the results of simulations, captures and lint rules to short answers, and orders them.
+//!
+//! The rules for logs produce an [`Answer`] themselves; this module gives the other sources the same form.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +11,7 @@ use super::nodes::Nodes;
 use crate::answer::{Answer, Confidence};
 use crate::cause::Cause;
 use crate::evidence::Evidence;
-use crate::simulate::{Account, Fault, File, Question, Symptom};
+use crate::simulate::{Fault, FaultSummary, File, Question, Symptom};
 
 /// Stands for a node whose name is unknown.
 const UNKNOWN: &str = "one node";
@@ -41,19 +43,19 @@ fn answer(
 pub(super) fn of_ranking<'a>(
     question: &Question,
     nodes: &Nodes,
-    able: impl Iterator<Item = (&'static Fault, &'a Account)>,
+    able: impl Iterator<Item = (&'static Fault, &'a FaultSummary)>,
 ) -> Vec<Answer> {
     let victim = question.symptom.and_then(Symptom::node);
     let node = victim.map(|node| nodes.name(node));
     let node = node.as_deref();
-    let mut best: Vec<(&'static Fault, &Account)> = Vec::new();
+    let mut best: Vec<(&'static Fault, &FaultSummary)> = Vec::new();
     for one in able {
         if best.iter().all(|(fault, _)| fault.cause != one.0.cause) {
             best.push(one);
         }
     }
-    let answers = best.into_iter().map(|(fault, account)| {
-        let counts = &account.counts;
+    let answers = best.into_iter().map(|(fault, summary)| {
+        let counts = &summary.counts;
         let seen = counts.lasting + counts.passing;
         let why = format!(
             "{seen} of {} simulated schedules with this fault show it.",
@@ -87,8 +89,8 @@ fn is_about_quorum(question: &Question) -> bool {
     )
 }
 
-/// Returns the error in the files that answers the question whatever the simulations show. `two_node` decides which sides of a split
-/// act, but splits nothing.
+/// Returns the error in the files that answers the question regardless of the simulations. Without a symptom, `two_node` doesn't count: it
+/// decides which sides of a split have quorum, but causes no split.
 pub(super) fn foremost<'a>(question: &Question, errors: &'a [Answer]) -> Option<&'a Answer> {
     let two_node = lint::rule("two-node").map(|rule| sentence(rule.summary));
     let needs_split =
@@ -98,7 +100,8 @@ pub(super) fn foremost<'a>(question: &Question, errors: &'a [Answer]) -> Option<
         .filter(|it| is_about_quorum(question) && !needs_split(it))
 }
 
-/// Orders the answers. An error in a file doesn't single out a node; without a symptom, it is second at the least.
+/// Merges the errors in the files into the simulated causes. They come first if they answer the question, second if there is no symptom,
+/// and otherwise last, because they don't explain why a particular node is affected.
 pub(super) fn ordered(
     question: &Question,
     mut causes: Vec<Answer>,
@@ -182,6 +185,7 @@ fn sentence(text: &str) -> String {
     capital(text) + "."
 }
 
+/// Capitalises the first letter, except in the name "corosync".
 fn capital(text: &str) -> String {
     if text.starts_with("corosync") {
         return text.to_owned();

@@ -1,4 +1,7 @@
-//! Prints the answer on a terminal, in 80 columns.
+//! Prints the full results of the simulations as text of 80 columns, for `explain -v`.
+//!
+//! The output has a ranking of the classes of fault, then details and remedies for each cause. The modules `page` and `compare` reuse some
+//! of its wording.
 
 use std::io::{self, Write};
 
@@ -13,7 +16,7 @@ use similar::TextDiff;
 
 use super::{Explanation, repairs};
 use crate::cause::Cause;
-use crate::simulate::{Account, Counts, Fault, Proof, Question, Ranked, Remedy};
+use crate::simulate::{Counts, Fault, FaultSummary, Proof, Question, Ranked, Remedy};
 
 const WIDTH: usize = 80;
 pub(super) const HEADING: Style = Style::new().bold();
@@ -23,10 +26,12 @@ const DIM: Style = Style::new().dimmed();
 
 /// Maximum number of results shown per class; the others are counted together.
 const ENDS_MAX: usize = 4;
-/// Notes on features that the simulated network, which has a single link, doesn't support.
+/// The note for a cluster with several links.
 const LINKS: &str = "The nodes have several links. Here, a cut or a lost interface affects all of them; `one-cable`, `path-flaps` and \
                      `port-flaps` only affect the network of link 0.";
+/// The note for a quorum device under corosync.
 const DEVICE: &str = "Here, the server of the quorum device has its own network: only a node without a usable interface cannot reach it.";
+/// The note for a quorum device under ringwright.
 const DEVICE_SILENT: &str = "ringwright does not support quorum devices yet: the votes of the device are expected, but no node gets them.";
 /// Maximum number of lines shown from a changed file.
 const DIFF_MAX: usize = 8;
@@ -61,6 +66,7 @@ pub(super) fn causes(ranked: &[Ranked]) -> Vec<&'static Cause> {
     causes
 }
 
+/// Prints the question, the nodes, the lint findings, and the outcome without any fault.
 fn head(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
     let (question, nodes) = (&explained.question, &explained.nodes);
     writeln!(out, "{HEADING}{}{HEADING:#}", question_text(explained))?;
@@ -171,6 +177,7 @@ pub(super) fn question_text(explained: &Explanation) -> String {
     }
 }
 
+/// Prints the table of the classes of fault that show the symptom.
 fn ranking(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
     let answer = &explained.answer;
     let seen = if explained.question.symptom.is_some() {
@@ -208,7 +215,7 @@ fn ranking(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
 }
 
 fn row(out: &mut dyn Write, explained: &Explanation, ranked: &Ranked) -> io::Result<()> {
-    let counts = &ranked.account.counts;
+    let counts = &ranked.summary.counts;
     let (fault, yes) = (ranked.fault, |is: bool| if is { "yes" } else { "-" });
     let seen = if counts.lasting > 0 {
         share(counts.lasting, counts.runs)
@@ -248,6 +255,7 @@ pub(super) fn share(part: u64, whole: u64) -> String {
     }
 }
 
+/// Prints the section for one cause, which is number `place` in the ranking.
 fn detail(
     out: &mut dyn Write,
     explained: &Explanation,
@@ -274,7 +282,7 @@ fn detail(
 }
 
 fn class(out: &mut dyn Write, explained: &Explanation, ranked: &Ranked) -> io::Result<()> {
-    let account = &ranked.account;
+    let summary = &ranked.summary;
     writeln!(out)?;
     let text = format!(
         "{HEADING}{}{HEADING:#}: {}",
@@ -282,7 +290,7 @@ fn class(out: &mut dyn Write, explained: &Explanation, ranked: &Ranked) -> io::R
         describe(explained, ranked.fault)
     );
     paragraph(out, "   ", &text)?;
-    outcomes(out, explained, account)?;
+    outcomes(out, explained, summary)?;
     example(out, explained, ranked)?;
     for proof in &ranked.proofs {
         let counts = (&proof.before, &proof.after);
@@ -301,10 +309,14 @@ pub(super) fn describe(explained: &Explanation, fault: &Fault) -> String {
     fault.describe(&victim)
 }
 
-fn outcomes(out: &mut dyn Write, explained: &Explanation, account: &Account) -> io::Result<()> {
-    let ends = account.ends();
+fn outcomes(
+    out: &mut dyn Write,
+    explained: &Explanation,
+    summary: &FaultSummary,
+) -> io::Result<()> {
+    let ends = summary.ends();
     for (outcome, tally) in ends.iter().take(ENDS_MAX) {
-        let percent = share(tally.count, account.counts.runs);
+        let percent = share(tally.count, summary.counts.runs);
         let shown = explained.nodes.shown(outcome).join("; ");
         item(out, &format!("     {percent:>5}  "), &shown)?;
     }
@@ -314,7 +326,7 @@ fn outcomes(out: &mut dyn Write, explained: &Explanation, account: &Account) -> 
         .map(|(_, tally)| tally.count)
         .sum();
     if rest > 0 {
-        let percent = share(rest, account.counts.runs);
+        let percent = share(rest, summary.counts.runs);
         let kinds = ends.len() - ENDS_MAX;
         let s = if kinds == 1 { "" } else { "s" };
         writeln!(out, "     {percent:>5}  {kinds} other outcome{s}")?;
@@ -322,6 +334,7 @@ fn outcomes(out: &mut dyn Write, explained: &Explanation, account: &Account) -> 
     Ok(())
 }
 
+/// Prints the shortest schedule of a class, how to replay it, and its outcome.
 fn example(out: &mut dyn Write, explained: &Explanation, ranked: &Ranked) -> io::Result<()> {
     writeln!(out, "   the shortest schedule of this kind")?;
     item(out, "     ", &text::one_line(&ranked.example.script))?;
@@ -435,6 +448,7 @@ fn is_repair(remedy: Remedy) -> bool {
     )
 }
 
+/// Prints a remedy, with the number of affected schedules before and after it.
 fn remedy(
     out: &mut dyn Write,
     explained: &Explanation,

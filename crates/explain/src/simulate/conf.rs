@@ -1,4 +1,7 @@
-//! Small edits of a corosync.conf as text, as an administrator would make them.
+//! Small edits to the text of a corosync.conf, as an administrator would make them.
+//!
+//! Faults use them to misconfigure a simulated machine, and remedies to correct it. All other lines stay as they are, so the report can
+//! show a short diff.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -46,7 +49,7 @@ pub(crate) fn with_nodes(text: &str, wanted: impl Fn(&str) -> bool) -> String {
     let mut gone = Vec::new();
     for node in &parsed.config.nodes {
         let address = node.ring0_addr().unwrap_or_default();
-        let place = parsed.config.place(&node.path("ring0_addr"));
+        let place = parsed.config.span_of(&node.path("ring0_addr"));
         let lines = parsed.document.lines();
         let line = lines.iter().find(|line| line.span.line == place.line);
         if let (false, Some(open)) = (wanted(address), line.and_then(|line| line.section))
@@ -68,7 +71,7 @@ pub(crate) fn with_address(text: &str, from: &str, to: &str) -> String {
     let nodes = parsed.config.nodes.iter();
     let lines: Vec<_> = nodes
         .filter(|node| node.ring0_addr() == Some(from))
-        .map(|node| parsed.config.place(&node.path("ring0_addr")).line)
+        .map(|node| parsed.config.span_of(&node.path("ring0_addr")).line)
         .collect();
     let rewrite = |(index, line): (usize, &str)| {
         let hit = lines.iter().any(|&number| number == index + 1);
@@ -84,7 +87,7 @@ pub(crate) fn with_address(text: &str, from: &str, to: &str) -> String {
         .collect()
 }
 
-/// Returns a node's address in a network that no file has: one of those for benchmarks.
+/// Returns an address for a node's second link. It is in the range reserved for benchmarks, so that it collides with no real file.
 pub(crate) fn second_address(node: NodeId, is_v6: bool) -> IpAddr {
     if is_v6 {
         let network = u128::from(Ipv6Addr::new(0x2001, 2, 0, 0xffff, 0, 0, 0, 0));
@@ -103,8 +106,9 @@ pub(crate) fn with_second_link(text: &str) -> String {
     let text = without_key(text, "node", "ring1_addr");
     let config = parse("corosync.conf", text.as_str()).config;
     let second = |number: usize| {
-        let is_first =
-            |node: &&ringwright_config::Node| config.place(&node.path("ring0_addr")).line == number;
+        let is_first = |node: &&ringwright_config::Node| {
+            config.span_of(&node.path("ring0_addr")).line == number
+        };
         let node = config.nodes.iter().find(is_first)?;
         let is_v6 = node.address.is_some_and(|address| address.is_ipv6());
         Some(second_address(node.id?, is_v6))

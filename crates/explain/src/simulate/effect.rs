@@ -1,10 +1,12 @@
-//! The effects of a run on the cluster.
+//! Measures the effects of one simulated run: whether it shows the symptom, a split brain, or a loss of quorum.
+//!
+//! The effects are read from the run's timeline, and the module `summary` sums them over many runs.
 
 use std::collections::BTreeSet;
 
 use ringwright_node::Instant;
 use ringwright_sims::scenario::Case;
-use ringwright_sims::script::{Script, Verb};
+use ringwright_sims::script::{Script, ScriptCommand};
 use ringwright_sims::timeline::{Lane, Micros, Outcome, Span, State, Timeline};
 use serde::Serialize;
 
@@ -14,8 +16,9 @@ use super::symptom::{Symptom, is_together};
 /// The minimum duration of an effect that counts, µs.
 const DURATION_MIN: Micros = 500_000;
 
-/// The time that nodes have to find each other after a start, µs; with knet, links need three answers first.
+/// The time that nodes get to find each other after a start, in µs, before being apart counts as a symptom.
 const JOIN_TIME: Micros = 1_000_000;
+/// Like [`JOIN_TIME`], with knet, whose links need three answered pings first.
 const JOIN_TIME_ON_KNET: Micros = 5_000_000;
 
 /// The effect of a run.
@@ -111,12 +114,12 @@ pub(crate) fn running(case: &Case) -> BTreeSet<u32> {
 
 fn expected_running(script: &Script) -> BTreeSet<u32> {
     let mut running = BTreeSet::new();
-    for (_, verb) in script {
-        match verb {
-            Verb::Start { node, .. } | Verb::Restart(node) => {
+    for (_, command) in script {
+        match command {
+            ScriptCommand::Start { node, .. } | ScriptCommand::Restart(node) => {
                 running.insert(node.0);
             }
-            Verb::Crash(node) | Verb::Leave(node) => {
+            ScriptCommand::Crash(node) | ScriptCommand::Leave(node) => {
                 running.remove(&node.0);
             }
             _ => {}
@@ -156,13 +159,14 @@ fn span_at(lane: &Lane, at: Micros) -> Option<&Span> {
     lane.spans.get(next).or(lane.spans.last())
 }
 
+/// Returns the number of machines that have the floating address at this time.
 fn holders(timeline: &Timeline, at: Micros) -> usize {
     let spans = timeline.lanes.iter().filter_map(|lane| span_at(lane, at));
     spans.filter(|span| span.floating).count()
 }
 
-/// Returns the longest time, µs, for which two groups without a common member are quorate. Paused and deaf nodes don't count as a
-/// group, as they only show an old state.
+/// Returns the longest time, in µs, for which two groups without a common member are quorate. Nodes that are paused or can't receive don't
+/// count as a group, because they only show an old state.
 fn split_brain(timeline: &Timeline) -> Micros {
     longest(timeline, |at| {
         let mut groups: BTreeSet<&[u32]> = BTreeSet::new();
@@ -170,7 +174,7 @@ fn split_brain(timeline: &Timeline) -> Micros {
             let Some(span) = span_at(lane, at) else {
                 continue;
             };
-            let acts = span.settled && !matches!(span.state, State::Paused | State::Deaf);
+            let acts = span.settled && !matches!(span.state, State::Paused | State::SendOnly);
             if span.quorate && acts && span.members.contains(&lane.node) {
                 groups.insert(&span.members);
             }
@@ -182,7 +186,7 @@ fn split_brain(timeline: &Timeline) -> Micros {
     })
 }
 
-/// Returns the time of a script's last verb.
-pub(crate) fn last_verb(script: &Script) -> Instant {
+/// Returns the time of a script's last command.
+pub(crate) fn last_command(script: &Script) -> Instant {
     script.last().map_or(Instant::ZERO, |(at, _)| *at)
 }

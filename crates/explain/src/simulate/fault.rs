@@ -1,10 +1,12 @@
-//! Classes of fault, each with a cause, a victim and a random schedule.
+//! The description of a class of fault that `explain` can simulate.
+//!
+//! The classes themselves are defined beside their causes, in `causes::splits`.
 
 use std::fmt;
 
 use serde::Serialize;
 
-use super::draft::Draft;
+use super::builder::ScheduleBuilder;
 use super::{Question, Remedy};
 use crate::cause::Cause;
 
@@ -54,10 +56,12 @@ pub(crate) struct Fault {
     pub(crate) circumstance: Circumstance,
     /// The node that it separates from the others.
     pub(crate) victim: Victim,
+    /// Returns true if the fault can happen to the cluster in question.
     pub(crate) applies: fn(&Question) -> bool,
-    /// Returns the remedies that may help, given those that are newer versions.
+    /// Returns the remedies that may help. The second argument holds the upgrades to newer versions that are possible.
     pub(crate) remedies: fn(&Question, &[Remedy]) -> Vec<Remedy>,
-    pub(crate) draw: fn(&mut Draft),
+    /// Adds the commands of one random schedule of this class to the builder.
+    pub(crate) draw: fn(&mut ScheduleBuilder),
 }
 
 impl Fault {

@@ -1,20 +1,26 @@
-//! Explains why a cluster split, by simulating its configuration under every class of fault, over many schedules.
+//! Explains why a cluster split, by simulating its configuration under every class of fault.
 //!
-//! A **fault** is a class of schedules with one cause; a seed selects one of them. Classes are ranked by how well they fit the
-//! observed symptom, by these criteria in order: whether the symptom occurs at all; whether it comes and goes with one fixed
-//! configuration, as that is the usual reason to ask; for knet, how many public reports had this cause; whether the fault itself
-//! singles out the node; how little it takes; whether a node that is alone still runs; and how often the symptom occurs.
-//! [`Question::steady`] reverses the second criterion, and evidence comes before all of them.
+//! A [`Fault`] is a class of schedules with one cause, and a seed selects one schedule from it. Each class is run with many seeds, and the
+//! classes are then ranked by how well they fit the observed symptom. The criteria are, in order:
+//!
+//! 1. whether a capture or a journal supports the cause;
+//! 2. whether the symptom occurs at all;
+//! 3. whether it comes and goes with a fixed configuration, which is the usual reason to ask ([`Question::steady`] reverses this);
+//! 4. with knet, how many public reports had this cause;
+//! 5. whether the fault singles out the affected node;
+//! 6. how ordinary the fault is;
+//! 7. whether the node that is alone still runs;
+//! 8. how often the symptom occurs.
 
-mod account;
+pub(crate) mod builder;
+mod cache;
 pub(crate) mod conf;
-pub(crate) mod draft;
 mod effect;
 pub(crate) mod fault;
-mod memory;
 mod pool;
 pub(crate) mod remedy;
 mod shrink;
+mod summary;
 mod symptom;
 #[cfg(test)]
 mod tests;
@@ -29,23 +35,23 @@ use serde::Serialize;
 
 use crate::cause::Cause;
 
-pub(crate) use account::Account;
 pub(crate) use effect::Counts;
 pub(crate) use fault::{Circumstance, Fault, Victim};
 pub(crate) use remedy::{Proof, Remedy};
 pub(crate) use ringwright_sims::machines::File;
+pub(crate) use summary::FaultSummary;
 pub(crate) use symptom::Symptom;
 
-use memory::Memory;
+use cache::ResultCache;
 use pool::{Job, Progress};
 
-/// The runs per thousand for which a symptom counts as coming and going. With fewer it is absent, with more it is permanent.
+/// A symptom counts as intermittent if it occurs in this many runs per thousand. With fewer it is absent, with more it is permanent.
 const VARIES: std::ops::RangeInclusive<u64> = 20..=980;
 
-/// The number of schedules with equal effects after which a permanent misconfiguration's outcome is certain.
+/// A permanent misconfiguration isn't simulated further once this many schedules have all had the same effects.
 const CERTAIN: u64 = 12;
 
-/// The question.
+/// What to simulate: a cluster, the symptom to explain, and how many schedules to run.
 #[derive(Clone, Debug)]
 pub(crate) struct Question {
     /// All classes of fault, whether they can happen here or not.
@@ -66,7 +72,7 @@ pub(crate) struct Question {
     pub(crate) supported: Vec<&'static Cause>,
     /// Causes that are ruled out by evidence.
     pub(crate) ruled_out: Vec<&'static Cause>,
-    /// The number of schedules for each class of fault; a tenth for packets that are too long.
+    /// The number of schedules for each class of fault, before it is divided by the cost of the class's cause.
     pub(crate) seeds: u64,
     /// Stop after twelve schedules of a permanent misconfiguration if they all have the same effects. Default false.
     pub(crate) stops_early: bool,
@@ -74,7 +80,7 @@ pub(crate) struct Question {
     pub(crate) proof: u64,
 }
 
-/// The answer.
+/// The full result of the simulations, with examples and remedies.
 #[derive(Debug)]
 pub(crate) struct Answer {
     /// The output of the tools without any fault.
@@ -86,7 +92,7 @@ pub(crate) struct Answer {
     /// is true.
     pub(crate) ranked: Vec<Ranked>,
     /// Classes that never show the symptom.
-    pub(crate) unable: Vec<(&'static Fault, Account)>,
+    pub(crate) unable: Vec<(&'static Fault, FaultSummary)>,
     /// All remedies for the configuration combined, over all classes that they don't eliminate.
     pub(crate) remedied: Remedied,
 }
@@ -99,9 +105,9 @@ pub(crate) struct Ranking {
     /// The files alone cause the split; then both lists are empty.
     pub(crate) by_itself: bool,
     /// Classes that show the symptom, the best explanation first.
-    pub(crate) able: Vec<(&'static Fault, Account)>,
+    pub(crate) able: Vec<(&'static Fault, FaultSummary)>,
     /// Classes that never show the symptom.
-    pub(crate) unable: Vec<(&'static Fault, Account)>,
+    pub(crate) unable: Vec<(&'static Fault, FaultSummary)>,
 }
 
 /// A class of fault that shows the symptom.
@@ -110,7 +116,7 @@ pub(crate) struct Ranked {
     /// The class.
     pub(crate) fault: &'static Fault,
     /// The results of its schedules.
-    pub(crate) account: Account,
+    pub(crate) summary: FaultSummary,
     /// True if the symptom comes and goes with one fixed configuration.
     pub(crate) varies: bool,
     /// True if the fault can only affect the node of the symptom.
@@ -119,7 +125,7 @@ pub(crate) struct Ranked {
     pub(crate) example: Case,
     /// The run of the example.
     pub(crate) run: Run,
-    /// The remedies, with proof.
+    /// The remedies that helped, each with its measured effect.
     pub(crate) proofs: Vec<Proof>,
 }
 
@@ -188,10 +194,10 @@ impl Question {
 
     /// Returns the output of the tools when all nodes start and nothing happens, and whether all are together then.
     pub(crate) fn without_fault(&self) -> (Outcome, bool) {
-        let mut draft = draft::Draft::new(self, 0);
-        draft.start_all();
-        draft.run_until_settled();
-        let (run, effect) = account::evaluate(self, &draft.case());
+        let mut builder = builder::ScheduleBuilder::new(self, 0);
+        builder.start_all();
+        builder.run_until_settled();
+        let (run, effect) = summary::evaluate(self, &builder.case());
         (run.outcome, effect.counts.apart == 0)
     }
 
@@ -205,15 +211,16 @@ impl Question {
 
     /// Returns the shortest schedule of a class with the same effect as this seed's, and its run.
     pub(crate) fn shortest(&self, fault: &Fault, seed: u64) -> (Case, Run) {
-        let mut case = draft::draw(self, fault, seed);
+        let mut case = builder::draw(self, fault, seed);
         // Costly schedules are short already.
         if fault.cause.cost == 1 {
             case = shrink::shrink(self, case);
         }
-        let (run, _) = account::evaluate(self, &case);
+        let (run, _) = summary::evaluate(self, &case);
         (case, run)
     }
 
+    /// Returns the question for the same cluster with these remedies applied to its files and versions.
     fn with(&self, remedies: &[Remedy]) -> Self {
         let asked = remedies.iter().fold(self.clone(), |asked, remedy| {
             remedy.apply_to_question(&asked)
@@ -229,10 +236,14 @@ impl Question {
 /// Ranks the causes, without details. `progress` is called from any thread with the number of finished runs and the total known so
 /// far. Equal questions have equal answers.
 pub(crate) fn rank(question: &Question, progress: &(dyn Fn(u64, u64) + Sync)) -> Ranking {
-    ranking(question, &Progress::new(progress), &mut Memory::default())
+    ranking(
+        question,
+        &Progress::new(progress),
+        &mut ResultCache::default(),
+    )
 }
 
-fn ranking(question: &Question, progress: &Progress<'_>, memory: &mut Memory) -> Ranking {
+fn ranking(question: &Question, progress: &Progress<'_>, cache: &mut ResultCache) -> Ranking {
     let (baseline, together) = question.without_fault();
     if !together {
         return Ranking {
@@ -243,12 +254,12 @@ fn ranking(question: &Question, progress: &Progress<'_>, memory: &mut Memory) ->
         };
     }
     let faults: Vec<&'static Fault> = question.faults().collect();
-    let accounts = accounts(question, &faults, progress, memory);
+    let summaries = summaries(question, &faults, progress, cache);
     let (mut able, unable): (Vec<_>, Vec<_>) = faults
         .into_iter()
-        .zip(accounts)
-        .partition(|(_, account)| account.counts.lasting + account.counts.passing > 0);
-    able.sort_by_key(|(fault, account)| std::cmp::Reverse(fit(question, fault, account)));
+        .zip(summaries)
+        .partition(|(_, summary)| summary.counts.lasting + summary.counts.passing > 0);
+    able.sort_by_key(|(fault, summary)| std::cmp::Reverse(fit(question, fault, summary)));
     Ranking {
         baseline,
         by_itself: false,
@@ -257,44 +268,44 @@ fn ranking(question: &Question, progress: &Progress<'_>, memory: &mut Memory) ->
     }
 }
 
-/// Runs the schedules of each class, and fewer where the outcome is certain.
-fn accounts(
+/// Runs the schedules of each class. With `stops_early`, a misconfiguration whose first schedules all agree isn't run further.
+fn summaries(
     question: &Question,
     faults: &[&'static Fault],
     progress: &Progress<'_>,
-    memory: &mut Memory,
-) -> Vec<Account> {
+    cache: &mut ResultCache,
+) -> Vec<FaultSummary> {
     let first = |&fault: &&'static Fault| {
         let job = Job::with(question, fault, &[]);
         let may_stop = question.stops_early && fault.circumstance == Circumstance::Standing;
         job.up_to(if may_stop { CERTAIN } else { u64::MAX })
     };
     let jobs: Vec<Job> = faults.iter().map(first).collect();
-    let mut accounts = pool::run(&jobs, progress, memory);
-    let rest = |(&fault, account): (&&'static Fault, &Account)| {
-        let job = Job::with(question, fault, &[]).after(account.counts.runs);
-        job.up_to(if account.counts.is_uniform() {
+    let mut summaries = pool::run(&jobs, progress, cache);
+    let rest = |(&fault, summary): (&&'static Fault, &FaultSummary)| {
+        let job = Job::with(question, fault, &[]).after(summary.counts.runs);
+        job.up_to(if summary.counts.is_uniform() {
             0
         } else {
             u64::MAX
         })
     };
-    let jobs: Vec<Job> = faults.iter().zip(&accounts).map(rest).collect();
-    for (account, more) in accounts.iter_mut().zip(pool::run(&jobs, progress, memory)) {
-        account.merge(more);
+    let jobs: Vec<Job> = faults.iter().zip(&summaries).map(rest).collect();
+    for (summary, more) in summaries.iter_mut().zip(pool::run(&jobs, progress, cache)) {
+        summary.merge(more);
     }
-    accounts
+    summaries
 }
 
 /// Answers a question in full: with the shortest schedule of each class, and all remedies, proven. `progress` is called as by [`rank`].
 pub(crate) fn explain(question: &Question, progress: &(dyn Fn(u64, u64) + Sync)) -> Answer {
-    let (progress, mut memory) = (Progress::new(progress), Memory::default());
+    let (progress, mut cache) = (Progress::new(progress), ResultCache::default());
     let Ranking {
         baseline,
         by_itself,
         able,
         unable,
-    } = ranking(question, &progress, &mut memory);
+    } = ranking(question, &progress, &mut cache);
     if by_itself {
         return Answer {
             baseline,
@@ -304,19 +315,19 @@ pub(crate) fn explain(question: &Question, progress: &(dyn Fn(u64, u64) + Sync))
             remedied: Remedied::default(),
         };
     }
-    let remedied = remedied(question, able.iter().chain(&unable), &progress, &mut memory);
+    let remedied = remedied(question, able.iter().chain(&unable), &progress, &mut cache);
     Answer {
         baseline,
         by_itself,
-        ranked: detail(question, able, &progress, &mut memory),
+        ranked: detail(question, able, &progress, &mut cache),
         unable,
         remedied,
     }
 }
 
 /// Returns a rank that is higher the better the fault explains the symptom.
-fn fit(question: &Question, fault: &Fault, account: &Account) -> impl Ord + use<> {
-    let share = permille(account.counts.lasting, account.counts.runs);
+fn fit(question: &Question, fault: &Fault, summary: &FaultSummary) -> impl Ord + use<> {
+    let share = permille(summary.counts.lasting, summary.counts.runs);
     let is_in_files = fault.cause.is_in_files && share > 0;
     let evidence = if is_in_files || question.supported.contains(&fault.cause) {
         2
@@ -324,7 +335,7 @@ fn fit(question: &Question, fault: &Fault, account: &Account) -> impl Ord + use<
         u8::from(!question.ruled_out.contains(&fault.cause))
     };
     let is_ended =
-        matches!(question.symptom, Some(Symptom::Alone(node)) if account.ends_daemon(node));
+        matches!(question.symptom, Some(Symptom::Alone(node)) if summary.ends_daemon(node));
     (
         evidence,
         share > 0,
@@ -335,14 +346,14 @@ fn fit(question: &Question, fault: &Fault, account: &Account) -> impl Ord + use<
             0
         },
         singles_out(question, fault),
-        // A daemon that has ended is only missing. That is worth a mishap, and not as much as a wrong file.
+        // A fault that ends the daemon explains a node that is alone less well, so it ranks as a mishap even if it is ordinary.
         std::cmp::Reverse(match fault.circumstance {
             Circumstance::Ordinary if is_ended => Circumstance::Mishap,
             circumstance => circumstance,
         }),
         !is_ended,
         share,
-        permille(account.counts.passing, account.counts.runs),
+        permille(summary.counts.passing, summary.counts.runs),
         std::cmp::Reverse(fault.cause.letter),
     )
 }
@@ -351,6 +362,7 @@ fn permille(part: u64, whole: u64) -> u64 {
     part * 1000 / whole.max(1)
 }
 
+/// Returns true if the fault explains why the symptom always affects the same node.
 fn singles_out(question: &Question, fault: &Fault) -> bool {
     match (fault.victim, question.symptom.and_then(Symptom::node)) {
         (Victim::Any, _) => false,
@@ -362,17 +374,18 @@ fn singles_out(question: &Question, fault: &Fault) -> bool {
     }
 }
 
+/// Adds to each ranked class its shortest schedule, and the remedies that prove to help against it.
 fn detail(
     question: &Question,
-    ranked: Vec<(&'static Fault, Account)>,
+    ranked: Vec<(&'static Fault, FaultSummary)>,
     progress: &Progress<'_>,
-    memory: &mut Memory,
+    cache: &mut ResultCache,
 ) -> Vec<Ranked> {
     let mut jobs = Vec::new();
     let mut remedies = Vec::new();
     let (newer, quorum_remedies) = (remedy::newer(question), remedy::quorum_remedies(question));
-    for (place, (fault, account)) in ranked.iter().enumerate() {
-        let counts = &account.counts;
+    for (place, (fault, summary)) in ranked.iter().enumerate() {
+        let counts = &summary.counts;
         let quorum = quorum_remedies.iter().copied();
         let quorum = quorum.filter(|_| counts.split_brain + counts.no_quorum > 0);
         for remedy in (fault.remedies)(question, &newer).into_iter().chain(quorum) {
@@ -380,13 +393,13 @@ fn detail(
             remedies.push((place, remedy));
         }
     }
-    let accounts = pool::run(&jobs, progress, memory);
+    let summaries = pool::run(&jobs, progress, cache);
     let mut ranked: Vec<Ranked> = ranked
         .into_iter()
-        .map(|(fault, account)| ranked_of(question, fault, account))
+        .map(|(fault, summary)| ranked_of(question, fault, summary))
         .collect();
-    for ((place, remedy), account) in remedies.into_iter().zip(accounts) {
-        let (before, after) = (ranked[place].account.counts, account.counts);
+    for ((place, remedy), summary) in remedies.into_iter().zip(summaries) {
+        let (before, after) = (ranked[place].summary.counts, summary.counts);
         let proof = Proof {
             remedy,
             before,
@@ -399,15 +412,15 @@ fn detail(
     ranked
 }
 
-fn ranked_of(question: &Question, fault: &'static Fault, account: Account) -> Ranked {
-    let seed = account.lasting.or(account.passing).unwrap_or(0);
+fn ranked_of(question: &Question, fault: &'static Fault, summary: FaultSummary) -> Ranked {
+    let seed = summary.lasting.or(summary.passing).unwrap_or(0);
     let (example, run) = question.shortest(fault, seed);
-    let share = permille(account.counts.lasting, account.counts.runs);
+    let share = permille(summary.counts.lasting, summary.counts.runs);
     Ranked {
         fault,
         varies: VARIES.contains(&share),
         singles_out: singles_out(question, fault),
-        account,
+        summary,
         example,
         run,
         proofs: Vec::new(),
@@ -417,33 +430,33 @@ fn ranked_of(question: &Question, fault: &'static Fault, account: Account) -> Ra
 /// Runs every class again with all preventive remedies. Faults with differing files are left out, as the files are then the same.
 fn remedied<'a>(
     question: &Question,
-    accounts: impl Iterator<Item = &'a (&'static Fault, Account)>,
+    summaries: impl Iterator<Item = &'a (&'static Fault, FaultSummary)>,
     progress: &Progress<'_>,
-    memory: &mut Memory,
+    cache: &mut ResultCache,
 ) -> Remedied {
     let beforehand = [Remedy::WaitForAddress, Remedy::RestartOnFailure];
     let remedies: Vec<Remedy> = remedy::quorum_remedies(question)
         .into_iter()
         .chain(beforehand)
         .collect();
-    let accounts: Vec<_> = accounts
+    let summaries: Vec<_> = summaries
         .filter(|(fault, _)| !(fault.remedies)(question, &[]).contains(&Remedy::SameFiles))
         .collect();
     let mut before = Counts::default();
-    for (_, account) in &accounts {
-        before.merge(&account.counts);
+    for (_, summary) in &summaries {
+        before.merge(&summary.counts);
     }
     // Each class has the same share of the schedules as before.
     let times = question.proof.div_ceil(before.runs.max(1)).max(1);
     let mut proven = question.clone();
     proven.seeds *= times;
-    let job = |(fault, account): &(&'static Fault, Account)| {
-        Job::with(&proven, fault, &remedies).up_to(account.counts.runs * times)
+    let job = |(fault, summary): &(&'static Fault, FaultSummary)| {
+        Job::with(&proven, fault, &remedies).up_to(summary.counts.runs * times)
     };
-    let jobs: Vec<Job> = accounts.into_iter().map(job).collect();
+    let jobs: Vec<Job> = summaries.into_iter().map(job).collect();
     let mut after = Counts::default();
-    for account in pool::run(&jobs, progress, memory) {
-        after.merge(&account.counts);
+    for summary in pool::run(&jobs, progress, cache) {
+        after.merge(&summary.counts);
     }
     Remedied {
         remedies,

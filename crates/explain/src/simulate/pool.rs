@@ -1,22 +1,29 @@
-//! Runs schedules on all cores. The results don't depend on the number of cores.
+//! Runs schedules in parallel on all cores.
+//!
+//! The jobs are divided into chunks of seeds, whose results are merged in a fixed order. So the results don't depend on the number of
+//! cores.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rayon::prelude::*;
 
-use super::account::{Account, count};
-use super::memory::Memory;
+use super::cache::ResultCache;
+use super::summary::{FaultSummary, count};
 use super::{Fault, Question, Remedy};
 
 /// The number of schedules that a thread takes at a time.
 const CHUNK: u64 = 10;
 
-/// All schedules of one class, with remedies.
+/// A range of schedules of one class of fault, to be run with some remedies.
 pub(crate) struct Job {
+    /// The question, with the remedies' changes to files and versions already applied.
     question: Question,
+    /// The class of fault.
     fault: &'static Fault,
+    /// The remedies to apply to each schedule.
     remedies: Vec<Remedy>,
+    /// The seeds to run.
     seeds: Range<u64>,
 }
 
@@ -45,8 +52,11 @@ impl Job {
 
 /// Reports the progress.
 pub(crate) struct Progress<'a> {
+    /// Is called with `done` and `total` after each chunk.
     callback: &'a (dyn Fn(u64, u64) + Sync),
+    /// The number of schedules that have been run.
     done: AtomicU64,
+    /// The number of schedules that have been queued so far.
     total: AtomicU64,
 }
 
@@ -62,10 +72,14 @@ impl<'a> Progress<'a> {
 }
 
 /// Runs jobs, and returns one account per job, in order.
-pub(crate) fn run(jobs: &[Job], progress: &Progress<'_>, memory: &mut Memory) -> Vec<Account> {
+pub(crate) fn run(
+    jobs: &[Job],
+    progress: &Progress<'_>,
+    cache: &mut ResultCache,
+) -> Vec<FaultSummary> {
     let results = jobs
         .iter()
-        .map(|job| memory.results(&job.question.setup, job.fault));
+        .map(|job| cache.results(&job.question.setup, job.fault));
     let results: Vec<_> = results.collect();
     let mut chunks = Vec::new();
     for (place, job) in jobs.iter().enumerate() {
@@ -82,21 +96,21 @@ pub(crate) fn run(jobs: &[Job], progress: &Progress<'_>, memory: &mut Memory) ->
         .with_max_len(1)
         .map(|(place, seeds)| {
             let job = &jobs[place];
-            let account = count(
+            let summary = count(
                 &job.question,
                 job.fault,
                 &job.remedies,
                 seeds,
                 &results[place],
             );
-            let ran = account.counts.runs;
+            let ran = summary.counts.runs;
             let done = progress.done.fetch_add(ran, Ordering::Relaxed) + ran;
             (progress.callback)(done, progress.total.load(Ordering::Relaxed));
-            (place, account)
+            (place, summary)
         });
-    let mut accounts = vec![Account::default(); jobs.len()];
-    for (place, account) in parts.collect::<Vec<_>>() {
-        accounts[place].merge(account);
+    let mut summaries = vec![FaultSummary::default(); jobs.len()];
+    for (place, summary) in parts.collect::<Vec<_>>() {
+        summaries[place].merge(summary);
     }
-    accounts
+    summaries
 }

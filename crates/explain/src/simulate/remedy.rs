@@ -1,4 +1,6 @@
-//! Remedies, proven by running the same schedules with the remedy applied.
+//! The remedies that `explain` can recommend, and how each is applied to a simulation.
+//!
+//! A remedy changes the files, the version or the schedule. It is only recommended if the same schedules have a better outcome with it.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,13 +10,13 @@ use ringwright_config::Config;
 use ringwright_node::{Instant, NodeId};
 use ringwright_sims::Implementation;
 use ringwright_sims::scenario::Case;
-use ringwright_sims::script::{Script, Store, Verb};
+use ringwright_sims::script::{Script, ScriptCommand, Store};
 use ringwright_sims::setup::Machine;
 use ringwright_sims::timeline::{State, Timeline};
 use serde::Serialize;
 
-use super::draft::original_file;
-use super::effect::last_verb;
+use super::builder::original_file;
+use super::effect::last_command;
 use super::{Counts, Question, conf};
 
 /// The delay before a service manager restarts a daemon that exited by itself.
@@ -230,7 +232,7 @@ impl Remedy {
         let more = match self {
             Self::WaitForAddress => return wait_for_address(case),
             Self::RemoveOwner => without_owner(case),
-            Self::OpenPath => vec![Verb::Heal],
+            Self::OpenPath => vec![ScriptCommand::Heal],
             Self::SameFiles => same_files(case),
             _ => return,
         };
@@ -238,7 +240,9 @@ impl Remedy {
             return;
         }
         let at = case.until;
-        case.script.extend(more.into_iter().map(|verb| (at, verb)));
+        case.script
+            .extend(more.into_iter().map(|command| (at, command)));
+        // Give the protocol time to settle after the repair, as after any fault.
         case.until = at + token.mul_f64(4.4) + Duration::from_secs(5);
     }
 }
@@ -257,12 +261,13 @@ pub(crate) fn restarted(case: &Case, timeline: &Timeline) -> Option<Script> {
             continue;
         };
         let at = Instant::ZERO + Duration::from_micros(ended) + RESTART_AFTER;
-        let is_start = |(when, verb): &(Instant, Verb)| {
-            *when >= at && matches!(verb, Verb::Start { node: started, .. } if *started == node)
+        let is_start = |(when, command): &(Instant, ScriptCommand)| {
+            *when >= at
+                && matches!(command, ScriptCommand::Start { node: started, .. } if *started == node)
         };
         if at < case.until && !case.script.iter().any(is_start) {
             let store = Store::Kept;
-            starts.push((at, Verb::Start { node, store }));
+            starts.push((at, ScriptCommand::Start { node, store }));
         }
     }
     if starts.is_empty() {
@@ -277,13 +282,13 @@ pub(crate) fn restarted(case: &Case, timeline: &Timeline) -> Option<Script> {
 /// Delays the start of each daemon until just after its interface comes up for the last time.
 fn wait_for_address(case: &mut Case) {
     let mut ups: Vec<(NodeId, Instant)> = Vec::new();
-    for (at, verb) in &case.script {
-        if let Verb::Up(node) = verb {
+    for (at, command) in &case.script {
+        if let ScriptCommand::Up(node) = command {
             ups.push((*node, *at));
         }
     }
-    for (at, verb) in &mut case.script {
-        if let Verb::Start { node, .. } = verb {
+    for (at, command) in &mut case.script {
+        if let ScriptCommand::Start { node, .. } = command {
             let up = ups.iter().rev().find(|(of, _)| of == node);
             if let Some((_, up)) = up {
                 *at = (*at).max(*up + Duration::from_millis(200));
@@ -293,39 +298,43 @@ fn wait_for_address(case: &mut Case) {
     case.script.sort_by_key(|(at, _)| *at);
     case.until = case
         .until
-        .max(last_verb(&case.script) + Duration::from_secs(5));
+        .max(last_command(&case.script) + Duration::from_secs(5));
 }
 
-fn without_owner(case: &Case) -> Vec<Verb> {
-    let owners = case.script.iter().filter_map(|(_, verb)| match verb {
-        Verb::Twin { of, on: true } => Some(*of),
+/// Returns the commands that remove each second owner of an address, and flush all neighbour tables.
+fn without_owner(case: &Case) -> Vec<ScriptCommand> {
+    let owners = case.script.iter().filter_map(|(_, command)| match command {
+        ScriptCommand::Twin { of, on: true } => Some(*of),
         _ => None,
     });
-    let mut verbs: Vec<Verb> = owners.map(|of| Verb::Twin { of, on: false }).collect();
-    if !verbs.is_empty() {
-        verbs.push(Verb::Forget(case.settings.ids()));
+    let mut commands: Vec<ScriptCommand> = owners
+        .map(|of| ScriptCommand::Twin { of, on: false })
+        .collect();
+    if !commands.is_empty() {
+        commands.push(ScriptCommand::Forget(case.settings.ids()));
     }
-    verbs
+    commands
 }
 
-fn same_files(case: &Case) -> Vec<Verb> {
+/// Returns the commands that restore each machine's original file and key, and restart all daemons.
+fn same_files(case: &Case) -> Vec<ScriptCommand> {
     let setup = case.settings.setup.as_ref();
-    let mut verbs = Vec::new();
+    let mut commands = Vec::new();
     for (&node, machine) in setup.into_iter().flat_map(|setup| &setup.machines) {
         let name = original_file(node.0);
         let other_file = setup.is_some_and(|setup| setup.files.contains_key(&name));
         let other_key = machine.key.is_some_and(|key| key != 0);
         if other_file {
-            verbs.push(Verb::File { node, name });
+            commands.push(ScriptCommand::File { node, name });
         }
         if other_key {
-            verbs.push(Verb::Key { node, key: 0 });
+            commands.push(ScriptCommand::Key { node, key: 0 });
         }
     }
     // A daemon that has exited must be started too.
     let restarts: BTreeSet<NodeId> = case.settings.ids().into_iter().collect();
-    if !verbs.is_empty() {
-        verbs.extend(restarts.into_iter().map(Verb::Restart));
+    if !commands.is_empty() {
+        commands.extend(restarts.into_iter().map(ScriptCommand::Restart));
     }
-    verbs
+    commands
 }

@@ -1,4 +1,6 @@
-//! Finds the shortest schedule with the same effect: fewest verbs, then the earliest and roundest times.
+//! Simplifies a schedule for use as an example in the report.
+//!
+//! It drops commands, moves them earlier and rounds their times, and keeps each change only if the run still has the same effect.
 
 use std::cell::RefCell;
 use std::mem::discriminant;
@@ -6,11 +8,11 @@ use std::time::Duration;
 
 use ringwright_node::Instant;
 use ringwright_sims::scenario::Case;
-use ringwright_sims::script::Verb;
+use ringwright_sims::script::ScriptCommand;
 
 use super::Question;
-use super::account::evaluate;
-use super::effect::last_verb;
+use super::effect::last_command;
+use super::summary::evaluate;
 
 /// The roundings to try, the coarsest first, ms.
 const GRIDS: [u64; 4] = [1000, 500, 250, 100];
@@ -33,11 +35,11 @@ pub(crate) fn shrink(question: &Question, case: Case) -> Case {
         is_same
     };
     let mut best = case;
-    drop_verbs(&mut best, &same);
+    drop_commands(&mut best, &same);
     let starts = best
         .script
         .iter()
-        .filter(|(_, verb)| is_start(verb))
+        .filter(|(_, command)| is_start(command))
         .count();
     if starts < best.script.len() {
         come_earlier(&mut best, &same);
@@ -47,22 +49,23 @@ pub(crate) fn shrink(question: &Question, case: Case) -> Case {
     best
 }
 
-fn is_start(verb: &Verb) -> bool {
-    matches!(verb, Verb::Start { .. })
+fn is_start(command: &ScriptCommand) -> bool {
+    matches!(command, ScriptCommand::Start { .. })
 }
 
-fn drop_verbs(best: &mut Case, same: &impl Fn(&Case) -> bool) {
+/// Removes each group of simultaneous commands without which the effect stays the same.
+fn drop_commands(best: &mut Case, same: &impl Fn(&Case) -> bool) {
     let mut index = 0;
     while index < best.script.len() {
-        let (at, verb) = &best.script[index];
+        let (at, command) = &best.script[index];
         // Paths that are cut at the same time are one fault; cutting one direction less would be a different fault.
-        let alike = |(other, tried): &(Instant, Verb)| {
-            other == at && discriminant(tried) == discriminant(verb)
+        let alike = |(other, tried): &(Instant, ScriptCommand)| {
+            other == at && discriminant(tried) == discriminant(command)
         };
         let mut tried = best.clone();
         tried.script.retain(|entry| !alike(entry));
         // Without its start, the node would not be expected to run.
-        if !is_start(verb) && same(&tried) {
+        if !is_start(command) && same(&tried) {
             *best = tried;
         } else {
             index += 1;
@@ -72,7 +75,10 @@ fn drop_verbs(best: &mut Case, same: &impl Fn(&Case) -> bool) {
 
 /// Shortens the first quiet period by whole seconds.
 fn come_earlier(best: &mut Case, same: &impl Fn(&Case) -> bool) {
-    let first = best.script.iter().position(|(_, verb)| !is_start(verb));
+    let first = best
+        .script
+        .iter()
+        .position(|(_, command)| !is_start(command));
     let Some(first) = first else {
         return;
     };
@@ -95,7 +101,7 @@ fn earlier(at: Instant, by: Duration) -> Instant {
     Instant::ZERO + at.since(Instant::ZERO).saturating_sub(by)
 }
 
-/// Rounds the times. Verbs with the same time stay together.
+/// Rounds the times. Commands with the same time stay together.
 fn round(best: &mut Case, same: &impl Fn(&Case) -> bool) {
     let mut times: Vec<Instant> = best.script.iter().map(|(at, _)| *at).collect();
     times.dedup();
@@ -120,8 +126,9 @@ fn rounded(case: &Case, time: Instant, grid: u64) -> Case {
     tried
 }
 
+/// Ends the run at the earliest whole second at which the effect has been stable for two seconds.
 fn end_earlier(best: &mut Case, same: &impl Fn(&Case) -> bool) {
-    let last = last_verb(&best.script).since(Instant::ZERO).as_secs();
+    let last = last_command(&best.script).since(Instant::ZERO).as_secs();
     let until = best.until.since(Instant::ZERO).as_secs() + 1;
     // An effect that lasts until the given end should last for some seconds.
     for seconds in last + 3..until {

@@ -1,4 +1,4 @@
-//! The symptoms of a split cluster.
+//! The symptoms that a user can ask about with `--symptom`, and the test for each in the outcome of a simulation.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -80,6 +80,7 @@ pub(crate) fn is_together(outcome: &Outcome, running: &BTreeSet<u32>) -> bool {
     })
 }
 
+/// Returns true if all other running nodes show each other as members, without `node`.
 fn is_alone(node: u32, outcome: &Outcome, running: &BTreeSet<u32>) -> bool {
     let others: Vec<u32> = running
         .iter()

@@ -120,7 +120,7 @@ fn long_removing_two_node_prevents_split_brains() {
             .iter()
             .find(|ranked| ranked.fault.name == "cut")
             .expect("a split");
-        assert_eq!(cut.account.counts.split_brain, SEEDS, "{implementation}");
+        assert_eq!(cut.summary.counts.split_brain, SEEDS, "{implementation}");
         let without = cut
             .proofs
             .iter()
@@ -146,7 +146,7 @@ fn cut(text: &str) -> (u64, Vec<Remedy>) {
     let cut = ranked.find(|ranked| ranked.fault.name == "cut");
     let cut = cut.expect("a split");
     let remedies = cut.proofs.iter().map(|proof| proof.remedy);
-    (cut.account.counts.split_brain, remedies.collect())
+    (cut.summary.counts.split_brain, remedies.collect())
 }
 
 #[test]
@@ -166,8 +166,12 @@ fn long_too_low_expected_votes_should_be_removed() {
 
 #[test]
 fn only_corosync_2_encrypts_udpu() {
-    let sealed = conf(3, "").replace("udpu", "udpu\n  secauth: on");
-    let together = |implementation| question(&sealed, implementation, None).without_fault().1;
+    let is_encrypted = conf(3, "").replace("udpu", "udpu\n  secauth: on");
+    let together = |implementation| {
+        question(&is_encrypted, implementation, None)
+            .without_fault()
+            .1
+    };
     assert!(together(Implementation::Corosync2_4_3));
     assert!(!together(Implementation::Corosync3_1_7));
 }
@@ -195,11 +199,11 @@ fn the_shortest_schedule_is_minimal() {
     let (case, run) = question.shortest(find("cut"), 3);
     assert_eq!(run.outcome.to_string(), "1:{1,3}Q 2:{2}Q 3:{1,3}Q");
     let lines = text::print(&case.script);
-    let verbs: Vec<_> = lines
+    let commands: Vec<_> = lines
         .lines()
         .filter(|line| !line.contains("start"))
         .collect();
-    assert_eq!(verbs, ["1s cut 2 > 1,3", "1s cut 1,3 > 2"], "{lines}");
+    assert_eq!(commands, ["1s cut 2 > 1,3", "1s cut 1,3 > 2"], "{lines}");
 }
 
 #[test]
@@ -214,7 +218,7 @@ fn two_nodes_need_a_tie_breaker() {
         .iter()
         .find(|ranked| ranked.fault.name == "cut")
         .expect("a split");
-    assert_eq!(cut.account.counts.split_brain, SEEDS);
+    assert_eq!(cut.summary.counts.split_brain, SEEDS);
     let tie = cut
         .proofs
         .iter()
@@ -235,7 +239,7 @@ fn long_halves_need_a_tie_breaker_for_quorum() {
             .ranked
             .into_iter()
             .find(|ranked| ranked.fault.name == "halves");
-        halves.expect("a split").account.counts
+        halves.expect("a split").summary.counts
     };
     let (without, with) = (halves(""), halves("  auto_tie_breaker: 1\n"));
     assert!(without.no_quorum > 0 && without.split_brain == 0);
@@ -256,7 +260,7 @@ fn only_certain_outcomes_get_fewer_schedules() {
             .able
             .iter()
             .find(|(fault, _)| fault.name == name)
-            .map(|(_, account)| account.counts.runs)
+            .map(|(_, summary)| summary.counts.runs)
     };
     assert_eq!(
         ["port", "one-pair", "gap-alone"].map(runs),
@@ -271,7 +275,7 @@ fn equal_questions_have_equal_answers() {
             format!(
                 "{} {:?} {}",
                 ranked.fault.name,
-                ranked.account.outcomes,
+                ranked.summary.outcomes,
                 text::one_line(&ranked.example.script)
             )
         });

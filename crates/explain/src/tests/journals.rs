@@ -1,11 +1,11 @@
 //! Whole journals: several incidents, and the lines of other programs.
 
-use ringwright_config::lint::Cluster;
+use ringwright_config::lint::ClusterConfigs;
 
 use super::{first, text};
 use crate::answer::Confidence;
 use crate::logs::Input;
-use crate::logs::time::Asked;
+use crate::logs::time::RequestedTime;
 
 /// Node 3 of three loses the others at this day, hour and minute.
 fn cut(minute: &str) -> String {
@@ -27,8 +27,8 @@ fn cut(minute: &str) -> String {
 fn shown(log: &str, at: Option<&str>) -> String {
     let mut input = Input::default();
     input.text("journal".into(), log);
-    let asked = at.map(|it| Asked::parse(it).expect("a time"));
-    let (answers, facts) = crate::causes::in_logs(input, &Cluster::default(), asked);
+    let asked = at.map(|it| RequestedTime::parse(it).expect("a time"));
+    let (answers, facts) = crate::causes::in_logs(input, &ClusterConfigs::default(), asked);
     let mut out = Vec::from(
         answers
             .first()
@@ -60,7 +60,7 @@ fn an_old_incident_explains_no_later_one() {
             "{at}"
         );
     }
-    assert!(Asked::parse("soon").is_none());
+    assert!(RequestedTime::parse("soon").is_none());
 }
 
 #[test]

@@ -140,7 +140,7 @@ fn log_of_killed_process_does_not_clear_it() {
 fn one_log_suggests_exchanged_links() {
     let log = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/logs/links-exchanged/n1.log");
     let (input, _) = read(&[log]).expect("a file");
-    let found = answers(input, &Cluster::default());
+    let found = answers(input, &ClusterConfigs::default());
     assert!(found[1].cause.contains("exchanges its links"), "{found:#?}");
 }
 

@@ -6,12 +6,12 @@ mod misleading;
 
 use std::path::{Path, PathBuf};
 
-use ringwright_config::lint::Cluster;
+use ringwright_config::lint::ClusterConfigs;
 
 use crate::answer::{Answer, Confidence};
 use crate::logs::{Input, read};
 
-fn answers(input: Input, cluster: &Cluster) -> Vec<Answer> {
+fn answers(input: Input, cluster: &ClusterConfigs) -> Vec<Answer> {
     crate::causes::in_logs(input, cluster, None).0
 }
 
@@ -83,7 +83,7 @@ fn answers_fit_eighty_columns() {
 pub(super) fn text(text: &str) -> Vec<Answer> {
     let mut input = Input::default();
     input.text("corosync.log".into(), text);
-    answers(input, &Cluster::default())
+    answers(input, &ClusterConfigs::default())
 }
 
 /// Explains every recorded fault after a change of its logs and outputs, and checks that the answer is the same. `change` gets a file's
@@ -109,7 +109,7 @@ fn assert_same_answers(change: impl Fn(&Path, &str) -> Vec<String>) {
                 input.text(format!("{copy}/{name}").into(), text);
             }
         }
-        let found = answers(input, &Cluster::new(confs));
+        let found = answers(input, &ClusterConfigs::new(confs));
         if !first(&found).starts_with(wanted) {
             wrong.push(format!("{}: {}", dir.display(), first(&found)));
         }
@@ -248,7 +248,7 @@ fn truncated_output_shows_no_missing_node() {
             let mut input = Input::default();
             input.text("n1.txt".into(), &output(1)[..end]);
             input.text("n2.txt".into(), other);
-            let found = answers(input, &Cluster::default());
+            let found = answers(input, &ClusterConfigs::default());
             assert!(found.is_empty(), "{}{found:#?}", &output(1)[..end]);
         }
     }
@@ -258,7 +258,7 @@ fn truncated_output_shows_no_missing_node() {
 #[test]
 fn configuration_without_nodelist_excludes_no_node() {
     let file = "totem {\nversion: 2\ninterface {\nbindnetaddr: 192.168.56.0\nmcastaddr: 239.255.1.1\nmcastport: 5405\n}\n}\n";
-    let cluster = || Cluster::new([ringwright_config::parse("corosync.conf", file)]);
+    let cluster = || ClusterConfigs::new([ringwright_config::parse("corosync.conf", file)]);
     let answers_for = |text: &str| {
         let mut input = Input::default();
         input.text("all.txt".into(), text);

@@ -27,21 +27,23 @@ use ringwright_totem::wire::{Malformed, Writer};
 
 use super::{Code, Message, open, unknown};
 
+/// The most links that a node can have.
 const LINKS_MAX: usize = 8;
+/// The space for an address as text, in bytes.
 const ADDRESS_LEN: usize = 256;
 
-/// The kind of a shutdown.
+/// Whether clients may veto a shutdown of the daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shutdown {
-    /// Only if no program objects.
+    /// Clients are asked, and the daemon only stops if none objects.
     Ask = 0,
-    /// Programs are asked, but can't prevent it.
+    /// Clients are asked, but can't prevent the shutdown.
     Regardless = 1,
-    /// Without asking programs.
+    /// The daemon stops without asking clients.
     Immediate = 2,
 }
 
-/// A request.
+/// A request to the `cfg` service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Returns the state of the links in the format of old versions.
@@ -52,7 +54,7 @@ pub enum Request {
     Kill(NodeId, KillReason),
     /// Stops the daemon.
     Shutdown(Shutdown),
-    /// Agrees or objects to a shutdown.
+    /// The client agrees (true) or objects (false) to a shutdown that it was asked about.
     Answer(bool),
     /// Returns a node's addresses.
     Addresses(NodeId),
@@ -62,11 +64,11 @@ pub enum Request {
     Reload,
     /// Reopens log files after they were renamed.
     ReopenLogs,
-    /// Returns the links to a node, in this version of the format.
+    /// Returns the links to a node. The number is the version of the response's format that the client wants.
     Node(NodeId, u32),
-    /// Asks this program before a shutdown.
+    /// The client wants to be asked before a shutdown.
     Track,
-    /// No longer asks this program.
+    /// The client no longer wants to be asked before a shutdown.
     Untrack,
 }
 
@@ -80,10 +82,10 @@ impl Request {
             2 => {
                 let node = NodeId(r.padded_u32()?);
                 let len = usize::from(r.u16()?);
-                let place = r.take(KillReason::MAX)?;
+                let field = r.take(KillReason::MAX)?;
                 // The length counts the terminator. libcfg leaves its stack in the rest.
-                let end = place.iter().position(|byte| *byte == 0);
-                let reason = &place[..end.map_or(place.len(), |end| end + 1).min(len)];
+                let end = field.iter().position(|byte| *byte == 0);
+                let reason = &field[..end.map_or(field.len(), |end| end + 1).min(len)];
                 Self::Kill(node, KillReason::new(reason).unwrap_or_default())
             }
             3 => Self::Shutdown(match r.u32()? {
@@ -104,7 +106,7 @@ impl Request {
     }
 }
 
-/// Responses that consist of a code.
+/// The responses that consist only of a [`Code`]. The numbers are their message ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Done {
     /// To [`Request::Reenable`].
@@ -146,7 +148,7 @@ pub struct Link {
     pub destination: String,
 }
 
-/// Returns the response to [`Request::Links`], with this node's address on each.
+/// Returns the response to [`Request::Links`]. `addresses` has this node's address on each link.
 #[must_use]
 pub fn links(addresses: &[IpAddr]) -> Message {
     let addresses = &addresses[..addresses.len().min(LINKS_MAX)];
@@ -162,7 +164,8 @@ pub fn links(addresses: &[IpAddr]) -> Message {
     })
 }
 
-/// Returns the response to [`Request::Addresses`]; an error if there are none. Includes only addresses of the first one's family.
+/// Returns the response to [`Request::Addresses`], which is an error if there are no addresses. The format has one address family, so only
+/// addresses of the first address's family are included.
 #[must_use]
 pub fn addresses(addresses: &[IpAddr]) -> Message {
     const IPV4: u32 = 2;
@@ -223,7 +226,7 @@ pub fn unknown_node() -> Message {
     Message::new(16, Code::FailedOperation, 32, |_| {})
 }
 
-/// Returns the event that asks a program whether the daemon may stop.
+/// Returns the event that asks a client whether the daemon may stop.
 #[must_use]
 pub fn may_stop(kind: Shutdown) -> Message {
     Message::new(10, Code::Ok, 32, |w| {
@@ -231,6 +234,7 @@ pub fn may_stop(kind: Shutdown) -> Message {
     })
 }
 
+/// Writes text into a field of `len` bytes, cut off if necessary so that it ends with a zero.
 fn put_text(w: &mut Writer, text: &str, len: usize) {
     let bytes = &text.as_bytes()[..text.len().min(len - 1)];
     w.bytes(bytes).zeros(len - bytes.len());

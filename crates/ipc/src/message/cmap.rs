@@ -22,6 +22,7 @@ use ringwright_totem::wire::{Malformed, Reader, Writer};
 
 use super::{Code, Message, data, open, unknown};
 
+/// The space for a key in a message, in bytes.
 const KEY_MAX: usize = 256;
 
 /// Kinds of changes, as bits.
@@ -36,22 +37,23 @@ pub mod change {
     pub const PREFIX: u32 = 8;
 }
 
-/// A request.
+/// A request to the `cmap` service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Sets a key; a value of the wrong length for its type is an error.
     Set(String, Result<Value, Code>),
     /// Deletes a key.
     Delete(String),
-    /// Returns a value for a buffer of this length; with 0, only the value's length and type.
+    /// Returns a key's value. The number is the length of the client's buffer in bytes; with 0, only the value's length and type are
+    /// returned.
     Get(String, u64),
-    /// Adds to a number.
+    /// Adds a step, which may be negative, to a key whose value is a number.
     Adjust(String, i32),
     /// Starts an iteration over the keys with a prefix.
     Iterate(String),
-    /// Returns the next key of an iteration.
+    /// Returns the next key of the iteration with this handle.
     Next(u64),
-    /// Ends an iteration.
+    /// Ends the iteration with this handle.
     EndIteration(u64),
     /// Reports changes of a key.
     Track {
@@ -59,10 +61,10 @@ pub enum Request {
         key: String,
         /// Bits of [`change`].
         changes: u32,
-        /// Returned with each event.
+        /// A value of the client's choice, which the daemon returns with each event.
         cookie: u64,
     },
-    /// Stops tracking a key.
+    /// Ends the tracking that has this handle.
     Untrack(u64),
     /// Chooses the map for later requests: 0 for the configuration, 1 for statistics.
     Select(u32),
@@ -95,17 +97,19 @@ impl Request {
     }
 }
 
+/// Reads a key: its length, padding, and a field of [`KEY_MAX`] bytes.
 fn key(r: &mut Reader<'_>) -> Result<String, Malformed> {
     let len = usize::from(r.u16()?);
     r.skip(6)?;
-    let place = r.take(KEY_MAX)?;
-    let bytes = place.get(..len).ok_or(Malformed::Truncated {
+    let field = r.take(KEY_MAX)?;
+    let bytes = field.get(..len).ok_or(Malformed::Truncated {
         need: len,
         have: KEY_MAX,
     })?;
     Ok(String::from_utf8_lossy(bytes).into_owned())
 }
 
+/// Writes a key in the layout that [`key`] reads.
 fn put_key<'a>(w: &'a mut Writer, key: &str) -> &'a mut Writer {
     let bytes = &key.as_bytes()[..key.len().min(KEY_MAX)];
     w.short_count(bytes.len()).zeros(6).bytes(bytes);
@@ -177,7 +181,7 @@ fn read(kind: u8, bytes: &[u8]) -> Result<Value, Code> {
     })
 }
 
-/// Responses that consist of a code.
+/// The responses that consist only of a [`Code`]. The numbers are their message ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Done {
     /// To [`Request::Set`].
@@ -198,24 +202,25 @@ pub fn done(what: Done, code: Code) -> Message {
     Message::code(what as u32, code)
 }
 
-/// Returns the response to [`Request::Get`].
+/// Returns the response to [`Request::Get`], for a client whose buffer has `buffer_len` bytes.
 #[must_use]
-pub fn got(value: Option<&Value>, room: u64) -> Message {
+pub fn got(value: Option<&Value>, buffer_len: u64) -> Message {
     let Some(value) = value else {
         return Message::new(2, Code::NotExist, 40, |_| {});
     };
     let bytes = bytes(value);
-    // A value must fit the buffer, whose length is limited.
-    let room = usize::try_from(room).unwrap_or(usize::MAX);
-    if room == 0 {
+    let buffer_len = usize::try_from(buffer_len).unwrap_or(usize::MAX);
+    // A buffer length of 0 asks only for the value's length and type.
+    if buffer_len == 0 {
         return Message::new(2, Code::Ok, 40, |w| {
             w.u64(bytes.len() as u64).u8(kind(value));
         });
     }
-    if room < bytes.len() || room > crate::MESSAGE_MAX - 40 {
+    // The value must fit into the client's buffer. The response is as long as that buffer, so the buffer must fit into a message.
+    if buffer_len < bytes.len() || buffer_len > crate::MESSAGE_MAX - 40 {
         return Message::new(2, Code::InvalidParam, 40, |_| {});
     }
-    Message::new(2, Code::Ok, 40 + room, |w| {
+    Message::new(2, Code::Ok, 40 + buffer_len, |w| {
         w.u64(bytes.len() as u64).u8(kind(value)).zeros(7);
         w.bytes(&bytes);
     })

@@ -32,12 +32,13 @@ use ringwright_totem::{NodeId, RingId};
 use super::{Code, Message, data, open, ring, unknown};
 use crate::MESSAGE_MAX;
 
+/// The length of one process in a list, in bytes.
 const PROCESS_LEN: usize = 24;
 
 /// Longest payload of an event; longer messages are split.
 const PAYLOAD_MAX: usize = MESSAGE_MAX - 256;
 
-/// A request.
+/// A request to the `cpg` service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Joins a group.
@@ -46,7 +47,7 @@ pub enum Request {
         group: Result<GroupName, Code>,
         /// The process id that the client claims.
         pid: u32,
-        /// True if the process wants an event with the ring after its own join.
+        /// True if the client wants an event with the ring's current members right after it has joined.
         ring: bool,
     },
     /// Leaves the group.
@@ -59,9 +60,9 @@ pub enum Request {
     OwnNode,
     /// Starts an iteration over groups or processes.
     Iterate(GroupName, IterationType),
-    /// Returns the next one.
+    /// Returns the next group or process of the iteration with this handle.
     Next(u64),
-    /// Ends an iteration.
+    /// Ends the iteration with this handle.
     EndIteration(u64),
     /// Closes the connection: the client gets no more events.
     Finalize,
@@ -124,10 +125,11 @@ impl Request {
     }
 }
 
+/// Reads a group's name. The outer error is for a truncated request, and the inner one for a name that is too long.
 fn name(r: &mut Reader<'_>) -> Result<Result<GroupName, Code>, Malformed> {
     let len = usize::try_from(r.padded_u32()?).unwrap_or(usize::MAX);
-    let place = r.take(GroupName::MAX)?;
-    let name = place.get(..len).and_then(|name| GroupName::new(name).ok());
+    let field = r.take(GroupName::MAX)?;
+    let name = field.get(..len).and_then(|name| GroupName::new(name).ok());
     Ok(name.ok_or(Code::NameTooLong))
 }
 
@@ -165,7 +167,7 @@ fn put_process(w: &mut Writer, process: Process, reason: Option<Reason>) {
     w.padded_u32(reason.map_or(0, Reason::number));
 }
 
-/// Responses that consist of a code.
+/// The responses that consist only of a [`Code`]. The numbers are their message ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Done {
     /// To [`Request::Join`].
@@ -280,7 +282,8 @@ pub fn deliver_part(
     )
 }
 
-/// Splits some data of a message of `total` bytes. `ends` tells whether they begin the message, and whether they end it.
+/// Splits `data`, which is all or part of a message of `total` bytes, into events. `data` begins the message if `ends.0` is `First`, and
+/// ends it if `ends.1` is `Last`.
 fn parts(
     group: &GroupName,
     from: Process,

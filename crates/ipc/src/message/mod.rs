@@ -1,7 +1,9 @@
-//! Requests, responses and events, one file for each service.
+//! Decodes the requests of corosync's client libraries, and encodes the responses and events for them. There is one module for each
+//! service. The daemon decides what to answer; this module only knows the layouts.
 //!
-//! A request has a header of 16 bytes: i32 id, pad 4, u32 length, pad 4. Responses and events have 24: there, a [`Code`] and pad 4
-//! follow. The tables give offsets from the start of the message; gaps are padding. Clients rely on the exact lengths.
+//! A request has a header of 16 bytes: i32 id, pad 4, u32 length, pad 4. The header of responses and events has 24 bytes, because a
+//! [`Code`] and pad 4 follow. In the modules' tables, `@N` is an offset in bytes from the start of the message, and gaps are padding.
+//! Clients rely on the exact lengths.
 
 pub mod cfg;
 pub mod cmap;
@@ -14,28 +16,45 @@ pub use ringwright_totem::wire::Malformed;
 use ringwright_totem::wire::{Reader, Writer};
 use ringwright_totem::{NodeId, RingId};
 
+/// The length of a request's header in bytes.
 const REQUEST_HEADER: usize = 16;
+/// The length of the header of a response or an event, in bytes.
 const HEADER: usize = 24;
 
 /// The result of a request, as corosync's libraries return it (`cs_error_t`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "corosync's names say it")]
 pub enum Code {
+    /// `CS_OK`: the request has succeeded.
     Ok = 1,
+    /// `CS_ERR_LIBRARY`: an unexpected problem in the library or the daemon.
     Library = 2,
+    /// `CS_ERR_TRY_AGAIN`: the request can't be served now, and the client should repeat it.
     TryAgain = 6,
+    /// `CS_ERR_INVALID_PARAM`: an argument is invalid.
     InvalidParam = 7,
+    /// `CS_ERR_BAD_HANDLE`: the handle in the request is unknown.
     BadHandle = 9,
+    /// `CS_ERR_BUSY`: a conflicting operation is in progress.
     Busy = 10,
+    /// `CS_ERR_ACCESS`: the client may not do this.
     Access = 11,
+    /// `CS_ERR_NOT_EXIST`: the key, node or group doesn't exist.
     NotExist = 12,
+    /// `CS_ERR_NAME_TOO_LONG`: a name in the request is too long.
     NameTooLong = 13,
+    /// `CS_ERR_EXIST`: the thing to create exists already.
     Exist = 14,
+    /// `CS_ERR_NAME_NOT_FOUND`: nothing has this name.
     NameNotFound = 17,
+    /// `CS_ERR_NO_RESOURCES`: a limit has been reached.
     NoResources = 18,
+    /// `CS_ERR_NOT_SUPPORTED`: the daemon doesn't implement the request.
     NotSupported = 19,
+    /// `CS_ERR_FAILED_OPERATION`: the operation has failed.
     FailedOperation = 21,
+    /// `CS_ERR_MESSAGE_ERROR`: a communication error.
     MessageError = 22,
+    /// `CS_ERR_NO_SECTIONS`: an iteration has no more items.
     NoSections = 27,
 }
 
@@ -45,10 +64,12 @@ impl<T> From<&Result<T, Self>> for Code {
     }
 }
 
-/// A response or an event. The payload is shared, not copied.
+/// An encoded response or event. Clones share the bytes, so a payload for many clients isn't copied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
+    /// The header and the fixed fields.
     head: Bytes,
+    /// The payload that follows `head`; empty for most messages.
     body: Bytes,
 }
 

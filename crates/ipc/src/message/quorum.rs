@@ -32,7 +32,7 @@ pub mod track {
     pub const CHANGES_ONLY: u32 = 4;
 }
 
-/// A request.
+/// A request to the `quorum` service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Returns whether the partition is quorate.
@@ -41,7 +41,7 @@ pub enum Request {
     Track(u32),
     /// Stops the reports.
     Untrack,
-    /// Returns whether there is a provider.
+    /// Returns whether a quorum provider, such as votequorum, is configured.
     Provider,
     /// Selects the event model, 0 or 1, and returns whether there is a provider.
     Model(u32),
@@ -92,13 +92,14 @@ pub fn model(is_set: Result<bool, Code>) -> Message {
     number(5, Code::from(&is_set), is_set.unwrap_or(false))
 }
 
+/// Returns a response whose only field is a boolean.
 fn number(id: u32, code: Code, yes: bool) -> Message {
     Message::new(id, code, 32, |w| {
         w.u32(yes.into());
     })
 }
 
-/// Returns the event for a count of votes.
+/// Returns the event that tells whether the partition is quorate after the votes were counted, in the layout of event model 0 or 1.
 #[must_use]
 pub fn state(model: u32, quorate: bool, id: RingId, members: &[NodeId]) -> Message {
     let lists = 4 * members.len();

@@ -31,17 +31,20 @@ use ringwright_totem::{DeviceCall, NodeId, QuorumCall, RingId};
 
 use super::{Code, Message, open, ring, unknown};
 
+/// The space for a quorum device's name, in bytes.
 const NAME_LEN: usize = 255;
+/// The length of the response to [`Request::Info`], in bytes.
 const INFO_LEN: usize = 320;
 
-/// A request.
+/// A request to the `votequorum` service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Returns a node's votes and state; 0 stands for this node.
     Info(NodeId),
     /// Changes votes, or is a call of this node's quorum device.
     Call(QuorumCall),
-    /// Reports the state according to the flags in [`track`](super::quorum::track). Each event returns the context.
+    /// Subscribes to events. The first number is a context of the client's choice, which each event returns. The second has the flags in
+    /// [`track`](super::quorum::track).
     Track(u64, u32),
     /// Stops the reports.
     Untrack,
@@ -65,6 +68,7 @@ impl Request {
     }
 }
 
+/// Decodes the request of a quorum device that has this id.
 fn device(id: u32, r: &mut Reader<'_>) -> Result<DeviceCall, Malformed> {
     let name = name(r)?;
     Ok(match id {
@@ -94,9 +98,10 @@ fn device(id: u32, r: &mut Reader<'_>) -> Result<DeviceCall, Malformed> {
     })
 }
 
+/// Reads a quorum device's name.
 fn name(r: &mut Reader<'_>) -> Result<DeviceName, Malformed> {
-    let place = r.take(NAME_LEN)?;
-    let name = place.split(|byte| *byte == 0).next().unwrap_or_default();
+    let field = r.take(NAME_LEN)?;
+    let name = field.split(|byte| *byte == 0).next().unwrap_or_default();
     DeviceName::new(name).map_err(|too_long| Malformed::OutOfRange {
         field: "device name length",
         value: too_long.have as u64,

@@ -15,8 +15,9 @@ const TAG_LEN_MAX: usize = 64;
 
 /// One cipher, hash and key.
 pub(super) struct Envelope {
+    /// The cipher and the hash.
     suite: Suite,
-    /// `None` for clear text.
+    /// The cipher and the hash with their key; `None` for clear text.
     loaded: Option<Box<dyn Loaded>>,
 }
 
@@ -67,7 +68,7 @@ impl Envelope {
     }
 
     /// Encrypts and authenticates staged datagrams of `len` bytes each; the last may be shorter.
-    pub(super) fn seal(&self, datagrams: &mut [u8], len: usize) {
+    pub(super) fn encrypt(&self, datagrams: &mut [u8], len: usize) {
         let Some(loaded) = &self.loaded else { return };
         let tag_len = self.suite.hash().tag_len();
         if self.suite.cipher() != Cipher::None {
@@ -113,6 +114,7 @@ impl Envelope {
         if blocks.is_empty() || !blocks.len().is_multiple_of(BLOCK_LEN) {
             return None;
         }
+        // The first block is tried on a copy, so that a datagram with another cipher stays unchanged for the next attempt.
         let mut first = *blocks.first_chunk::<BLOCK_LEN>()?;
         loaded.decrypt(salt, &mut first);
         if !is_packet(&first) {

@@ -17,6 +17,7 @@ pub(super) struct Interleaved<'i, 'p>(pub(super) &'i mut dyn Iterator<Item = &'p
 struct Lane<'p> {
     /// The last encrypted block, or the initialization vector.
     previous: Block,
+    /// The blocks that aren't encrypted yet.
     rest: &'p mut [Block],
 }
 

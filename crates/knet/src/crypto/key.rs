@@ -1,4 +1,5 @@
-//! The key shared by all nodes.
+//! The secret key that all nodes of a cluster share: the contents of corosync's `authkey`, or a key that is derived from an embedder's
+//! secret.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -18,26 +19,19 @@ pub const KEY_LEN_MAX: usize = 4096;
 pub struct Key(Zeroizing<Vec<u8>>);
 
 /// The key is shorter than [`KEY_LEN_MIN`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the key has {len} bytes, and needs {KEY_LEN_MIN} to {KEY_LEN_MAX}")]
 pub struct KeyTooShort {
     /// The key's length in bytes.
     pub len: usize,
 }
 
-impl fmt::Display for KeyTooShort {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "the key has {} bytes, and needs {KEY_LEN_MIN} to {KEY_LEN_MAX}",
-            self.len
-        )
-    }
-}
-
-impl core::error::Error for KeyTooShort {}
-
 impl Key {
     /// Takes the file's contents up to [`KEY_LEN_MAX`] bytes, as corosync does, including a line feed at the end.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`KeyTooShort`] if the file has fewer than [`KEY_LEN_MIN`] bytes.
     pub fn new(file: &[u8]) -> Result<Self, KeyTooShort> {
         if file.len() < KEY_LEN_MIN {
             return Err(KeyTooShort { len: file.len() });

@@ -1,4 +1,4 @@
-//! Decrypts datagrams of unknown cipher and hash.
+//! Decrypts datagrams whose cipher and hash aren't known, by trying all combinations. `ringwright trace` uses it to read packet captures.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -10,7 +10,7 @@ use super::{Cipher, Credentials, Hash, Key, RustCrypto, Suite};
 /// Decrypts a cluster's datagrams given only the key, for tools that read a capture.
 #[doc(hidden)]
 pub struct Opener {
-    /// Every cipher for each hash. The last match comes first.
+    /// For each hash, an envelope for each cipher. The combination that matched last comes first.
     envelopes: Vec<Vec<Envelope>>,
 }
 

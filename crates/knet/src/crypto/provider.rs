@@ -1,4 +1,5 @@
-//! Interface to the implementation of ciphers and hashes, which can be replaced.
+//! The traits through which knet uses AES and HMAC. An embedder can implement them to replace the default provider, for example with a
+//! certified library.
 
 use alloc::boxed::Box;
 use core::fmt;

@@ -56,8 +56,11 @@ fn keyed<M: KeyInit>(key: &[u8]) -> M {
     M::new_from_slice(key).expect("HMAC takes keys of any length")
 }
 
+/// A cipher and a hash with their key.
 struct Keyed {
+    /// The cipher; `None` if packets aren't encrypted.
     cipher: Option<Box<dyn Blocks>>,
+    /// The HMAC; `None` if packets aren't authenticated.
     hash: Option<Box<dyn Tags>>,
 }
 

@@ -1,4 +1,4 @@
-//! Salts: the cipher's initialization vectors.
+//! Generates the salts with which encrypted datagrams begin. A salt is the cipher's initialization vector.
 
 use alloc::boxed::Box;
 
@@ -12,7 +12,9 @@ const RECENT: u128 = 1 << 16;
 
 /// A counter encrypted with a secret key: salts never repeat, and can't be predicted.
 pub(crate) struct Salts {
+    /// The cipher that turns the counter into a salt.
     cipher: Box<dyn Loaded>,
+    /// The number of salts so far.
     count: u128,
 }
 
@@ -36,7 +38,7 @@ impl Salts {
         salt
     }
 
-    /// Returns true if this is one of the last salts.
+    /// Returns true if this node has recently generated this salt.
     pub(crate) fn is_recent(&self, mut salt: [u8; SALT_LEN]) -> bool {
         self.cipher.decrypt(&[0; BLOCK_LEN], &mut salt);
         let age = self.count.checked_sub(u128::from_le_bytes(salt));

@@ -1,4 +1,5 @@
-//! The credentials in use, and a second set while the cluster changes from one to the other.
+//! The credentials with which a node encrypts and decrypts. While a running cluster changes its key, a node accepts a second set of
+//! credentials as well.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -13,12 +14,15 @@ use crate::stats::Stats;
 /// Encrypts packets for sending, and decrypts received datagrams.
 #[doc(hidden)]
 pub struct Slots {
+    /// The implementation of the ciphers and hashes.
     provider: Box<dyn Provider>,
+    /// The generator of salts.
     salts: Salts,
+    /// The credentials with which this node sends.
     sending: Envelope,
-    /// Also accepted while the cluster changes its credentials.
+    /// The credentials that are also accepted while the cluster changes its key.
     other: Option<Envelope>,
-    /// `other` is new, and not yet used for sending.
+    /// True if `other` has the new credentials, with which this node doesn't send yet.
     is_prepared: bool,
 }
 
@@ -90,20 +94,21 @@ impl Slots {
         u16::from_be_bytes([high, low])
     }
 
-    /// Returns true if a recent datagram of this node may begin with these bytes. Without a cipher, there is no salt to tell.
-    pub(crate) fn may_have_sealed(&self, start: &[u8]) -> bool {
+    /// Returns true if a recent datagram of this node may begin with these bytes. Without a cipher there is no salt to check, so the result
+    /// is always true.
+    pub(crate) fn may_have_sent(&self, start: &[u8]) -> bool {
         let is_recent = |salt: &_| self.salts.is_recent(*salt);
         self.suite().cipher() == Cipher::None || start.first_chunk().is_some_and(is_recent)
     }
 
-    /// Replaces the contents of `buffer` by a datagram; `write` appends the packet.
-    pub fn seal(&mut self, buffer: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
-        self.seal_each(buffer, [write], &mut Stats::default());
+    /// Replaces the contents of `buffer` by an encrypted datagram. `write` appends the packet.
+    pub fn encrypt(&mut self, buffer: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
+        self.encrypt_each(buffer, [write], &mut Stats::default());
     }
 
-    /// As [`Slots::seal`] for the fragments of a message, which is faster than one by one. They have the same length, except that the
-    /// last may be shorter. Returns the length of the first datagram.
-    pub(crate) fn seal_each(
+    /// Like [`Slots::encrypt`] for all fragments of a message, which is faster than encrypting them one by one. The fragments have the same
+    /// length, except that the last may be shorter. Returns the length of the first datagram.
+    pub(crate) fn encrypt_each(
         &mut self,
         buffer: &mut Vec<u8>,
         writes: impl IntoIterator<Item = impl FnOnce(&mut Vec<u8>)>,
@@ -118,7 +123,7 @@ impl Slots {
             len.get_or_insert(buffer.len());
         }
         let len = len.unwrap_or(0).max(1);
-        self.sending.seal(buffer, len);
+        self.sending.encrypt(buffer, len);
         len
     }
 

@@ -1,6 +1,5 @@
-//! Ciphers and hashes, by corosync's names.
+//! The ciphers and hashes that corosync.conf can name, and the space that each takes in a datagram.
 
-use core::fmt;
 use core::str::FromStr;
 
 /// `totem.crypto_cipher`.
@@ -23,29 +22,22 @@ pub enum Hash {
     /// Packets aren't authenticated.
     #[default]
     None,
-    /// 16 bytes.
+    /// HMAC-MD5, 16 bytes.
     Md5,
-    /// 20 bytes.
+    /// HMAC-SHA-1, 20 bytes.
     Sha1,
-    /// 32 bytes.
+    /// HMAC-SHA-256, 32 bytes.
     Sha256,
-    /// 48 bytes.
+    /// HMAC-SHA-384, 48 bytes.
     Sha384,
-    /// 64 bytes.
+    /// HMAC-SHA-512, 64 bytes.
     Sha512,
 }
 
 /// An unsupported cipher or hash, or a combination that corosync refuses as well.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct Unsupported(&'static str);
-
-impl fmt::Display for Unsupported {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0)
-    }
-}
-
-impl core::error::Error for Unsupported {}
 
 impl Cipher {
     /// All ciphers, the shortest key first.
@@ -133,7 +125,9 @@ impl FromStr for Hash {
 /// A cipher and a hash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Suite {
+    /// The cipher that encrypts packets.
     pub(super) cipher: Cipher,
+    /// The hash of the HMAC that authenticates packets.
     pub(super) hash: Hash,
 }
 

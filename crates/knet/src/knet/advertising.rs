@@ -6,10 +6,10 @@ use ringwright_totem::tuning::{BACKGROUND_INTERVAL, MARGIN, PING_INTERVAL};
 use ringwright_totem::{Instant, NodeId};
 
 use super::Knet;
-use super::detours::report;
+use super::relays::report;
 use crate::PacketType;
-use crate::crowd::Crowd;
-use crate::host::Host;
+use crate::host::PeerHost;
+use crate::interval_scaling::IntervalScaling;
 use crate::outbox::number;
 use crate::packet::{Body, Route, Routes};
 
@@ -17,9 +17,10 @@ use crate::packet::{Body, Route, Routes};
 const ROUTES_MAX: usize = 64;
 
 impl Knet {
+    /// Schedules an early advertisement, because a route has changed.
     pub(super) fn advertise_soon(&mut self, now: Instant) {
-        let soon = if let Some(crowd) = self.config.crowd() {
-            now + crowd.routes_delay(self.hosts.partition_point(|host| host.id < self.config.me))
+        let soon = if let Some(scaling) = self.config.scaling() {
+            now + scaling.routes_delay(self.hosts.partition_point(|host| host.id < self.config.me))
         } else {
             let peers = u32::try_from(self.hosts.len()).unwrap_or(u32::MAX);
             // Without a pause, each link that comes up in a starting cluster would cost a packet to every node.
@@ -29,9 +30,9 @@ impl Knet {
         self.wake = self.wake.min(soon);
     }
 
-    /// Tells a new neighbour in a large cluster its routes ahead of the others. A node that starts waits for that.
+    /// In a large cluster, sends this node's routes to a new neighbour ahead of the other nodes. A starting node waits for that packet.
     pub(super) fn greet(&mut self, now: Instant, index: usize) {
-        if self.config.crowd().is_some() && self.config.detours {
+        if self.config.scaling().is_some() && self.config.relays {
             self.advertise_to(now, index);
         }
     }
@@ -40,22 +41,24 @@ impl Knet {
         self.next_routes.min(self.next_review)
     }
 
-    /// Reviews the detours, and advertises this node's routes to its neighbours, when due.
+    /// Reports changed relay routes, and advertises this node's routes to its neighbours, when that is due.
     pub(super) fn advertise_routes(&mut self, now: Instant) {
-        if now < self.routes_deadline() || self.hosts.len() < 2 || !self.config.detours {
+        if now < self.routes_deadline() || self.hosts.len() < 2 || !self.config.relays {
             return;
         }
-        let crowd = self.config.crowd();
+        let scaling = self.config.scaling();
         let is_due = now >= self.next_routes;
         self.next_review = now + BACKGROUND_INTERVAL;
         if is_due {
             self.last_routes = now;
-            self.next_routes = now + crowd.map_or(BACKGROUND_INTERVAL, Crowd::routes_interval);
+            self.next_routes =
+                now + scaling.map_or(BACKGROUND_INTERVAL, IntervalScaling::routes_interval);
         }
-        let withdrawal = crowd.map(|crowd| crowd.routes_delay(self.hosts.len()));
+        let withdrawal = scaling.map(|scaling| scaling.routes_delay(self.hosts.len()));
         for index in 0..self.hosts.len() {
             let (reach, since) = self.hosts[index].reach;
-            // At first, a dead node seems reachable over members that haven't noticed its death yet.
+            // A relay route is only reported once it has lasted. At first, a dead node seems reachable through members that haven't noticed
+            // its death yet.
             let is_settled =
                 now - since >= BACKGROUND_INTERVAL * MARGIN + withdrawal.unwrap_or_default();
             if is_settled && reach != self.hosts[index].reported {
@@ -63,7 +66,7 @@ impl Knet {
             }
             let host = &self.hosts[index];
             if !host.is_direct() && !host.numbers.is_known() {
-                // Its messages are only accepted after an answer.
+                // A node's messages are only accepted once it has answered a ping.
                 self.ask_through_relay(now, index);
             } else if is_due {
                 self.advertise_to(now, index);
@@ -85,7 +88,7 @@ impl Knet {
 
     fn send_routes(&mut self, now: Instant, index: usize, routes: &[[u8; 5]]) {
         for routes in routes.chunks(ROUTES_MAX) {
-            self.count(now);
+            self.assign_number(now);
             let Some(up) = self.hosts[index].links.iter().find(|link| link.is_up) else {
                 return;
             };
@@ -94,28 +97,30 @@ impl Knet {
                 number: self.number,
                 routes,
             };
-            let bytes = self.outbox.seal(Body::Routes(routes), |_| ());
+            let bytes = self.outbox.encrypt(Body::Routes(routes), |_| ());
             self.outbox.transmit(up, PacketType::Data, bytes);
         }
     }
 
-    /// Returns this node's route to a host as advertised to `neighbour`: none that leads over the neighbour itself.
+    /// Returns this node's route to `host` as it is advertised to `neighbour`. A route that leads through the neighbour itself is left out
+    /// (split horizon).
     ///
-    /// A large cluster only has routes over one relay: routes to a lost node would grow hop by hop, each time with a packet on every link.
-    fn route_to(&self, host: &Host, neighbour: NodeId) -> Route {
+    /// A large cluster only has routes with one relay. Otherwise the routes to a lost node would grow hop by hop, each time with a packet
+    /// on every link.
+    fn route_to(&self, host: &PeerHost, neighbour: NodeId) -> Route {
         let node = number(host.id);
         let near = host
             .links
             .iter()
             .filter(|link| link.is_up)
             .map(|link| self.payload_of(link));
-        match (near.min(), host.detour) {
+        match (near.min(), host.relay_route) {
             (Some(payload), _) => Route {
                 node,
                 hops: 1,
                 payload,
             },
-            (None, Some((next, route))) if next != neighbour && self.config.crowd().is_none() => {
+            (None, Some((next, route))) if next != neighbour && self.config.scaling().is_none() => {
                 Route {
                     hops: route.hops + 1,
                     ..route

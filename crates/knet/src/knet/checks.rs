@@ -1,9 +1,12 @@
-//! Pings a node through another member: when its host doesn't answer the ring's own pings, when its port is reported closed, and to learn
-//! the numbers of a node without a link.
+//! Pings a node through another member. This happens when the node's host doesn't answer the ring's ICMP pings, when its port is reported
+//! closed, and to learn the message numbers of a node without a link.
 //!
-//! Without the answer, the ring would take a broken path for a dead host, before an idle link is found to be silent.
+//! An idle link takes a while to notice that it is broken. Without these pings, the ring would meanwhile take the broken path for a dead
+//! host.
 
-use ringwright_totem::tuning::{CHECK_INTERVAL, DETOUR_SILENCE, QUEUE_FACTOR, SCHEDULING_DELAY};
+use ringwright_totem::tuning::{
+    CHECK_INTERVAL, QUEUE_FACTOR, RELAY_AFTER_SILENCE, SCHEDULING_DELAY,
+};
 use ringwright_totem::{Instant, NodeId};
 
 use super::Knet;
@@ -12,26 +15,30 @@ use crate::policy::LinkSet;
 use crate::{DropReason, Output, Rejected};
 
 impl Knet {
+    /// Handles the ring's ping of a node's host, and tells the ring if the node is alive although its host may not answer.
     pub(super) fn check(&mut self, now: Instant, node: NodeId) -> Result<(), Rejected> {
         let index = self.find(node).ok_or(Rejected::Node(node))?;
-        let crowd = self
+        let scaling = self
             .config
-            .crowd()
-            .map(|crowd| crowd.routes_delay(self.hosts.len()));
-        // By then the ring would have excluded a dead host, even behind a queue. A large ring takes longer.
-        let broken = DETOUR_SILENCE * QUEUE_FACTOR + crowd.unwrap_or_default();
-        let relay = self.hosts[index].detour.and_then(|(id, _)| self.find(id));
+            .scaling()
+            .map(|scaling| scaling.routes_delay(self.hosts.len()));
+        // After this much silence, the ring would have excluded a dead host, even behind a queue. So only the path is broken. A large ring
+        // takes longer.
+        let broken = RELAY_AFTER_SILENCE * QUEUE_FACTOR + scaling.unwrap_or_default();
+        let relay = self.hosts[index]
+            .relay_route
+            .and_then(|(id, _)| self.find(id));
         let relay_answers = relay.is_some_and(|relay| !self.hosts[relay].is_silent(now));
         let host = &mut self.hosts[index];
         let before = host.checked.replace(now);
         // The ring only pings a host again so soon if the host hasn't answered.
         let is_repeated = before.is_some_and(|before| now - before <= CHECK_INTERVAL);
-        // The answer waits behind a long message, of which the ring sees nothing until it is whole.
+        // The host's answer may be queued behind a long message, of which the ring sees nothing until it is complete.
         let is_sending = core::mem::take(&mut host.is_sending) && is_repeated;
         let has_route =
-            host.detour.is_some() && host.all_up_links(|link| link.is_silent_for(now, broken));
-        // A route outlives its host by many seconds, so it only stands in for an answer that can't come in time: the ring is in a
-        // hurry and the relay may be paused, the relay is silent, or the node runs libknet.
+            host.relay_route.is_some() && host.all_up_links(|link| link.is_silent_for(now, broken));
+        // A route outlives a dead host by many seconds. So a route alone only counts as an answer if a real answer can't arrive in time:
+        // the ring is already repeating its ping, or the relay is silent, or the node runs libknet.
         let can_answer = !is_repeated && relay_answers && host.numbers.is_checked();
         if is_sending || has_route && !can_answer {
             self.outbox.outputs.push_back(Output::Relayed(node));
@@ -52,23 +59,25 @@ impl Knet {
             if now < since + SCHEDULING_DELAY {
                 return;
             }
-            self.outbox.outputs.push_back(Output::Trickling(host.id));
+            self.outbox
+                .outputs
+                .push_back(Output::SlowReassembly(host.id));
         }
         host.arriving = Some((data.seq, now));
     }
 
     /// Pings the host at `index` through its relay, unless it has none, or the answer to the last such ping may still be on its way.
     pub(super) fn ask_through_relay(&mut self, now: Instant, index: usize) {
-        let relay = self.hosts[index].detour;
+        let relay = self.hosts[index].relay_route;
         let Some(relay) = relay.and_then(|(relay, _)| self.find(relay)) else {
             return;
         };
         let relay = &self.hosts[relay];
-        let (through, pause) = (relay.id, CHECK_INTERVAL.max(relay.patience() * 2));
+        let (through, pause) = (relay.id, CHECK_INTERVAL.max(relay.answer_timeout() * 2));
         let host = &mut self.hosts[index];
         if host.relay_asked.is_none_or(|asked| now - asked >= pause) {
             host.relay_asked = Some(now);
-            host.relay_questions.ask(now);
+            host.relayed_pings.ask(now);
             self.relay_ping(now, index, through, false, now.as_nanos());
         }
     }
@@ -127,7 +136,7 @@ impl Knet {
             return Ok(());
         }
         let asked = Instant::from_nanos(ping.time);
-        if !self.hosts[index].relay_questions.answer(asked) {
+        if !self.hosts[index].relayed_pings.answer(asked) {
             return Err(DropReason::Replayed);
         }
         if self.on_answer(now, index, asked, ping.number) {

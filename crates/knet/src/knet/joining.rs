@@ -9,17 +9,19 @@ use core::time::Duration;
 use ringwright_totem::Instant;
 
 use super::Knet;
-use crate::host::Host;
+use crate::host::PeerHost;
 use crate::link::Link;
 
 /// After a quick restart, libknet may still send for a moment before it takes the link down because the port was closed.
 const REFUSAL_DELAY: Duration = Duration::from_millis(500);
-/// Until then, up to 200 ms, it answers no pings. So silent peers are pinged again after the first time, and awaited until the second.
+/// libknet answers no pings for up to 200 ms after a restart of ours. So silent peers are pinged again after the first of these times, and
+/// are no longer awaited after the second.
 const MUTE_TIMES: (Duration, Duration) = (Duration::from_millis(250), Duration::from_millis(300));
 
 /// The wait of a starting node.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Joining {
+    /// When this node started.
     started: Instant,
     /// True if a token has arrived: the ring hasn't noticed the restart, and stalls until this node joins.
     has_token: bool,
@@ -49,7 +51,7 @@ impl Joining {
     }
 
     /// Returns true if the node may be running, but its end of every link is probably still down.
-    fn awaits(self, host: &Host, now: Instant) -> bool {
+    fn awaits(self, host: &PeerHost, now: Instant) -> bool {
         let (links, waited) = (|| host.links.iter(), now - self.started);
         if links().all(|link| link.pongs() == 0) {
             return waited < MUTE_TIMES.1 && !links().any(Link::was_refused);
@@ -69,7 +71,7 @@ impl Joining {
 }
 
 impl Knet {
-    /// The host at `index` has sent a message, so its link is up.
+    /// Records that the peer at `index` has sent a message, so its end of a link is up.
     pub(super) fn note_data(&mut self, now: Instant, index: usize, is_broadcast: bool) {
         let Some(joining) = &mut self.joining else {
             return;
@@ -79,7 +81,7 @@ impl Knet {
         self.join_if_accepted(now);
     }
 
-    /// Pings the peers again that haven't answered, once libknet would.
+    /// Pings the peers that haven't answered once more, at the time when libknet answers again.
     pub(super) fn ping_mute_peers(&mut self, now: Instant) {
         let seq = self.seq();
         let Some(joining) = &mut self.joining else {

@@ -1,11 +1,14 @@
-//! The state machine.
+//! [`Knet`], the state machine for all links of one node.
+//!
+//! This file has the state and dispatches the inputs. Each submodule adds the methods for one subject, such as sending, receiving, timers
+//! or relaying. They refer to a peer by its `index` in the table of peers.
 
 mod advertising;
 mod checks;
-mod detours;
 mod joining;
 mod receiving;
 mod refusals;
+mod relays;
 mod sending;
 mod states;
 mod timers;
@@ -19,13 +22,13 @@ use ringwright_totem::{Instant, NodeId};
 
 use self::joining::Joining;
 use crate::crypto::{Slots, Suite};
-use crate::fresh::halves;
-use crate::host::Host;
-use crate::hosts::Hosts;
-use crate::identity::{Adoption, Badge};
+use crate::host::PeerHost;
+use crate::hosts::PeerHosts;
+use crate::identity::{Adoption, WireIdentity};
 use crate::link::Link;
 use crate::outbox::Outbox;
 use crate::packet::{Body, Ping};
+use crate::replay_protection::halves;
 use crate::resent::Resent;
 use crate::{
     Config, DropReason, Input, LinkStatus, Output, PacketType, Rejected, Rekey, Stats, mtu,
@@ -41,24 +44,30 @@ const TARGET: core::ops::Range<usize> = 9..13;
 /// All links of one node. See the [crate's documentation](crate) for its use.
 #[derive(Debug)]
 pub struct Knet {
+    /// The configuration in force.
     config: Config,
-    hosts: Hosts,
+    /// The state of each peer.
+    hosts: PeerHosts,
+    /// The outputs, the keys and the counters.
     outbox: Outbox,
     /// The [number](crate::packet::Data::number) of the last message sent.
     number: u32,
     /// Payload bytes in each packet of a message.
     payload: usize,
-    /// No later than the earliest deadline.
+    /// When the next timeout is wanted. It is never later than the earliest deadline.
     wake: Instant,
-    /// The packets of the message being sent.
-    sealed: Vec<Bytes>,
+    /// The encrypted datagrams of the message that is being sent.
+    datagrams: Vec<Bytes>,
+    /// The recent long messages, whose retransmissions share a number.
     resent: Resent,
-    /// When routes were advertised last, and when they are next.
+    /// When this node last advertised its routes.
     last_routes: Instant,
+    /// When this node next advertises its routes.
     next_routes: Instant,
-    /// When detours are next reported, and nodes without a link asked for their numbers.
+    /// When relay routes are next reported, and nodes without a link are pinged through their relays.
     next_review: Instant,
-    /// Messages forwarded to nodes without detours: origin, its number and this node's, oldest first.
+    /// The recent messages that were relayed to libknet nodes, oldest first: the origin's id, the origin's number, and the number that this
+    /// node gave the message.
     renumbered: VecDeque<(u16, u32, u32)>,
     /// Present as long as this node waits for its peers to bring up their links.
     joining: Option<Joining>,
@@ -68,21 +77,25 @@ pub struct Knet {
 
 impl Knet {
     /// Starts with links that are down. `slots` holds the credentials.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Rejected::Config`] if the configuration is invalid.
     pub fn new(now: Instant, config: Config, mut slots: Slots) -> Result<Self, Rejected> {
         config.check().map_err(Rejected::Config)?;
         let mut knet = Self {
             number: u32::from(slots.random().max(1)) << 16,
             outbox: Outbox::new(config.me, slots),
-            hosts: Hosts::default(),
+            hosts: PeerHosts::default(),
             payload: 0,
             wake: now,
-            sealed: Vec::new(),
+            datagrams: Vec::new(),
             resent: Resent::default(),
             last_routes: Instant::ZERO,
             next_routes: now,
             next_review: now,
             renumbered: VecDeque::new(),
-            // With a single peer, there is no ring to stall.
+            // With a single peer, there is no ring of other nodes that an early start could stall.
             joining: (config.nodes.keys().filter(|id| **id != config.me).count() > 1)
                 .then(|| Joining::new(now)),
             adoption: Adoption::default(),
@@ -92,18 +105,24 @@ impl Knet {
         Ok(knet)
     }
 
-    /// Declares that the node was running before with other sockets, such as before its address went away for a moment. It then doesn't
-    /// wait for its peers to bring up their links, which a starting node does, and goes on from the last [`Knet::number`].
+    /// Declares that the node was running before with other sockets, for example before its address went away for a moment. Unlike a
+    /// starting node, it then doesn't wait for its peers to bring up their links. `number` is the last [`Knet::number`] of the earlier
+    /// instance.
     #[must_use]
     pub fn resumed(mut self, number: u32) -> Self {
         self.number = number;
         self.joining = None;
         let links = self.hosts.iter_mut().flat_map(|host| &mut host.links);
-        links.for_each(|link| link.miss(self.wake));
+        links.for_each(|link| link.expect_return(self.wake));
         self
     }
 
-    /// Handles an input. An invalid input is an error and changes nothing. Drain all outputs before the next input.
+    /// Handles an input. Drain all outputs before the next input.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Rejected`] for a mistake of the caller, such as a message that is too long or an unknown node. Nothing has changed then. A
+    /// bad datagram is no error: it is counted and reported as an event.
     pub fn handle_input(&mut self, now: Instant, input: Input<'_>) -> Result<(), Rejected> {
         match input {
             Input::Datagram { link, from, bytes } => {
@@ -120,7 +139,7 @@ impl Knet {
             Input::Refused { link, to, quoted } => self.refused(now, link, to, quoted),
             Input::Unreachable { link, to } => self.lose_socket(now, link, to),
             Input::TooLong { link, to, mtu } => self.too_long(now, link, to, mtu),
-            Input::SendTrouble {
+            Input::SendFailed {
                 link,
                 to,
                 kind,
@@ -151,7 +170,7 @@ impl Knet {
             timed: false,
             number: 0,
         });
-        let bytes = self.outbox.seal_with_badge(pong, node, Some(disk));
+        let bytes = self.outbox.encrypt_with_identity(pong, node, Some(disk));
         self.outbox.outputs.push_back(Output::Transmit {
             link,
             to,
@@ -184,7 +203,7 @@ impl Knet {
                 address: link.address,
                 is_up: link.is_up,
                 relay: host
-                    .detour
+                    .relay_route
                     .filter(|_| !host.is_direct())
                     .map(|(relay, _)| relay),
                 payload: self.payload_of(link),
@@ -193,7 +212,7 @@ impl Knet {
         })
     }
 
-    /// Returns true if a link or a detour to the node works.
+    /// Returns true if a link or a relay route to the node works.
     pub fn is_reachable(&self, node: NodeId) -> bool {
         self.find(node)
             .is_some_and(|index| self.hosts[index].is_reachable())
@@ -236,13 +255,15 @@ impl Knet {
     }
 
     /// Updates the payload size that fits every path.
-    fn measure(&mut self) {
+    fn update_payload_size(&mut self) {
         let links = self.hosts.iter().flat_map(|host| &host.links);
         let near = links
             .filter(|link| link.is_up)
             .map(|link| self.payload_of(link));
-        let detours = self.hosts.iter().filter_map(|host| host.detour);
-        let payload = near.chain(detours.map(|(_, route)| route.payload)).min();
+        let relay_routes = self.hosts.iter().filter_map(|host| host.relay_route);
+        let payload = near
+            .chain(relay_routes.map(|(_, route)| route.payload))
+            .min();
         let least = mtu::payload_min(self.outbox.slots.suite());
         self.payload = payload.unwrap_or(least).max(least).into();
     }
@@ -256,12 +277,13 @@ impl Knet {
         let mut hosts = Vec::new();
         for &id in config.nodes.keys().filter(|id| **id != config.me) {
             let kept = former.iter().position(|host| host.id == id);
-            let mut host = kept.map_or_else(|| Host::new(id), |index| former.swap_remove(index));
+            let mut host =
+                kept.map_or_else(|| PeerHost::new(id), |index| former.swap_remove(index));
             host.reconfigure(now, &config);
             hosts.push(host);
         }
-        self.hosts = Hosts::new(hosts);
-        self.outbox.badge = config.identity.as_ref().map(Badge::new);
+        self.hosts = PeerHosts::new(hosts);
+        self.outbox.identity = config.identity.as_ref().map(WireIdentity::new);
         self.config = config;
         self.reroute(now);
         Ok(())
@@ -272,7 +294,7 @@ impl Knet {
         match step {
             Rekey::Prepare(credentials) => slots.prepare(credentials.as_ref()),
             Rekey::Switch if !slots.switch() => return Err(Rejected::NotPrepared),
-            Rekey::Switch => self.measure(),
+            Rekey::Switch => self.update_payload_size(),
             Rekey::Finish => slots.finish(),
         }
         Ok(())

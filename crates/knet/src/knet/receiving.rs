@@ -1,4 +1,5 @@
-//! Handling of received datagrams.
+//! Handles a received datagram: authenticates and decrypts it, checks its sender, its address and its number, and then passes it to the
+//! handler for its type.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -7,17 +8,18 @@ use core::net::IpAddr;
 use ringwright_totem::{Instant, NodeId};
 
 use super::{Knet, TARGET};
-use crate::fresh::halves;
-use crate::identity::Badge;
+use crate::identity::WireIdentity;
 use crate::inbox::Received;
 use crate::link::{Link, Redundancy};
 use crate::mtu::Discovery;
 use crate::outbox::read_clock;
 use crate::packet::{Body, Data, Packet, Ping, Probe};
 use crate::policy::LinkSet;
+use crate::replay_protection::halves;
 use crate::{Cause, DropReason, Event, Output};
 
 impl Knet {
+    /// Handles a datagram that has arrived on a link's socket. An error gives the reason for dropping it.
     pub(super) fn receive(
         &mut self,
         now: Instant,
@@ -33,22 +35,24 @@ impl Knet {
             .open(bytes)
             .ok_or(DropReason::Credentials)?;
         self.outbox.stats.decrypted += u64::from(range.len() < len);
+        // A peer's datagram may have made this node switch to the new key, which changes the space in a packet.
         if self.suite() != suite {
-            self.measure();
+            self.update_payload_size();
         }
         let packet = Packet::decode(&bytes[range.clone()]).map_err(|_| DropReason::Malformed)?;
         let node = NodeId(packet.node.into());
         let index = self.find(node);
         let mut has_cluster = false;
         if matches!(packet.body, Body::Ping(_) | Body::Pong(_)) && self.config.identity.is_some() {
-            let badge = Badge::decode(&bytes[range]).ok_or(DropReason::OtherCluster)?;
-            self.check_badge(now, node, &packet.body, &badge)?;
-            if badge.retired.is_some() {
+            let sender_identity =
+                WireIdentity::decode(&bytes[range]).ok_or(DropReason::OtherCluster)?;
+            self.check_identity(now, node, &packet.body, &sender_identity)?;
+            if sender_identity.retired.is_some() {
                 return Ok(());
             }
-            has_cluster = badge.cluster.is_some();
+            has_cluster = sender_identity.cluster.is_some();
             if let (Body::Pong(pong), Some(index), Some(cluster)) =
-                (packet.body, index, badge.cluster)
+                (packet.body, index, sender_identity.cluster)
                 && self.hosts[index].link_to(pong.link, from).is_some()
             {
                 self.adoption.renew(now, cluster);
@@ -68,31 +72,33 @@ impl Knet {
         self.on_packet(now, index, (link, from), packet.body, len)
     }
 
-    /// Fails unless the sender of a ping or a pong with this badge may have a link to this node.
-    fn check_badge(
+    /// Checks that the sender of a ping or a pong with this identity may have a link to this node.
+    fn check_identity(
         &mut self,
         now: Instant,
         node: NodeId,
         body: &Body<'_>,
-        badge: &Badge,
+        sender_identity: &WireIdentity,
     ) -> Result<(), DropReason> {
         let Some(identity) = &self.config.identity else {
             return Ok(());
         };
-        let admitted = identity.admit(now, self.adoption, node, badge);
+        let admitted = identity.admit(now, self.adoption, node, sender_identity);
         if admitted == Err(DropReason::Retired) && matches!(body, Body::Ping(_)) {
-            let disk = badge.disk;
+            let disk = sender_identity.disk;
             self.outbox.event(Event::RetiredCaller { node, disk });
         }
         admitted?;
-        // The sender takes this address for that of another node.
-        if u32::from(badge.to) != self.config.me.0 {
+        // The sender believes that our address belongs to another node.
+        if u32::from(sender_identity.to) != self.config.me.0 {
             return Err(DropReason::Misdirected);
         }
-        if badge.retired == Some(identity.disk) {
-            // Copies of all disks retire the originals among themselves. So a disk that this node has never known as a voter may be
-            // from a clone of the cluster, and must not disable a healthy node. A disk that is really retired has no majority anyway.
-            if identity.voters.get(&node).and_then(|(disk, _)| *disk) != Some(badge.disk) {
+        if sender_identity.retired == Some(identity.disk) {
+            // When all disks of a cluster are copied, the copies retire the originals among themselves. So a disk that this node has never
+            // known as a voter may belong to such a clone, and must not disable a healthy node. A disk that really is retired has no
+            // majority anyway.
+            if identity.voters.get(&node).and_then(|(disk, _)| *disk) != Some(sender_identity.disk)
+            {
                 return Err(DropReason::UnknownVoter);
             }
             self.outbox.event(Event::Retired);
@@ -110,7 +116,7 @@ impl Knet {
         len: usize,
     ) -> Result<(), DropReason> {
         let (number, is_data) = match body {
-            Body::Data(_) | Body::Routes(_) | Body::Detour(_) | Body::RelayedPing(_) => {
+            Body::Data(_) | Body::Routes(_) | Body::RelayedData(_) | Body::RelayedPing(_) => {
                 (link, true)
             }
             Body::Ping(ping) | Body::Pong(ping) => (ping.link, false),
@@ -136,14 +142,14 @@ impl Knet {
                 self.check_number(now, index, data.number())?;
                 self.note_data(now, index, data.broadcast);
                 self.admit(now, index, number)?;
-                self.data(index, &data)?;
+                self.on_data(index, &data)?;
                 self.time_fragment(now, index, &data);
             }
-            Body::Detour(detour) => {
+            Body::RelayedData(relayed) => {
                 received.data.add(len);
-                host.is_sending |= detour.data.fragments > 1;
+                host.is_sending |= relayed.data.fragments > 1;
                 let from = host.id;
-                self.detour(now, from, detour)?;
+                self.on_relayed_data(now, from, relayed)?;
             }
             Body::RelayedPing(ping) => {
                 let from = host.id;
@@ -164,7 +170,7 @@ impl Knet {
             }
             Body::Pong(ping) => {
                 received.pong.add(len);
-                self.pong(now, index, ping);
+                self.on_pong(now, index, ping);
                 self.postpone_wakeup(now);
             }
             Body::Probe(probe) => {
@@ -173,7 +179,7 @@ impl Knet {
             }
             Body::Reply(probe) => {
                 received.mtu.add(len);
-                self.reply(now, index, probe);
+                self.on_probe_reply(now, index, probe);
             }
         }
         Ok(())
@@ -206,7 +212,7 @@ impl Knet {
         Err(reason)
     }
 
-    /// A packet is either old, or the host at `index` has restarted: asks it soon.
+    /// Pings the peer at `index` soon, because an unexpected packet from it is either a replay or the sign of a restart.
     pub(super) fn doubt(&mut self, now: Instant, index: usize) {
         let host = &mut self.hosts[index];
         host.links.iter_mut().for_each(Link::doubt);
@@ -216,7 +222,8 @@ impl Knet {
         }
     }
 
-    /// The host at `index` has answered the ping that left at `sent` with its number. Returns true if it has restarted.
+    /// Handles the answer of the peer at `index` to the ping that was sent at `sent`. `number` is the peer's latest message number. Returns
+    /// true if the peer has restarted.
     pub(super) fn on_answer(
         &mut self,
         now: Instant,
@@ -229,11 +236,12 @@ impl Knet {
         if is_restart {
             host.inbox.reset();
             host.links.iter_mut().for_each(Link::on_restart);
-            // Its port really was closed.
+            // The restart shows that the reports of a closed port were true.
             self.end_checks(now, index, Instant::from_nanos(u64::MAX));
             self.advertise_soon(now);
             self.greet(now, index);
-            // It may wait seconds for libknet before it says so by a JOIN.
+            // The new process has sent no message yet. It may wait seconds for libknet peers before it sends its first JOIN, so the ring is
+            // told now.
             if matches!(halves(number), (1.., 0)) {
                 let node = self.hosts[index].id;
                 self.outbox.outputs.push_back(Output::Restarted(node));
@@ -242,8 +250,8 @@ impl Knet {
         is_restart
     }
 
-    /// Handles data that arrived directly or on a detour.
-    pub(super) fn data(&mut self, index: usize, data: &Data<'_>) -> Result<(), DropReason> {
+    /// Handles data that has arrived directly or through a relay.
+    pub(super) fn on_data(&mut self, index: usize, data: &Data<'_>) -> Result<(), DropReason> {
         let received = self.hosts[index].inbox.take(data)?;
         let stats = &mut self.outbox.stats;
         if data.compression != 0 && received != Received::Copy {
@@ -264,7 +272,8 @@ impl Knet {
         Ok(())
     }
 
-    /// Accepts messages of a reachable node. If it isn't, but has answered a ping, its link comes up at once.
+    /// Checks that messages from the peer at `index` may be accepted. If the peer isn't reachable yet, but has answered a ping on this
+    /// link, the link comes up at once.
     fn admit(&mut self, now: Instant, index: usize, number: u8) -> Result<(), DropReason> {
         if self.hosts[index].is_reachable() {
             return Ok(());
@@ -276,6 +285,7 @@ impl Knet {
         Ok(())
     }
 
+    /// Passes a complete message to the ring, unless Totem's header names another target.
     fn deliver(&mut self, index: usize, message: Cow<'_, [u8]>) -> Result<(), DropReason> {
         let target = message.get(TARGET).and_then(|bytes| bytes.first_chunk());
         let target = u32::from_le_bytes(*target.ok_or(DropReason::Malformed)?);
@@ -294,7 +304,8 @@ impl Knet {
         Ok(())
     }
 
-    fn pong(&mut self, now: Instant, index: usize, ping: Ping) {
+    /// Handles a pong, which may bring its link up, or prove another link dead.
+    fn on_pong(&mut self, now: Instant, index: usize, ping: Ping) {
         let Ok(sent) = u64::try_from(read_clock(ping.time)).map(Instant::from_nanos) else {
             return;
         };
@@ -305,7 +316,7 @@ impl Knet {
         self.on_answer(now, index, sent, ping.number);
         let host = &mut self.hosts[index];
         let is_needed = host.redundancy(ping.link) == Redundancy::Unreachable
-            && (host.is_direct() || host.detour.is_none());
+            && (host.is_direct() || host.relay_route.is_none());
         let Some(link) = host.link(ping.link) else {
             return;
         };
@@ -316,7 +327,7 @@ impl Knet {
                 link.path = Discovery::new(now);
             }
         }
-        if link.is_ready() || is_needed && link.is_missed(now) && link.pongs() > 0 {
+        if link.is_ready() || is_needed && link.is_expected_back(now) && link.pongs() > 0 {
             if self.joining.is_none() {
                 self.bring_up(now, index, ping.link);
             }
@@ -334,7 +345,8 @@ impl Knet {
         }
     }
 
-    fn reply(&mut self, now: Instant, index: usize, probe: Probe) {
+    /// Handles the reply to an MTU probe.
+    fn on_probe_reply(&mut self, now: Instant, index: usize, probe: Probe) {
         let Some(link) = self.hosts[index].link(probe.link) else {
             return;
         };
@@ -342,7 +354,7 @@ impl Knet {
         let (size, check) = (u16::from_le_bytes(probe.size), link.mtu_check_interval());
         if link.path.reply(now, size, check) {
             self.wake = now;
-            self.resized(index, probe.link, before);
+            self.on_mtu_change(index, probe.link, before);
         }
     }
 }

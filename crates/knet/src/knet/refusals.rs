@@ -1,7 +1,7 @@
-//! Checks the network's reports of a closed port, which anybody can forge.
+//! Checks ICMP reports of a closed port, which anybody can forge.
 //!
-//! A report counts only if it quotes a datagram of this node, which a stranger off the path can't. Even then it only starts a check: the
-//! node is pinged on all paths, and any answer overrules the report.
+//! A report only counts if it quotes a datagram of this node, which an attacker who isn't on the path can't do. Even then it only starts a
+//! check: the node is pinged on all paths, and any answer overrules the report.
 
 use core::net::SocketAddr;
 
@@ -12,8 +12,9 @@ use crate::link::Link;
 use crate::{Cause, Output};
 
 impl Knet {
+    /// Starts a check if the report that the port at `to` is closed quotes one of our datagrams.
     pub(super) fn refused(&mut self, now: Instant, number: u8, to: SocketAddr, quoted: &[u8]) {
-        if !self.outbox.slots.may_have_sealed(quoted) {
+        if !self.outbox.slots.may_have_sent(quoted) {
             return;
         }
         let seq = self.seq();
@@ -37,7 +38,7 @@ impl Knet {
         }
     }
 
-    /// Believes the reports about the host at `index` whose check ends by `until`.
+    /// Ends the checks of the peer at `index` that are due by `until`. No answer has overruled their reports, so the links go down.
     pub(super) fn end_checks(&mut self, now: Instant, index: usize, until: Instant) {
         for place in 0..self.hosts[index].links.len() {
             let link = &mut self.hosts[index].links[place];

@@ -1,17 +1,19 @@
-//! Fragmentation, encryption and sending of messages.
+//! Sends a message of the ring: splits it into fragments, encrypts them, and transmits them on the chosen links to each destination, and
+//! through a relay if the links are silent.
 
 use bytes::Bytes;
 use ringwright_totem::{Instant, Target};
 
 use super::{Knet, MESSAGE_LEN_MAX, MESSAGE_LEN_MIN, TARGET};
-use crate::fresh::{halves, next};
-use crate::host::Host;
+use crate::host::PeerHost;
 use crate::outbox::Outbox;
 use crate::packet::Data;
 use crate::policy::LinkSet;
+use crate::replay_protection::{halves, next};
 use crate::{PacketType, Rejected};
 
-/// Number of messages between two extra pings, by which nodes that receive none of them follow the sequence numbers.
+/// After this many messages, an extra ping goes to all nodes. It keeps the nodes that receive none of these messages up to date with the
+/// sequence number.
 const EXTRA_PING: u16 = 8191;
 
 impl Knet {
@@ -36,37 +38,39 @@ impl Knet {
             return Ok(());
         }
         self.outbox.stats.sent += 1;
-        self.count(now);
+        self.assign_number(now);
         let (number, copy) = self.number_for(to, message);
-        self.seal(number, to, message);
-        // A full queue drops the end of a burst, so each begins with another node, and each copy with another fragment.
-        let fragments = self.sealed.len();
+        self.encrypt_message(number, to, message);
+        // A full queue drops the end of a burst. So each message starts with another destination, and each retransmission with another
+        // fragment.
+        let fragments = self.datagrams.len();
         let place = match (fragments, copy) {
             (1, _) if message.len() < self.payload / 2 => 0,
             (_, 0) => spread(self.seq(), hosts.len()) * fragments,
             _ => spread(copy, hosts.len() * fragments),
         };
-        self.sealed.rotate_left(place % fragments);
+        self.datagrams.rotate_left(place % fragments);
         let first = hosts.start + place / fragments;
         for index in (first..hosts.end).chain(hosts.start..first) {
             let host = &mut self.hosts[index];
             let links = host.choose(now, &self.config);
-            for bytes in &self.sealed {
+            for bytes in &self.datagrams {
                 carry(&mut self.outbox, host, now, links, bytes);
             }
             self.wake = self.wake.min(host.next_ping(links, now));
-            if self.takes_detour(now, index) {
-                for data in cut(number, to, message, self.payload) {
-                    self.send_detour(now, index, data, |packet| address(packet, &data, to));
+            if self.uses_relay(now, index) {
+                for data in fragments_of(number, to, message, self.payload) {
+                    self.send_through_relay(now, index, data, |packet| address(packet, &data, to));
                 }
             }
         }
         Ok(())
     }
 
-    /// Returns the latest number, or among ringwright's nodes that of an earlier copy of this message; and the count of such copies.
+    /// Returns the knet number for a message, and the number of its earlier copies. Among ringwright's nodes, a retransmission keeps the
+    /// number of its earlier copies.
     fn number_for(&mut self, to: Target, message: &[u8]) -> (u32, u16) {
-        let is_ours = |host: &Host| host.numbers.is_checked() || !host.is_reachable();
+        let is_ours = |host: &PeerHost| host.numbers.is_checked() || !host.is_reachable();
         if to == Target::All && message.len() > self.payload && self.hosts.iter().all(is_ours) {
             self.resent.number(message, self.payload, self.number)
         } else {
@@ -75,7 +79,7 @@ impl Knet {
     }
 
     /// Assigns the next number.
-    pub(super) fn count(&mut self, now: Instant) {
+    pub(super) fn assign_number(&mut self, now: Instant) {
         self.number = next(self.number);
         let seq = self.seq();
         if seq.is_multiple_of(EXTRA_PING) {
@@ -86,22 +90,27 @@ impl Knet {
     }
 
     /// Splits a message into packets and encrypts them.
-    fn seal(&mut self, number: u32, to: Target, message: &[u8]) {
-        self.sealed.clear();
-        let fragments = cut(number, to, message, self.payload);
+    fn encrypt_message(&mut self, number: u32, to: Target, message: &[u8]) {
+        self.datagrams.clear();
+        let fragments = fragments_of(number, to, message, self.payload);
         let patch = |packet: &mut [u8], data: &Data<'_>| address(packet, data, to);
-        self.sealed
-            .extend(self.outbox.seal_fragments(fragments, patch));
+        self.datagrams
+            .extend(self.outbox.encrypt_fragments(fragments, patch));
     }
 }
 
-/// Returns one of `len` places for each `turn`. Steps of the golden ratio spread evenly.
+/// Returns an index below `len` that changes with each `turn`. Steps of the golden ratio spread the indices evenly.
 fn spread(turn: u16, len: usize) -> usize {
     (usize::from(turn.wrapping_mul(40_503)) * len) >> 16
 }
 
 /// Splits a message into fragments of `payload` bytes.
-fn cut(number: u32, to: Target, message: &[u8], payload: usize) -> impl Iterator<Item = Data<'_>> {
+fn fragments_of(
+    number: u32,
+    to: Target,
+    message: &[u8],
+    payload: usize,
+) -> impl Iterator<Item = Data<'_>> {
     let (epoch, seq) = halves(number);
     let fragments = u8::try_from(message.len().div_ceil(payload))
         .expect("at most 255 fragments, even with the smallest MTU");
@@ -134,7 +143,7 @@ fn address(packet: &mut [u8], data: &Data<'_>, to: Target) {
 /// Sends a datagram to a node on some links, and keeps it if it could be resent on another path.
 pub(super) fn carry(
     outbox: &mut Outbox,
-    host: &mut Host,
+    host: &mut PeerHost,
     now: Instant,
     links: LinkSet,
     bytes: &Bytes,
@@ -143,11 +152,12 @@ pub(super) fn carry(
         link.carry(now, bytes.len());
         outbox.transmit(link, PacketType::Data, bytes.clone());
     }
-    // What also takes a detour now would be stale when the link goes down: a message of an earlier ring breaks the current one.
-    let is_detoured = host.detour.is_some() && host.is_silent(now);
+    // A datagram that also goes through a relay isn't kept. It would be stale by the time the link goes down, and a message of an earlier
+    // ring breaks the current ring.
+    let is_relayed = host.relay_route.is_some() && host.is_silent(now);
     let is_redundant =
-        host.detour.is_some() || host.links.iter().filter(|link| link.is_up).count() > 1;
-    if is_redundant && !is_detoured {
+        host.relay_route.is_some() || host.links.iter().filter(|link| link.is_up).count() > 1;
+    if is_redundant && !is_relayed {
         host.remember(now, links, bytes);
     }
 }

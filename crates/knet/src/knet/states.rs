@@ -1,4 +1,5 @@
-//! State changes of links: up, down, and a new MTU.
+//! What happens when a link comes up, goes down or changes its MTU: the event is reported, relay routes are recomputed, and datagrams that
+//! may have been lost are resent.
 
 use core::net::IpAddr;
 
@@ -17,7 +18,7 @@ impl Knet {
         };
         link.bring_up(now);
         self.outbox.event(Event::LinkUp { node, link: number });
-        self.resized(index, number, 0);
+        self.on_mtu_change(index, number, 0);
         self.reroute_around(now, index);
         self.greet(now, index);
     }
@@ -43,7 +44,7 @@ impl Knet {
         let host = &mut self.hosts[index];
         let lost = host.take_in_flight(number);
         let links = host.choose(now, &self.config);
-        let takes_detour = self.takes_detour(now, index);
+        let uses_relay = self.uses_relay(now, index);
         for bytes in lost {
             self.outbox.stats.resent += 1;
             let host = &mut self.hosts[index];
@@ -53,23 +54,24 @@ impl Knet {
                     self.outbox.transmit(link, PacketType::Data, bytes.clone());
                 }
             }
-            if takes_detour {
-                self.resend_by_detour(now, index, &bytes);
+            if uses_relay {
+                self.resend_through_relay(now, index, &bytes);
             }
         }
     }
 
-    fn resend_by_detour(&mut self, now: Instant, index: usize, bytes: &[u8]) {
+    /// Resends an encrypted datagram through a relay. It has to be decrypted first, since a relayed packet has another header.
+    fn resend_through_relay(&mut self, now: Instant, index: usize, bytes: &[u8]) {
         let mut bytes = bytes.to_vec();
         let range = self.outbox.slots.open(&mut bytes);
         let packet = range.and_then(|range| Packet::decode(&bytes[range]).ok());
         if let Some(Body::Data(data)) = packet.map(|packet| packet.body) {
-            self.send_detour(now, index, data, |_| ());
+            self.send_through_relay(now, index, data, |_| ());
         }
     }
 
-    /// Reports a changed MTU.
-    pub(super) fn resized(&mut self, index: usize, number: u8, before: u16) {
+    /// Reports a link's MTU if it differs from `before`, and updates the size of fragments.
+    pub(super) fn on_mtu_change(&mut self, index: usize, number: u8, before: u16) {
         let host = &self.hosts[index];
         let link = host.links.iter().find(|link| link.number == number);
         let Some(link) = link.filter(|link| link.is_up && link.path.size() != before) else {
@@ -81,7 +83,7 @@ impl Knet {
             link: number,
             payload,
         });
-        self.measure();
+        self.update_payload_size();
     }
 
     pub(super) fn lose_socket(&mut self, now: Instant, number: u8, to: IpAddr) {
@@ -93,6 +95,7 @@ impl Knet {
         }
     }
 
+    /// Lowers the MTU of the path to `to`, because our own kernel has refused a longer datagram.
     pub(super) fn too_long(&mut self, now: Instant, number: u8, to: IpAddr, mtu: u16) {
         for index in 0..self.hosts.len() {
             if !self.hosts[index]
@@ -106,7 +109,7 @@ impl Knet {
             if let Some(link) = link.filter(|link| link.address.ip() == to) {
                 let before = link.path.size();
                 link.path.limit(now, mtu);
-                self.resized(index, number, before);
+                self.on_mtu_change(index, number, before);
                 self.wake = now;
             }
         }

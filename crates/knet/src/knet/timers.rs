@@ -1,4 +1,5 @@
-//! Timers: pings, MTU probes and route advertisements.
+//! Handles [`Input::Timeout`](crate::Input::Timeout): sends the pings, MTU probes and route advertisements that are due, takes silent links
+//! down, and computes the next deadline.
 
 use core::time::Duration;
 
@@ -6,7 +7,7 @@ use ringwright_totem::Instant;
 use ringwright_totem::tuning::SCHEDULING_DELAY;
 
 use super::Knet;
-use crate::hosts::Outlook;
+use crate::hosts::TimerSummary;
 use crate::link::{Link, Redundancy};
 use crate::{Cause, Config};
 
@@ -21,6 +22,7 @@ impl Knet {
             return;
         }
         let late = now - self.wake;
+        // This process was paused, so the silence of its peers in that time doesn't count.
         if late >= SCHEDULING_DELAY {
             let links = self.hosts.iter_mut().flat_map(|host| &mut host.links);
             links.for_each(|link| link.on_pause(now, late));
@@ -41,29 +43,29 @@ impl Knet {
                 self.probe_if_due(now, index, place);
             }
         }
-        if self.outlooks().any(|it| it.is_failing) {
+        if self.timer_summaries().any(|it| it.is_failing) {
             self.replace_silent_relays(now);
         }
         self.advertise_routes(now);
         self.wake = self.next_deadline(now);
     }
 
-    /// A pong has arrived: don't wake up to repeat its ping.
+    /// Recomputes the next deadline after a pong, so that this node doesn't wake up to repeat a ping that has been answered.
     pub(super) fn postpone_wakeup(&mut self, now: Instant) {
         if self.wake > now {
             self.wake = self.next_deadline(now);
         }
     }
 
-    fn outlooks(&mut self) -> impl Iterator<Item = Outlook> {
+    fn timer_summaries(&mut self) -> impl Iterator<Item = TimerSummary> {
         let config = &self.config;
-        self.hosts.outlooks(move |host| {
+        self.hosts.summaries(move |host| {
             let deadlines = host.links.iter().flat_map(|link| {
                 let ping = Some(link.next_ping(host.redundancy(link.number)));
                 let probe = is_measured(config, link).then(|| link.path.deadline());
                 [ping, link.down_at(), link.refused_at(), probe]
             });
-            Outlook {
+            TimerSummary {
                 due: deadlines
                     .flatten()
                     .min()
@@ -77,8 +79,8 @@ impl Knet {
     }
 
     fn next_deadline(&mut self, now: Instant) -> Instant {
-        let links = self.outlooks().map(|it| it.due).min();
-        let routes = (self.hosts.len() > 1 && self.config.detours).then(|| self.routes_deadline());
+        let links = self.timer_summaries().map(|it| it.due).min();
+        let routes = (self.hosts.len() > 1 && self.config.relays).then(|| self.routes_deadline());
         let joining = self.joining.and_then(|joining| joining.deadline(now));
         let next = [links, routes, joining].into_iter().flatten();
         // A deadline in the past would look like a pause of this process.
@@ -86,6 +88,8 @@ impl Knet {
             .max(now)
     }
 
+    /// Pings a link if that is due. If the link is suspect, this also pings the other links, and resends the datagrams in flight on another
+    /// path.
     fn ping_if_due(&mut self, now: Instant, index: usize, place: usize) {
         let seq = self.seq();
         let host = &mut self.hosts[index];
@@ -111,7 +115,7 @@ impl Knet {
             }
             has_link |= !other.is_suspect(now);
         }
-        let has_path = has_link || self.takes_detour(now, index);
+        let has_path = has_link || self.uses_relay(now, index);
         if has_path && !core::mem::replace(&mut self.hosts[index].links[place].is_resent, true) {
             self.resend(now, index, number);
         }
@@ -124,7 +128,7 @@ impl Knet {
         let seq = self.seq();
         let link = &mut self.hosts[index].links[place];
         let (number, before) = (link.number, link.path.size());
-        let wait = link.patience() * 2;
+        let wait = link.answer_timeout() * 2;
         let intervals = (link.mtu_check_interval(), self.config.mtu_interval);
         if let Some(aim) = link.path.poll(now, link.answered(), wait, intervals) {
             if link.path.is_repeating() {
@@ -132,6 +136,6 @@ impl Knet {
             }
             self.outbox.probe(link, aim);
         }
-        self.resized(index, number, before);
+        self.on_mtu_change(index, number, before);
     }
 }

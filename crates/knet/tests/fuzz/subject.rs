@@ -78,7 +78,7 @@ fn inputs(mut data: &[u8]) {
                 quoted: content,
             },
             4 => Input::Unreachable { link: link % 2, to },
-            5 if link >= 0x80 => Input::SendTrouble {
+            5 if link >= 0x80 => Input::SendFailed {
                 link: link % 2,
                 to,
                 kind: ringwright_knet::PacketType::Data,
@@ -135,7 +135,7 @@ fn answer(knet: &mut Knet, now: Instant, answers: u8) {
             Some(
                 Output::Event(_)
                 | Output::Relayed(_)
-                | Output::Trickling(_)
+                | Output::SlowReassembly(_)
                 | Output::Gone(_)
                 | Output::Restarted(_),
             ) => {}

@@ -1,4 +1,7 @@
-//! The daemons of a benchmark, on hosts of the testbed.
+//! Starts, signals and disconnects real daemons for the benchmarks.
+//!
+//! Each daemon, ringwright's or corosync's, runs on its own host of the crate `ringwright-testbed`, which is a set of namespaces. All hosts
+//! get the same corosync.conf, so that both programs are measured under the same conditions.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -6,9 +9,9 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::process::{Child, Command};
 
-use ringwright_sims::convergence::{Totem, default_conf};
+use ringwright_sims::convergence::{TotemCluster, default_conf};
 use ringwright_term::Failure;
-use ringwright_testbed::{HUB, Hosts};
+use ringwright_testbed::{HUB, NamespaceHosts};
 use serde::Serialize;
 
 /// The name under which the testbed knows each host's daemon.
@@ -21,7 +24,9 @@ pub(super) const KEY: [u8; 256] = [7; 256];
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Program {
+    /// `ringwrightd`.
     Ringwright,
+    /// The corosync that is installed on this machine.
     Corosync,
 }
 
@@ -35,11 +40,11 @@ pub(crate) enum Transport {
     Knet,
 }
 
-/// Hosts 1 to n with one corosync.conf; host i is node i. They are removed when this is dropped.
+/// The hosts of a benchmark and their daemons. Host i runs node i, counting from 1. The hosts are removed when this is dropped.
 #[derive(Debug)]
 pub(super) struct Daemons {
     /// The testbed's hosts.
-    pub(super) hosts: Hosts,
+    pub(super) hosts: NamespaceHosts,
     /// The number of hosts.
     count: u32,
     /// The corosync.conf of all hosts.
@@ -48,11 +53,14 @@ pub(super) struct Daemons {
     started: BTreeSet<u32>,
 }
 
-/// The ring's timeouts, in milliseconds, and whether ringwright waits for them.
+/// The timeout settings of a ring.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Timers {
+    /// `totem.token`, in ms.
     pub(super) token: u32,
+    /// `totem.token_coefficient`, in ms for each node beyond two.
     pub(super) token_coefficient: u32,
+    /// True if ringwright waits for these timeouts as corosync does, instead of detecting failures fast.
     pub(super) is_patient: bool,
 }
 
@@ -70,7 +78,7 @@ impl Daemons {
     pub(super) fn new(count: u32, timers: Timers, transport: Transport) -> Result<Self, Failure> {
         ringwright_testbed::check_machine(count as usize * count as usize).map_err(Failure::new)?;
         let mut daemons = Self {
-            hosts: Hosts::named(&format!("rwb{}", std::process::id())),
+            hosts: NamespaceHosts::named(&format!("rwb{}", std::process::id())),
             count,
             conf: String::new(),
             started: BTreeSet::new(),
@@ -99,7 +107,7 @@ impl Daemons {
         }
     }
 
-    /// Takes each host off the common bridge, and connects it with the tap of its number, such as `t1`, in the hub.
+    /// Moves each host from the common bridge to its own tap device (`t1` for host 1), so that a program can forward and delay its frames.
     pub(super) fn connect_to_taps(&self) {
         for node in self.nodes() {
             self.hosts
@@ -210,7 +218,8 @@ fn conf(count: u32, timers: Timers, transport: Transport) -> String {
             ("crypto_hash", "sha256".into()),
         ]),
     }
-    let set = |conf: String, (key, value): (&str, String)| Totem::with_key(&conf, key, value);
+    let set =
+        |conf: String, (key, value): (&str, String)| TotemCluster::with_key(&conf, key, value);
     keys.into_iter().fold(default_conf(count, address(1)), set)
         + "logging {\n to_stderr: yes\n to_logfile: no\n to_syslog: no\n timestamp: hires\n}\n"
 }

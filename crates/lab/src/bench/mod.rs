@@ -1,4 +1,7 @@
-//! `ringwright bench`: the benchmarks, and their output.
+//! The benchmarks of `ringwright bench`, and their output.
+//!
+//! The module `convergence` runs in simulation. The others start real daemons in network namespaces, with the help of `daemons`, and need
+//! root.
 
 pub(crate) mod convergence;
 pub(crate) mod daemons;

@@ -1,4 +1,6 @@
-//! `ringwright decode`.
+//! The command `ringwright decode`, which prints the Totem traffic in a packet capture.
+//!
+//! The decoding is in `ringwright_trace::decode`; this module filters the records and prints them.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -64,6 +66,7 @@ impl Decode {
             let item = match capture.next() {
                 Ok(Some(item)) => item,
                 Ok(None) => break,
+                // The summary of what could be read is still printed, before the error.
                 Err(error) => {
                     failure = Some(error);
                     break;
@@ -104,6 +107,7 @@ impl Decode {
         }
     }
 
+    /// Returns true if a record passes the filters on the command line.
     fn wants(&self, record: &Record) -> bool {
         let node = |id: NodeId| self.node.contains(&id.0);
         let is_shown = match &self.types[..] {

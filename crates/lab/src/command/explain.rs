@@ -1,4 +1,4 @@
-//! `ringwright explain`.
+//! The options and help text of `ringwright explain`. The crate `ringwright-explain` does the work.
 
 use std::path::PathBuf;
 

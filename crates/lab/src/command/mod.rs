@@ -1,4 +1,6 @@
-//! The commands, one per file.
+//! The command line of `ringwright-lab`.
+//!
+//! Each submodule defines the options of one command, and runs it. The doc comments on these types are the text of `--help`.
 
 mod bench;
 mod decode;
@@ -9,7 +11,7 @@ mod sim;
 use clap::{Parser, Subcommand};
 use ringwright_term::Outcome;
 
-/// The command line. Users type `ringwright`.
+/// The command line. It calls itself `ringwright`, because that is what users type.
 #[derive(Debug, Parser)]
 #[command(
     name = "ringwright",
@@ -24,6 +26,7 @@ pub(crate) struct CommandLine {
     pub(crate) command: Command,
 }
 
+// The help text of each command is on its own type; a doc comment on a variant would replace it.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Explain(explain::Explain),

@@ -1,4 +1,6 @@
-//! `ringwright replay`.
+//! The command `ringwright replay`, which replays a node's journal and prints what happened.
+//!
+//! The replay is in `ringwright_trace::journal`; this module selects the level of detail, and writes the page or picture.
 
 use std::fs::File;
 use std::io::Write;
@@ -104,6 +106,7 @@ impl Replay {
         }))
     }
 
+    /// Writes the HTML page and the SVG picture, if they were asked for.
     fn draw(&self, files: &[PathBuf]) -> Result<(), Failure> {
         if self.html.is_none() && self.svg.is_none() {
             return Ok(());

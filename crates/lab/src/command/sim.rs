@@ -1,4 +1,4 @@
-//! `ringwright sim`.
+//! The options and help texts of `ringwright sim` and its subcommands. The module `crate::sim` does the work.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -45,8 +45,8 @@ enum Action {
         #[arg(long)]
         json: bool,
     },
-    /// Describe the verbs of scripts: syntax, effect and an example
-    Verbs,
+    /// Describe the commands of scripts: syntax, effect and an example
+    Commands,
     Run(Run),
     Sweep(Sweep),
     Merge(Merge),
@@ -54,8 +54,8 @@ enum Action {
 
 /// Run one seed, and show the events, the result, the losses, and whether the result was expected
 ///
-/// A script consists of lines, or parts separated by `;`, each with a time and a verb:
-/// `0s start 1; 0s start 2; 10s cut 1 <> 2; 20s heal`. `ringwright sim verbs` describes all verbs.
+/// A script consists of lines, or parts separated by `;`, each with a time and a command:
+/// `0s start 1; 0s start 2; 10s cut 1 <> 2; 20s heal`. `ringwright sim commands` describes all commands.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -66,7 +66,7 @@ Examples:
   ringwright sim run random --seed 0x5eed -v")]
 struct Run {
     #[command(flatten)]
-    cluster: Cluster,
+    subject_options: SubjectOptions,
     /// Seed for everything random; decimal, or hexadecimal such as 0x5eed [default: 0; for master1, 1: the reported day]
     #[arg(long, value_parser = number)]
     seed: Option<u64>,
@@ -104,7 +104,7 @@ Examples:
   ringwright sim merge gap-alone.*.json")]
 struct Sweep {
     #[command(flatten)]
-    cluster: Cluster,
+    subject_options: SubjectOptions,
     /// First seed, and the seed after the last
     #[arg(long, value_name = "FROM..TO", value_parser = range)]
     seeds: std::ops::Range<u64>,
@@ -137,6 +137,7 @@ struct Merge {
     output: OutputArgs,
 }
 
+// The options of `sweep` and `merge` that choose the output.
 #[derive(Debug, Args)]
 struct OutputArgs {
     /// Print one JSON object with the settings and the counts
@@ -150,19 +151,20 @@ struct OutputArgs {
     html: Option<PathBuf>,
 }
 
+// The options of `run` and `sweep` that say what is simulated.
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("subject").args(["name", "script"]).required(true))]
-struct Cluster {
-    /// Scenario, or the beginning of its name, such as gap-alone; `random` and `harsh` generate faults for ringwright's own node
+struct SubjectOptions {
+    /// Scenario, or the beginning of its name, such as gap-alone; `random` and `swarm` generate random faults instead, for ringwright only
     name: Option<String>,
-    /// Script instead of a scenario: a file, `-`, or the script itself; see `ringwright sim verbs`
+    /// Script instead of a scenario: a file, `-`, or the script itself; see `ringwright sim commands`
     #[arg(long, value_name = "FILE|TEXT")]
     script: Option<String>,
-    /// corosync.conf of the machines, instead of the one from the report; NODE=FILE for a single machine. A scenario's master1 is
-    /// the first node of its nodelist, master2 the second, master3 all others
+    /// corosync.conf of the machines, instead of the scenarios' own; NODE=FILE for a single machine. A scenario's master1 is the first node
+    /// of its nodelist, master2 the second, master3 all others
     #[arg(long = "conf", value_name = "FILE")]
     confs: Vec<String>,
-    /// File for the script's verb `file`
+    /// File for the script's command `file`
     #[arg(long = "file", value_name = "NAME=FILE")]
     files: Vec<String>,
     /// Implementation to run: corosync-2.3.3, corosync-2.4.3, corosync-3.1.7 or ringwright [default: the newest of the
@@ -176,10 +178,10 @@ struct Cluster {
     /// Remove the lines of a key, such as `two_node`, from corosync.conf
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
     without: Vec<String>,
-    /// End of a script's run, s [default: 30 s after its last verb]
+    /// End of a script's run, s [default: 30 s after its last command]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     until: Option<Duration>,
-    /// Number of nodes for `random` and `harsh` [default: derived from the seed]
+    /// Number of nodes for `random` and `swarm` [default: derived from the seed]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(2..=384))]
     nodes: Option<u32>,
 }
@@ -197,9 +199,9 @@ impl Sim {
                 out.flush()?;
                 Ok(ExitCode::SUCCESS)
             }
-            Action::Verbs => {
+            Action::Commands => {
                 let mut out = anstream::stdout().lock();
-                sim::verbs(&mut out)?;
+                sim::commands(&mut out)?;
                 out.flush()?;
                 Ok(ExitCode::SUCCESS)
             }
@@ -210,12 +212,12 @@ impl Sim {
                     html: run.html,
                     svg: run.svg,
                 };
-                let subject = Subject::from_args(&run.cluster.into())?;
+                let subject = Subject::from_args(&run.subject_options.into())?;
                 let seed = run.seed.unwrap_or_else(|| subject.default_seed());
                 sim::run(&subject, seed, &output)
             }
             Action::Sweep(sweep) => sim::sweep(&sim::Options {
-                subject: Subject::from_args(&sweep.cluster.into())?,
+                subject: Subject::from_args(&sweep.subject_options.into())?,
                 seeds: sweep.seeds,
                 at: sweep
                     .at
@@ -229,18 +231,18 @@ impl Sim {
     }
 }
 
-impl From<Cluster> for SubjectArgs {
-    fn from(cluster: Cluster) -> Self {
+impl From<SubjectOptions> for SubjectArgs {
+    fn from(subject_options: SubjectOptions) -> Self {
         Self {
-            name: cluster.name,
-            script: cluster.script,
-            confs: cluster.confs,
-            files: cluster.files,
-            implementation: cluster.implementation,
-            engine: cluster.engine,
-            without: cluster.without,
-            until: cluster.until,
-            nodes: cluster.nodes,
+            name: subject_options.name,
+            script: subject_options.script,
+            confs: subject_options.confs,
+            files: subject_options.files,
+            implementation: subject_options.implementation,
+            engine: subject_options.engine,
+            without: subject_options.without,
+            until: subject_options.until,
+            nodes: subject_options.nodes,
         }
     }
 }

@@ -1,4 +1,6 @@
-//! Creates and runs a case from a subject and a seed.
+//! Turns a [`Subject`] and a seed into a simulation, and runs it.
+//!
+//! A scenario or a script becomes a `Case`, adapted to the user's corosync.conf if there is one. A random schedule becomes a `Plan`.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -8,30 +10,30 @@ use ringwright_node::{Instant, NodeId};
 use ringwright_sims::scenario::master1::{MASTER1, remedies};
 use ringwright_sims::scenario::{Case, Engine, Options, REPORT, REPORT_NAMES, Run, Scenario};
 use ringwright_sims::schedule::Plan;
-use ringwright_sims::script::{Script, Verb, text};
+use ringwright_sims::script::{Script, ScriptCommand, text};
 use ringwright_sims::{Implementation, Settings, Setup, Step, Timeline, Turmoil, World, run};
 use ringwright_term::Failure;
 use ringwright_trace::story;
 
 use super::UNUSABLE;
-use super::name::{self, Named};
+use super::name::{self, SubjectKind};
 use super::roles::Roles;
 use super::subject::{SCRIPT, Subject};
 
-/// Default virtual time after the last verb of a script.
-const AFTERMATH: Duration = Duration::from_secs(30);
-/// Hint for errors about verbs.
-const VERBS: &str = "`ringwright sim verbs` shows all verbs with an example of each";
-/// The key that scenarios support leaving out of the report's file.
+/// Default virtual time after the last command of a script.
+const RUN_ON_DEFAULT: Duration = Duration::from_secs(30);
+/// Hint for errors about commands.
+const COMMANDS: &str = "`ringwright sim commands` shows all commands with an example of each";
+/// The only key that scenarios can remove from their corosync.conf themselves; their expectations then adapt.
 const TWO_NODE: &str = "two_node";
 
 impl Subject {
-    /// Returns the seed's case; `None` for a drawn schedule, which has a plan instead.
+    /// Returns the case for a seed; `None` for a random schedule, which has a plan instead.
     pub(crate) fn case(&self, seed: u64) -> Result<Option<Case>, Failure> {
         match name::find(&self.name) {
             _ if self.name == SCRIPT => self.script_case(seed).map(Some),
-            Ok(Named::Drawn(_)) => Ok(None),
-            Ok(Named::Scenario(scenario)) => self.scenario_case(scenario, seed).map(Some),
+            Ok(SubjectKind::Generated(_)) => Ok(None),
+            Ok(SubjectKind::Scenario(scenario)) => self.scenario_case(scenario, seed).map(Some),
             Err(unknown) => Err(unknown),
         }
     }
@@ -61,7 +63,7 @@ impl Subject {
         Ok(run)
     }
 
-    /// Runs a seed of `master1` with each remedy, if it has the report's file and corosync.
+    /// Runs a seed of the scenario `master1` with each remedy. Returns nothing for other subjects, other files, or ringwright.
     pub(super) fn remedied(&self, seed: u64) -> Result<Vec<(&'static str, Run)>, Failure> {
         let is_as_reported = self.name == MASTER1.name
             && self.implementation != Implementation::Ringwright
@@ -95,7 +97,7 @@ impl Subject {
         })
     }
 
-    /// Returns the scenario's case with the report's file, or its script with another file.
+    /// Returns a scenario's case. With the user's own files, only its script is kept, because its expectations no longer apply.
     fn scenario_case(&self, scenario: &Scenario, seed: u64) -> Result<Case, Failure> {
         let two_node = !self.without.iter().any(|key| key == TWO_NODE);
         let options = Options {
@@ -141,18 +143,18 @@ impl Subject {
         let written = self.script.as_deref().unwrap_or_default();
         let script = text::parse(written).map_err(|error| {
             let drawn = mark_error(written, &error);
-            Failure::with_status(UNUSABLE, format!("script:{error}\n{drawn}\n{VERBS}"))
+            Failure::with_status(UNUSABLE, format!("script:{error}\n{drawn}\n{COMMANDS}"))
         })?;
         let (setup, _) = self.setup()?;
         Self::validate(&setup, &script)?;
         let last = script.last().map_or(Instant::ZERO, |(at, _)| *at);
         let until = self.until.map_or_else(
-            || last + AFTERMATH,
+            || last + RUN_ON_DEFAULT,
             |until| Instant::ZERO + Duration::from_micros(until),
         );
         if until < last {
             return Err(Failure::new(
-                "--until is before the last verb of the script",
+                "--until is before the last command of the script",
             ));
         }
         Ok(Case::new(Settings::from_setup(setup, seed), script, until))
@@ -196,17 +198,17 @@ impl Subject {
     /// Checks that all machines and files mentioned in the script exist.
     fn validate(setup: &Setup, script: &Script) -> Result<(), Failure> {
         let all: Vec<String> = setup.machines.keys().map(ToString::to_string).collect();
-        for (_, verb) in script {
-            let (nodes, file) = mentions(verb);
+        for (_, command) in script {
+            let (nodes, file) = mentions(command);
             if let Some(node) = nodes.iter().find(|node| !setup.machines.contains_key(node)) {
                 return Err(Failure::new(format!(
-                    "`{verb}` mentions node {node}; the machines are {}",
+                    "`{command}` mentions node {node}; the machines are {}",
                     story::list(&all)
                 )));
             }
             if let Some(file) = file.filter(|file| !setup.files.contains_key(*file)) {
                 return Err(Failure::new(format!(
-                    "`{verb}`: provide the file with --file {file}=FILE"
+                    "`{command}`: provide the file with --file {file}=FILE"
                 )));
             }
         }
@@ -230,18 +232,18 @@ fn run_plan<W: World>(plan: &Plan) -> Run {
     }
 }
 
-/// Returns the nodes and the file mentioned by a verb.
-fn mentions(verb: &Verb) -> (Vec<NodeId>, Option<&str>) {
-    let nodes = match verb {
-        Verb::Forget(nodes) => nodes.clone(),
-        Verb::Link { from, to, .. } => from.iter().chain(to).copied().collect(),
-        Verb::File { node, name } => return (vec![*node], Some(name)),
-        Verb::When { node, then, .. } => {
+/// Returns the nodes and the file mentioned by a command.
+fn mentions(command: &ScriptCommand) -> (Vec<NodeId>, Option<&str>) {
+    let nodes = match command {
+        ScriptCommand::Forget(nodes) => nodes.clone(),
+        ScriptCommand::Link { from, to, .. } => from.iter().chain(to).copied().collect(),
+        ScriptCommand::File { node, name } => return (vec![*node], Some(name)),
+        ScriptCommand::When { node, then, .. } => {
             let (mut nodes, file) = mentions(then);
             nodes.push(*node);
             return (nodes, file);
         }
-        _ => verb.node().into_iter().collect(),
+        _ => command.node().into_iter().collect(),
     };
     (nodes, None)
 }

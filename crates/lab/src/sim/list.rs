@@ -1,4 +1,4 @@
-//! Lists all scenarios.
+//! `ringwright sim list`: prints all scenarios and kinds of random schedule, as a table or as JSON.
 
 use std::io::{self, Write};
 
@@ -7,7 +7,7 @@ use ringwright_sims::Implementation;
 use ringwright_term::wrapped;
 use serde_json::json;
 
-use super::name::Named;
+use super::name::SubjectKind;
 
 const BOLD: Style = Style::new().bold();
 /// Width of the descriptions in characters.
@@ -20,9 +20,9 @@ pub(crate) fn table(out: &mut dyn Write) -> io::Result<()> {
         "{BOLD}{:<13} {:<WIDTH$} Implementations{BOLD:#}",
         "Name", "What happens"
     )?;
-    for named in Named::all() {
-        let (name, sentence) = (named.name(), wrapped(named.sentence(), WIDTH));
-        let implementations = words(named.implementations());
+    for kind in SubjectKind::all() {
+        let (name, sentence) = (kind.name(), wrapped(kind.sentence(), WIDTH));
+        let implementations = words(kind.implementations());
         let mut lines = sentence.lines();
         let first = lines.next().unwrap_or_default();
         writeln!(
@@ -56,9 +56,9 @@ fn words(implementations: &[Implementation]) -> String {
 
 /// Prints one JSON object per line.
 pub(crate) fn json(out: &mut dyn Write) -> io::Result<()> {
-    for named in Named::all() {
+    for kind in SubjectKind::all() {
         let object = json!({
-            "name": named.name(), "sentence": named.sentence(), "implementations": named.implementations(),
+            "name": kind.name(), "sentence": kind.sentence(), "implementations": kind.implementations(),
         });
         writeln!(out, "{object}")?;
     }

@@ -1,4 +1,6 @@
-//! Merges the parts of a sweep.
+//! `ringwright sim merge`: combines the result files of a sweep that was run in parts.
+//!
+//! It refuses parts that are missing, duplicated or from different sweeps, because the totals would be wrong.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -68,9 +70,10 @@ fn difference(one: &Part, other: &Part) -> Option<String> {
     (*a != same).then(|| format!("options or files differ:\n  {}\n  {}", a.command, b.command))
 }
 
+/// Adds up the parts, after checking that all are present and that each ran all its seeds.
 fn combine(parts: BTreeMap<u64, (&Path, Part)>) -> Result<Part, Failure> {
     let mut all = parts.into_values();
-    let (path, mut whole) = all.next().ok_or_else(|| refused("no file"))?;
+    let (path, mut whole) = all.next().ok_or_else(|| refused("no file was given"))?;
     let of = whole.shard.of;
     let mut present = vec![(path, whole.shard, whole.summary.runs)];
     for (path, part) in all {

@@ -1,4 +1,6 @@
-//! Finds scenarios and kinds of schedules by name or prefix.
+//! Resolves the name on the command line of `ringwright sim` to a scenario or a kind of random schedule.
+//!
+//! A unique prefix is enough, and a misspelt name gets a suggestion.
 
 use ringwright_cib::near;
 use ringwright_sims::Implementation;
@@ -6,14 +8,14 @@ use ringwright_sims::scenario::{self, Scenario};
 use ringwright_sims::schedule::Schedule;
 use ringwright_term::Failure;
 
-/// The numbers that scenarios had before their names, which scripts may still use.
+/// The former numbers of scenarios, which are still accepted, each with the current name.
 const NUMBERS: [(&str, &str); 17] = [
     ("s01", "together"),
     ("s02", "staggered"),
     ("s03", "cut"),
     ("s04", "cut-at-start"),
-    ("s05", "deaf"),
-    ("s06", "mute"),
+    ("s05", "send-only"),
+    ("s06", "receive-only"),
     ("s07", "one-path"),
     ("s08", "one-pair"),
     ("s09", "gap-alone"),
@@ -29,32 +31,33 @@ const NUMBERS: [(&str, &str); 17] = [
 
 /// What a name can stand for.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Named {
+pub(crate) enum SubjectKind {
+    /// A scenario with a fixed story and expectations.
     Scenario(&'static Scenario),
-    /// Schedules that are drawn from the seed, for ringwright's own node.
-    Drawn(Schedule),
+    /// A kind of random schedule, which is generated from the seed and only runs ringwright.
+    Generated(Schedule),
 }
 
-impl Named {
+impl SubjectKind {
     pub(crate) fn all() -> impl Iterator<Item = Self> {
         let scenarios = scenario::all().into_iter().map(Self::Scenario);
-        scenarios.chain(Schedule::ALL.map(Self::Drawn))
+        scenarios.chain(Schedule::ALL.map(Self::Generated))
     }
 
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Scenario(scenario) => scenario.name,
-            Self::Drawn(schedule) => schedule.name(),
+            Self::Generated(schedule) => schedule.name(),
         }
     }
 
     pub(crate) fn sentence(self) -> &'static str {
         match self {
             Self::Scenario(scenario) => scenario.sentence,
-            Self::Drawn(Schedule::Random) => {
+            Self::Generated(Schedule::Random) => {
                 "random faults and messages, then a quiet period, in which all must form one ring"
             }
-            Self::Drawn(Schedule::Harsh) => {
+            Self::Generated(Schedule::Swarm) => {
                 "random faults in a slow world, in which a healthy majority must go on serving"
             }
         }
@@ -63,23 +66,23 @@ impl Named {
     pub(crate) fn implementations(self) -> &'static [Implementation] {
         match self {
             Self::Scenario(scenario) => scenario.implementations,
-            Self::Drawn(_) => &[Implementation::Ringwright],
+            Self::Generated(_) => &[Implementation::Ringwright],
         }
     }
 }
 
-/// Finds what has this name, or is the only one to begin with it.
-pub(crate) fn find(name: &str) -> Result<Named, Failure> {
+/// Returns the scenario or schedule with this name, or the only one whose name begins with it.
+pub(crate) fn find(name: &str) -> Result<SubjectKind, Failure> {
     let renamed = NUMBERS.into_iter().find(|(number, _)| *number == name);
     let name = renamed.map_or(name, |(_, name)| name);
-    if let Some(found) = Named::all().find(|it| it.name() == name) {
+    if let Some(found) = SubjectKind::all().find(|it| it.name() == name) {
         return Ok(found);
     }
-    let begin = Named::all().filter(|it| !name.is_empty() && it.name().starts_with(name));
+    let begin = SubjectKind::all().filter(|it| !name.is_empty() && it.name().starts_with(name));
     match begin.collect::<Vec<_>>().as_slice() {
         [one] => Ok(*one),
         [] => {
-            let near = near::suggest(name, Named::all().map(Named::name));
+            let near = near::suggest(name, SubjectKind::all().map(SubjectKind::name));
             Err(Failure::new(format!(
                 "no scenario `{name}`{near}; `ringwright sim list` shows all"
             )))

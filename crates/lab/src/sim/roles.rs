@@ -1,7 +1,9 @@
-//! Maps a scenario's three nodes to another cluster.
+//! Adapts a scenario's script, which is written for three nodes, to the user's own nodelist.
+//!
+//! The module `case` uses it for `ringwright sim run SCENARIO --conf FILE`.
 
 use ringwright_node::NodeId;
-use ringwright_sims::script::{Script, Verb};
+use ringwright_sims::script::{Script, ScriptCommand};
 use ringwright_term::{Failure, counted};
 
 /// Number of nodes in every scenario.
@@ -31,31 +33,32 @@ impl Roles {
         }
     }
 
+    /// Rewrites a script for this nodelist. A command for node 3 is repeated for each node that has that role.
     pub(super) fn script(&self, script: &Script) -> Script {
-        let verbs = script.iter().flat_map(|(at, verb)| {
-            let verbs = self.verbs(verb).into_iter();
-            verbs.map(|verb| (*at, verb))
+        let commands = script.iter().flat_map(|(at, command)| {
+            let commands = self.commands(command).into_iter();
+            commands.map(|command| (*at, command))
         });
-        verbs.collect()
+        commands.collect()
     }
 
-    fn verbs(&self, verb: &Verb) -> Vec<Verb> {
+    fn commands(&self, command: &ScriptCommand) -> Vec<ScriptCommand> {
         let all = |nodes: &[NodeId]| {
             let nodes = nodes.iter().flat_map(|node| self.nodes(*node));
             nodes.copied().collect()
         };
-        match verb {
-            Verb::Link { from, to, link } => vec![Verb::Link {
+        match command {
+            ScriptCommand::Link { from, to, link } => vec![ScriptCommand::Link {
                 from: all(from),
                 to: all(to),
                 link: link.clone(),
             }],
-            Verb::Forget(nodes) => vec![Verb::Forget(all(nodes))],
-            Verb::When { node, phase, then } => {
-                let then = self.verbs(then);
+            ScriptCommand::Forget(nodes) => vec![ScriptCommand::Forget(all(nodes))],
+            ScriptCommand::When { node, phase, then } => {
+                let then = self.commands(then);
                 let of = |node: &NodeId| {
                     let (node, phase) = (*node, *phase);
-                    let one = move |then: &Verb| Verb::When {
+                    let one = move |then: &ScriptCommand| ScriptCommand::When {
                         node,
                         phase,
                         then: Box::new(then.clone()),
@@ -65,15 +68,15 @@ impl Roles {
                 self.nodes(*node).iter().flat_map(of).collect()
             }
             _ => {
-                let Some(node) = verb.node() else {
-                    return vec![verb.clone()];
+                let Some(node) = command.node() else {
+                    return vec![command.clone()];
                 };
                 let with = |node: &NodeId| {
-                    let mut verb = verb.clone();
-                    if let Some(own) = verb.node_mut() {
+                    let mut command = command.clone();
+                    if let Some(own) = command.node_mut() {
                         *own = *node;
                     }
-                    verb
+                    command
                 };
                 self.nodes(node).iter().map(with).collect()
             }

@@ -1,4 +1,6 @@
-//! Runs a single seed and shows the result.
+//! `ringwright sim run`: simulates a single seed, and shows what happened and whether that was expected.
+//!
+//! The output is text or JSON, and optionally an HTML page or an SVG picture.
 
 use std::fmt::Write as _;
 use std::io::Write;
@@ -19,7 +21,7 @@ const BOLD: Style = Style::new().bold();
 const GOOD: Style = AnsiColor::Green.on_default();
 const BAD: Style = AnsiColor::BrightRed.on_default().bold();
 
-/// Follows the remedies of `master1`.
+/// The caveat that is printed after the remedies of the scenario `master1`.
 const NOT_PROVEN: &str = "A second owner of the address is the report's most likely cause, not a proven one: it has no logs.";
 
 /// Output options.
@@ -67,11 +69,15 @@ pub(crate) fn run(subject: &Subject, seed: u64, output: &RunOutput) -> Outcome {
 
 /// A run and the information to show.
 pub(super) struct Report {
+    /// What was simulated.
     subject: Subject,
+    /// The seed.
     seed: u64,
     /// Each expectation, and whether it was met.
     expected: Vec<(String, bool)>,
+    /// The values that were drawn from the seed, as text.
     parameters: String,
+    /// The result of the simulation.
     pub(super) run: Run,
     /// Remedies, and the result of the same seed with each.
     remedied: Vec<(&'static str, [String; 2])>,
@@ -143,7 +149,7 @@ impl Report {
         text::result(&self.run.timeline, self.subject.has_report_machines())
     }
 
-    /// Prints the same day of `master1` with each remedy, and how to see other days.
+    /// Prints how the same seed of `master1` ends with each remedy, and the commands for other interesting seeds.
     fn print_remedies(&self, out: &mut dyn Write) -> std::io::Result<()> {
         writeln!(out, "{BOLD}The same day{BOLD:#}")?;
         for (remedy, [groups, address]) in &self.remedied {
@@ -174,7 +180,7 @@ impl Report {
             };
             writeln!(out, "{style}{word}{style:#}  {line}")?;
         }
-        // The checkers allow a split brain that corosync.conf asks for, and a scenario may expect it. It is no good news all the same.
+        // A split brain that corosync.conf permits breaks no property, and a scenario may expect it. The user must still see it.
         let alarms = story::alarms(&self.run.timeline);
         for ((from, _), what) in &alarms {
             writeln!(

@@ -1,4 +1,7 @@
-//! The subject of a simulation: a cluster and the actions on it, for all seeds.
+//! The subject of `ringwright sim`: everything that defines a simulation except the seed.
+//!
+//! It is built and validated from the command line. It is also stored in the result of a sweep, so that `merge` can compare the parts and
+//! run example seeds again.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -16,24 +19,33 @@ use ringwright_trace::story;
 use serde::{Deserialize, Serialize};
 
 use super::UNUSABLE;
-use super::name::{self, Named};
+use super::name::{self, SubjectKind};
 
 /// Name of a subject defined by a script.
 pub(super) const SCRIPT: &str = "script";
 /// Maximum file size; scripts and corosync.conf are far smaller.
 const BYTES_MAX: u64 = 1 << 20;
 
-/// Command line options.
+/// The command-line options that define a subject.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SubjectArgs {
+    /// The name of a scenario or of a kind of schedule.
     pub(crate) name: Option<String>,
+    /// `--script`: a file, `-`, or the script itself.
     pub(crate) script: Option<String>,
+    /// `--conf`: each `FILE` or `NODE=FILE`.
     pub(crate) confs: Vec<String>,
+    /// `--file`: each `NAME=FILE`.
     pub(crate) files: Vec<String>,
+    /// `--as`: the daemon to simulate.
     pub(crate) implementation: Option<Implementation>,
+    /// `--engine`: the simulation engine.
     pub(crate) engine: Option<Engine>,
+    /// `--without`: keys to remove from corosync.conf.
     pub(crate) without: Vec<String>,
+    /// `--until`: the virtual time at which a script's run ends.
     pub(crate) until: Option<Duration>,
+    /// `--nodes`: the number of nodes of a random schedule.
     pub(crate) nodes: Option<u32>,
 }
 
@@ -48,13 +60,13 @@ pub(crate) struct Subject {
     pub(crate) engine: Engine,
     /// Keys to remove from corosync.conf.
     pub(crate) without: Vec<String>,
-    /// corosync.conf, if it is not the one from the report.
+    /// The text of the common corosync.conf; `None` for the scenarios' own.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub(super) conf: Option<String>,
-    /// Files for individual machines.
+    /// The text of the corosync.conf of individual machines, by node id.
     #[serde(skip_serializing_if = "BTreeMap::is_empty", default)]
     pub(super) confs: BTreeMap<u32, String>,
-    /// Files for the verb `file`.
+    /// The text of the files for the script command `file`, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty", default)]
     pub(super) files: BTreeMap<String, String>,
     /// The script, unless it is a scenario.
@@ -73,16 +85,16 @@ pub(crate) struct Subject {
 impl Subject {
     /// Reads the specified files, and rejects invalid combinations of options.
     pub(crate) fn from_args(given: &SubjectArgs) -> Result<Self, Failure> {
-        let named = match (&given.name, &given.script) {
+        let kind = match (&given.name, &given.script) {
             (Some(name), None) => Some(name::find(name)?),
             (None, Some(_)) => None,
             _ => return Err(Failure::new("give either NAME or --script")),
         };
-        let name = named.map_or(SCRIPT, Named::name);
+        let name = kind.map_or(SCRIPT, SubjectKind::name);
         let mut subject = Self {
             name: name.into(),
-            implementation: implementation(named, given.implementation, !given.confs.is_empty())?,
-            engine: given.engine.unwrap_or(usual_engine(name)),
+            implementation: implementation(kind, given.implementation, !given.confs.is_empty())?,
+            engine: given.engine.unwrap_or(default_engine(name)),
             without: given.without.clone(),
             conf: None,
             confs: BTreeMap::new(),
@@ -101,7 +113,7 @@ impl Subject {
                 .ok_or_else(|| Failure::new(format!("--file {file}: not NAME=FILE")))?;
             subject.files.insert(name.into(), read(path)?);
         }
-        subject.check(named)?;
+        subject.check(kind)?;
         subject.command = command(given, &subject);
         // Errors in files and scripts are the same for every seed.
         subject.case(0)?;
@@ -138,7 +150,7 @@ impl Subject {
         Err(Failure::with_status(UNUSABLE, why))
     }
 
-    fn check(&self, named: Option<Named>) -> Result<(), Failure> {
+    fn check(&self, kind: Option<SubjectKind>) -> Result<(), Failure> {
         let is_random = self.schedule().is_some();
         let has_files = self.conf.is_some() || !self.confs.is_empty() || !self.files.is_empty();
         if is_random && (has_files || !self.without.is_empty()) {
@@ -149,10 +161,10 @@ impl Subject {
         }
         if !is_random && self.nodes.is_some() {
             return Err(Failure::new(
-                "--nodes needs `random` or `harsh`; a scenario takes its nodes from corosync.conf",
+                "--nodes needs `random` or `swarm`; a scenario takes its nodes from corosync.conf",
             ));
         }
-        if named.is_some() && self.until.is_some() {
+        if kind.is_some() && self.until.is_some() {
             return Err(Failure::new(
                 "--until needs --script; a scenario has its own end",
             ));
@@ -162,7 +174,7 @@ impl Subject {
 
     /// Returns the description of the scenario or script.
     pub(crate) fn sentence(&self) -> &'static str {
-        name::find(&self.name).map_or("a script", Named::sentence)
+        name::find(&self.name).map_or("a script", SubjectKind::sentence)
     }
 
     /// Returns the kind of schedule, unless it is a scenario or a script.
@@ -175,7 +187,7 @@ impl Subject {
         self.conf.is_none() && self.schedule().is_none()
     }
 
-    /// Returns the seed that runs if none is given: for `master1`, the day that was reported.
+    /// Returns the seed that runs if none is given: for `master1`, one that reproduces the reported split.
     pub(crate) fn default_seed(&self) -> u64 {
         if self.name == MASTER1.name {
             REPORTED_DAY
@@ -206,8 +218,8 @@ impl Subject {
     }
 }
 
-/// Returns the engine that runs a subject by default: the fast one, except for the report's own split.
-fn usual_engine(name: &str) -> Engine {
+/// Returns the default engine: the faster step engine, except that `master1` runs on turmoil.
+fn default_engine(name: &str) -> Engine {
     if name == MASTER1.name {
         Engine::Turmoil
     } else {
@@ -217,12 +229,12 @@ fn usual_engine(name: &str) -> Engine {
 
 /// Returns the requested implementation; by default, the newest one that the scenario supports, preferably corosync with custom files.
 fn implementation(
-    named: Option<Named>,
+    kind: Option<SubjectKind>,
     wanted: Option<Implementation>,
     has_confs: bool,
 ) -> Result<Implementation, Failure> {
-    match (named, wanted) {
-        (Some(Named::Scenario(scenario)), Some(implementation))
+    match (kind, wanted) {
+        (Some(SubjectKind::Scenario(scenario)), Some(implementation))
             if !scenario.implementations.contains(&implementation) =>
         {
             let known: Vec<&str> = scenario
@@ -236,7 +248,7 @@ fn implementation(
                 known.join(", ")
             )))
         }
-        (Some(Named::Drawn(schedule)), Some(implementation))
+        (Some(SubjectKind::Generated(schedule)), Some(implementation))
             if implementation != Implementation::Ringwright =>
         {
             Err(Failure::new(format!(
@@ -244,8 +256,8 @@ fn implementation(
             )))
         }
         (_, Some(implementation)) => Ok(implementation),
-        (Some(named), None) if named.name() == MASTER1.name && !has_confs => Ok(REPORTED),
-        (Some(Named::Scenario(scenario)), None) => {
+        (Some(kind), None) if kind.name() == MASTER1.name && !has_confs => Ok(REPORTED),
+        (Some(SubjectKind::Scenario(scenario)), None) => {
             let known = scenario.implementations.iter().rev().copied();
             let mut fitting = known.clone().filter(|implementation| {
                 !has_confs || *implementation != Implementation::Ringwright
@@ -312,7 +324,7 @@ fn command(given: &SubjectArgs, subject: &Subject) -> String {
     if subject.schedule().is_none() {
         let _ = write!(line, " --as {}", subject.implementation.name());
     }
-    if subject.engine != usual_engine(&subject.name) {
+    if subject.engine != default_engine(&subject.name) {
         let _ = write!(line, " --engine {}", subject.engine);
     }
     for key in &subject.without {

@@ -1,4 +1,6 @@
-//! Runs many seeds on all cores.
+//! `ringwright sim sweep`: runs a range of seeds on all cores, and counts their outcomes.
+//!
+//! Threads take chunks of seeds from a shared counter, and their summaries are merged at the end. The module `tally` shows the result.
 
 use std::io::Write;
 use std::num::NonZeroUsize;
@@ -28,24 +30,33 @@ const CHUNK: u64 = 16;
 /// The sweep to run.
 #[derive(Debug)]
 pub(crate) struct Options {
+    /// What to simulate.
     pub(crate) subject: Subject,
+    /// The seeds of all parts together.
     pub(crate) seeds: Range<u64>,
     /// Time at which to count the results; determined by the subject if `None`.
     pub(crate) at: Option<Micros>,
+    /// The part of these seeds to run.
     pub(crate) shard: Shard,
     /// Number of threads; one per core if `None`.
     pub(crate) jobs: Option<NonZeroUsize>,
+    /// Where the results go.
     pub(crate) output: OutputOptions,
 }
 
 /// State shared by the threads.
 struct Work {
+    /// What to simulate.
     subject: Subject,
+    /// The virtual time at which outcomes are counted, in µs, if the user chose one.
     at: Option<Micros>,
+    /// The first seed that no thread has taken yet.
     next: AtomicU64,
+    /// The seed after the last.
     end: u64,
     /// Set to stop early.
     stop: AtomicBool,
+    /// The progress bar.
     bar: ProgressBar,
 }
 
@@ -102,7 +113,7 @@ fn bar(length: u64) -> ProgressBar {
 
 /// Runs all threads until they finish or Ctrl-C is pressed; also returns true if it was pressed.
 fn run(work: &Arc<Work>, jobs: usize) -> Result<(Summary, bool), Failure> {
-    // A node's panic is a result, which contains its message.
+    // A panic in a simulated node is counted as a result with its message, so it must not be printed as well.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
     let (all_done, done) = oneshot::channel();
@@ -131,6 +142,7 @@ fn run(work: &Arc<Work>, jobs: usize) -> Result<(Summary, bool), Failure> {
     Ok((summary, interrupted?))
 }
 
+/// Waits until the sweep is done or Ctrl-C is pressed. In the second case it sets `stop` and returns true.
 fn until_done(done: oneshot::Receiver<()>, stop: &AtomicBool) -> Result<bool, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -167,6 +179,7 @@ fn part(work: &Work) -> Result<Summary, Failure> {
     }
 }
 
+/// Runs one seed, and adds its outcome or its panic to the summary.
 fn add(summary: &mut Summary, work: &Work, seed: u64) -> Result<(), Failure> {
     match catch_unwind(AssertUnwindSafe(|| work.subject.run(seed))) {
         Ok(run) => {

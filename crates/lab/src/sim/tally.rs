@@ -1,4 +1,6 @@
-//! Results of a sweep or of a part of it: counted, stored and shown.
+//! The result of a sweep, or of one part of it: its file format, and its presentation as a table or an HTML page.
+//!
+//! The modules `sweep` and `merge` both produce a [`Part`]; a whole sweep is part 1 of 1.
 
 use std::io::{self, Write};
 use std::ops::Range;
@@ -54,7 +56,7 @@ pub(crate) struct Part {
     pub(super) seeds: Range<u64>,
     /// Describes when the results were counted.
     pub(super) counted_at: String,
-    /// The part.
+    /// Which part of the sweep this is.
     pub(super) shard: Shard,
     /// The results.
     pub(super) summary: Summary,

@@ -1,4 +1,6 @@
-//! Prints a timeline as text.
+//! Prints the timeline of one simulation on the terminal: events, final states and lost datagrams.
+//!
+//! The wording comes from `ringwright_trace::story`; this module does the layout and colours for `ringwright sim run`.
 
 use std::io::{self, Write};
 
@@ -49,7 +51,7 @@ pub(crate) fn story(out: &mut dyn Write, timeline: &Timeline, all: bool) -> io::
 /// Prints a table with every node's final state.
 pub(crate) fn ends(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
     let ends = story::ends(timeline);
-    let width = |of: &dyn Fn(&story::Ends) -> String, least: usize| {
+    let width = |of: &dyn Fn(&story::FinalState) -> String, least: usize| {
         let widths = ends.iter().map(|end| of(end).chars().count());
         widths.max().unwrap_or(0).max(least)
     };
@@ -79,7 +81,8 @@ pub(crate) fn ends(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
     Ok(())
 }
 
-/// Describes the end of a run: the groups of nodes, and who has the floating address. Nodes are called by name or by id.
+/// Describes the end of a run in two sentences: the groups of nodes, and who has the floating address. Nodes are given by name if `by_name`
+/// is true, and otherwise by id.
 pub(crate) fn result(timeline: &Timeline, by_name: bool) -> [String; 2] {
     let call = |&node: &u32| {
         if by_name {

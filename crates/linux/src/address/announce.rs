@@ -1,4 +1,7 @@
-//! Announces a new address on the network.
+//! Tells the network that a floating address is now on this host, so that clients update their ARP or neighbour caches.
+//!
+//! IPv4 addresses are announced by gratuitous ARP, and IPv6 addresses by unsolicited neighbour advertisements. `held` calls this after a
+//! start, and whenever clients may have learnt another MAC.
 
 use std::io;
 use std::net::IpAddr;
@@ -20,7 +23,7 @@ const PERMISSION_MAX_AGE: Duration = Duration::from_millis(10);
 /// Attempts to get fresh permission. Each may take twice as long as the last: a machine that is late every time is slow, not paused.
 const ATTEMPTS: u32 = 10;
 
-/// Returns true if `wanted` has just returned true.
+/// Returns true if `wanted` has returned true so recently that its answer still holds. Asks again if the answer took too long.
 async fn has_fresh_permission<F: Future<Output = bool>>(
     wanted: &impl Fn() -> F,
     now: impl Fn() -> Instant,

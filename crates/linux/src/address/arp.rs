@@ -28,10 +28,15 @@ const REPLY: u16 = 2;
 /// The contents of an ARP frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Arp {
+    /// [`REQUEST`] or [`REPLY`].
     operation: u16,
+    /// The MAC of the host that sent the frame.
     sender_mac: Mac,
+    /// The address that the sender claims; 0.0.0.0 in a probe.
     sender_ip: Ipv4Addr,
+    /// In a reply, the MAC of the host that asked. A request doesn't use it.
     target_mac: Mac,
+    /// In a request, the address whose owner is sought. In a reply, the request's sender address.
     target_ip: Ipv4Addr,
 }
 
@@ -47,7 +52,8 @@ impl Arp {
         }
     }
 
-    /// Builds a probe that carries `word` in its target MAC field, which receivers ignore.
+    /// Builds a probe that carries `word`, a secret of a revocation (see [`super::revoke`]), in its target MAC field. Ordinary receivers
+    /// ignore that field.
     pub(crate) fn probe_with(mac: Mac, ip: Ipv4Addr, word: Mac) -> Self {
         Self {
             target_mac: word,

@@ -1,7 +1,7 @@
-//! Finds out whether this host is cut off, before it takes over from a node that may be alive.
+//! Finds out whether this host is cut off from the network, before it takes over resources from a node that may be alive.
 //!
-//! A host can tell so if an interface has no carrier, or if the interface receives nothing although its gateway was asked. Without a
-//! gateway, a host that receives nothing looks like the only survivor on a quiet network.
+//! The host counts as cut off if the interface has no carrier, or if it receives no frame at all after its gateway was probed. Without a
+//! gateway there is nobody to probe, so a host that receives nothing can't tell itself from the only survivor on a quiet network.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -32,7 +32,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 const REJOIN_TIME: Duration = Duration::from_secs(5);
 
 /// Returns once the interface for `address` is connected; without an address, once any interface is. `nodes` are the addresses of the
-/// cluster's nodes, which prove nothing by their silence.
+/// cluster's nodes. They are not probed, since a node's silence may mean that the node is down.
 pub(super) async fn wait(address: Option<&AddressSpec>, nodes: &[IpAddr]) {
     let mut was_cut_off = false;
     // A host that can't find out has to assume that it is connected.
@@ -50,6 +50,7 @@ pub(super) async fn wait(address: Option<&AddressSpec>, nodes: &[IpAddr]) {
     }
 }
 
+/// Returns true if an interface that could carry `address` has a carrier and receives frames.
 async fn is_connected(address: Option<&AddressSpec>, nodes: &[IpAddr]) -> io::Result<bool> {
     let spec = address.cloned();
     let (table, links, gateways) = ADDRESSES
@@ -82,7 +83,7 @@ async fn is_connected(address: Option<&AddressSpec>, nodes: &[IpAddr]) -> io::Re
 /// Returns the interface of an address if that is known and leads to a network; otherwise all such interfaces that have an address.
 fn links_for(spec: Option<&AddressSpec>, table: &Interfaces) -> BTreeSet<u32> {
     let place = spec.and_then(|spec| Place::find(spec, table).ok());
-    // The start brings an interface up, which has no carrier until then.
+    // An interface that is down doesn't count: it has no carrier until the resource's start brings it up.
     let is_usable = |index: &u32| {
         table
             .links

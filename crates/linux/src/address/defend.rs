@@ -1,7 +1,8 @@
-//! Announces an address again when clients may have learnt another host's MAC for it (RFC 5227 section 2.4; the same for IPv6).
+//! Announces a held address again when clients may have learnt another host's MAC for it (RFC 5227 section 2.4; the same for IPv6).
 //!
-//! A machine that was suspended answers the requests that waited in its queue. Only the asking client sees such an answer, so the
-//! owner can't wait for a conflict: it is also told when such a machine may be back ([`super::reclaim`]).
+//! One cause is a conflicting frame, which this host sees. The other is a former holder that was suspended, and on resuming answers the ARP
+//! requests that waited in its queue. Only the asking client sees such an answer. So the address is also announced on a schedule
+//! ([`super::reclaim`]) while such a machine may resume.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -36,7 +37,7 @@ pub(super) async fn defend(shared: Arc<Shared>) {
                 shared.reclaim_at_once();
             }
             () = sleep_until(next.unwrap_or(defend_at)), if next.is_some() => {
-                // Only a renewal shows that this isn't the machine that was suspended.
+                // This host may itself have been suspended. So it only announces if its lease was renewed since the last announcement.
                 let last = std::mem::replace(&mut lease, shared.lock().until());
                 shared.reclaim.send_if_modified(|series| {
                     *series = series.and_then(|series| series.rest(Instant::now()));
@@ -54,6 +55,7 @@ pub(super) async fn defend(shared: Arc<Shared>) {
     }
 }
 
+/// Starts listening for other hosts that claim the address. Returns `None` if the address isn't held, or listening fails.
 async fn listen(shared: &Shared) -> Option<Claims> {
     let (ip, place) = (shared.spec.ip, shared.lock().place.clone()?);
     let claims = Claims::open(ip, &place).await;

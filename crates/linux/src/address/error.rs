@@ -1,4 +1,6 @@
-//! Errors of floating addresses.
+//! [`AddressError`]: why a floating address could not be acquired.
+//!
+//! `resource` converts these errors to OCF exit codes, and their text becomes the reason that `ringwright status` shows.
 
 use std::fmt;
 use std::io;
@@ -8,7 +10,7 @@ use super::arp::{Mac, mac_text};
 use super::spec::SpecError;
 
 /// The reason why an address was not taken. Nothing was left on the host.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum AddressError {
     /// The parameters don't describe an address.
     Spec(SpecError),
@@ -85,8 +87,6 @@ impl fmt::Display for AddressError {
         }
     }
 }
-
-impl std::error::Error for AddressError {}
 
 impl From<SpecError> for AddressError {
     fn from(error: SpecError) -> Self {

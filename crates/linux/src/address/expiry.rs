@@ -1,4 +1,8 @@
-//! The precision with which the kernel ends leases, and the requests it takes.
+//! The two ways in which the kernel can end the lease of an address, and the kernel requests for each.
+//!
+//! With [`Expiry::Exact`], the packet filter (`filter`) silences the address when the lease ends. The address also has a lifetime in the
+//! kernel, somewhat longer than the lease, after which it is removed. With [`Expiry::Seconds`] there is only the lifetime, which must end
+//! before the lease does (`lifetime`). `held` calls this module.
 
 use std::io;
 use std::net::IpAddr;
@@ -18,9 +22,9 @@ use crate::interfaces::Lifetime;
 /// The least time by which an address's lifetime outlasts its exact lease when it is set. A lease that grows by more needs a new one.
 pub(super) const LIFETIME_MARGIN: Duration = Duration::from_millis(500);
 
-/// While the guard runs, the time by which a new lifetime outlasts the lease, and the range in which a lifetime is left as it is. So a
-/// lifetime is renewed every 35 s.
+/// While the guard process runs, the time by which a new lifetime outlasts the lease.
 const GUARDED_MARGIN: Duration = Duration::from_secs(45);
+/// While the guard process runs, a lifetime is left alone if it outlasts the lease by a time in this range. So it is renewed every 35 s.
 const GUARDED_MARGINS: Range<Duration> = Duration::from_secs(10)..Duration::from_secs(57);
 
 /// The precision with which the kernel ends address leases, even if the process that held them is gone.
@@ -131,6 +135,7 @@ pub(super) fn fit_lifetime(
     Ok(Instant::now() + Duration::from_secs(valid.into()))
 }
 
+/// Returns the lifetime in seconds for an address whose exact lease ends at `until`.
 fn lifetime(until: Instant) -> u32 {
     lifetime_after_lease(until.saturating_duration_since(Instant::now()))
 }

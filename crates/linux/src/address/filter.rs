@@ -41,16 +41,20 @@ pub(super) const LINGER: Duration = Duration::from_mins(1);
 
 /// The contents that the tables should have.
 struct Filter {
-    /// The words of the ticket that revokes this host's leases.
+    /// The secrets that revoke this host's leases, derived from its current revocation nonce; `None` if they can't be revoked.
     words: Option<Words>,
+    /// The lease of each address that has entries in the tables.
     leases: BTreeMap<IpAddr, Granted>,
     /// When this host's leases were last revoked.
     revoked: Option<Instant>,
 }
 
+/// The lease of one address, as the tables should have it.
 #[derive(Clone, Copy)]
 struct Granted {
+    /// When the lease ends.
     until: Instant,
+    /// True if the lease was revoked, or belongs to an earlier process. It can't be renewed then.
     is_revoked: bool,
 }
 
@@ -118,7 +122,7 @@ pub(super) fn set_up(left: &[IpAddr]) -> io::Result<()> {
     Ok(())
 }
 
-/// Replaces the ticket that revokes this host's leases. A revocation by the last one stays in force.
+/// Replaces the secrets with which other hosts can revoke this host's leases. A revocation by the previous secrets stays in force.
 pub(crate) fn allow_revocation(words: Option<Words>) -> io::Result<()> {
     let mut filter = filter();
     let checked = filter.check();
@@ -167,7 +171,6 @@ pub(super) fn renew_by_packet(ip: IpAddr, until: Instant) -> io::Result<bool> {
     for &family in families(ip) {
         let end =
             remaining_time(family, &element(LEASED, ip, None))?.map(|left| Instant::now() + left);
-        // The packet may have been lost, or this process was stopped before it sent the packet.
         if !end.is_some_and(|end| end + TICK * 2 >= sent + timeout && end + TICK <= until) {
             return Ok(false);
         }
@@ -269,6 +272,7 @@ pub(super) fn forget_expired(ip: IpAddr) -> io::Result<()> {
 }
 
 impl Filter {
+    /// Returns true if this host's leases were revoked after `lease` was granted.
     fn has_revoked(&self, lease: Lease<Instant>) -> bool {
         self.revoked.is_some_and(|at| lease.since <= at + TICK)
     }
@@ -280,7 +284,7 @@ impl Filter {
                 .entry(ip)
                 .and_modify(|it| it.until = it.until.max(end));
         }
-        // In this order, so that an entry which came from a listing is never believed.
+        // `revoked` is read first and the tables are checked afterwards, so that an entry from a restored firewall dump is never believed.
         let revoked = revoked_at(ALL)?;
         if !is_original()? {
             return self.build().map(|()| false);
@@ -289,6 +293,7 @@ impl Filter {
         Ok(revoked.is_some())
     }
 
+    /// Records that the kernel revoked all leases at time `at`. Does nothing for `None`.
     fn on_revoked(&mut self, at: Option<Instant>) {
         self.revoked = self.revoked.max(at);
         for granted in self.leases.values_mut() {
@@ -296,7 +301,7 @@ impl Filter {
         }
     }
 
-    /// Replaces the tables. Leases that were revoked or have expired stay silent, and a ticket that was used is left out.
+    /// Replaces the tables. Leases that were revoked or have expired stay silent, and revocation secrets that were used are left out.
     fn build(&mut self) -> io::Result<()> {
         if let Some(used) = self
             .words
@@ -312,7 +317,7 @@ impl Filter {
         renewals().timeouts = None;
         for family in FAMILIES {
             add_table(&mut batch, family);
-            // No request may be answered with a proof before all addresses are in the sets.
+            // The rules for revocation come last. A request must not be answered with a proof before all addresses are in the sets.
             add_rules(&mut batch, family, None);
         }
         for (&ip, granted) in self.leases.iter().filter(|(_, it)| !is_valid(it)) {
@@ -327,6 +332,7 @@ impl Filter {
         self.write_rules()
     }
 
+    /// Writes the rules of both tables, for the current revocation secrets.
     fn write_rules(&self) -> io::Result<()> {
         let mut batch = Batch::new();
         for family in FAMILIES {
@@ -335,7 +341,7 @@ impl Filter {
         batch.send()
     }
 
-    /// Lets a lease end by `until`. With `renew`, it must not have expired.
+    /// Gives an address a lease in the tables that ends no later than `until`. With `renew`, its last lease must still be valid.
     fn set(&mut self, ip: IpAddr, until: Instant, mut renew: bool) -> io::Result<SetOutcome> {
         let mut allowed = REQUEST;
         loop {
@@ -373,7 +379,7 @@ fn is_in_force() -> io::Result<bool> {
     Ok(revoked_at(ALL)?.is_none() && is_original()?)
 }
 
-/// Returns true if the tables are as ringwright has made them: neither deleted nor loaded from a listing.
+/// Returns true if the tables are as ringwright has made them: neither deleted, nor restored from a dump (`nft list ruleset`).
 fn is_original() -> io::Result<bool> {
     for family in FAMILIES {
         let has = |key: &[u8]| exists(family, &Attribute::element(TABLE, RESTORED, key, None));
@@ -456,10 +462,13 @@ fn clean(sets: [&'static str; 2]) -> [Change; 2] {
     ]
 }
 
+/// Returns the change that puts the address into the set `floating` for `time`.
 fn float(time: Duration) -> Change {
     (MessageType::AddElement, FLOATING, Some(time))
 }
 
+/// Puts an address into `leased` for the time `left`, and into `floating` for [`LINGER`] longer, in one transaction. With `renew`, the
+/// transaction fails if the address's entries have expired.
 fn grant(ip: IpAddr, left: Duration, renew: bool) -> io::Result<()> {
     let before = if renew {
         let delete = |sets| (MessageType::DeleteElement, sets, None);
@@ -502,6 +511,7 @@ fn families(ip: IpAddr) -> &'static [Family] {
     }
 }
 
+/// Adds the changes to a batch, for each table that has the address.
 fn add_changes(batch: &mut Batch, ip: IpAddr, changes: &[Change]) {
     for &family in families(ip) {
         for &(request, sets, time) in changes {
@@ -510,10 +520,12 @@ fn add_changes(batch: &mut Batch, ip: IpAddr, changes: &[Change]) {
     }
 }
 
+/// Returns true if the kernel says that a table, a set or an entry doesn't exist.
 fn is_missing(error: &io::Error) -> bool {
     error.raw_os_error() == Some(nix::libc::ENOENT)
 }
 
+/// Returns the entry for `ip` in the IPv4 or the IPv6 variant of a set.
 fn element([four, six]: [&str; 2], ip: IpAddr, time: Option<Duration>) -> Vec<Attribute> {
     match ip {
         IpAddr::V4(ip) => Attribute::element(TABLE, four, &ip.octets(), time),

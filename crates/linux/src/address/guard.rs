@@ -1,10 +1,11 @@
-//! A second process that removes addresses when their leases end, if the process that holds them doesn't.
+//! The guard: a second process that removes addresses when their leases end, in case the process that holds them (the holder) is dead or
+//! paused.
 //!
-//! The kernel tells all programs of each new lifetime of an address, which keeps some of them busy. So a lifetime should be long. But
-//! then a killed or stopped holder would leave its address behind for long: routing daemons would go on announcing it, and it would
-//! answer again if the packet filter's rules were flushed. The guard prevents both, and lifetimes are only long while it runs.
+//! The kernel notifies all listening programs whenever an address gets a new lifetime, which keeps some of them busy. So a lifetime should
+//! be long. But then a killed or stopped holder would leave its address behind for long: routing daemons would go on announcing it, and it
+//! would answer again if the packet filter's rules were flushed. The guard prevents both, and lifetimes are only long while it runs.
 //!
-//! The holder writes a line to the guard for each renewal: the address, its place, and the end of its lease.
+//! The holder writes a line to the guard for each renewal: the address, its interface and prefix length, and the end of its lease.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Write};
@@ -30,6 +31,7 @@ const NAME: &str = "address-guard";
 /// The longest wait for a line while a lease runs. The kernel's timeouts for sockets may be late by an eighth of their length.
 const WAIT_MAX: Duration = Duration::from_millis(50);
 
+/// True once the program has called [`enable_guard`].
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 
 /// The guard's process and its input. Never locked during a call that blocks.
@@ -173,6 +175,7 @@ pub fn run_guard() -> io::Result<()> {
             },
         }
     }
+    // The holder has ended, so nothing renews the leases any more. Wait for each to end.
     while let Some(left) = left(&leases) {
         std::thread::park_timeout(left);
         remove_expired(&mut leases, true);

@@ -1,8 +1,8 @@
-//! The state of one floating address in this process and in the kernel, and the code that keeps the two in sync. All calls block
-//! on the kernel.
+//! The state of one floating address in this process and in the kernel, and the code that keeps the two in sync. [`super::AddressLease`]
+//! and its background tasks share this state. Most functions here block on the kernel.
 //!
-//! Whatever changes an address runs on one thread, in turn. Only [`Shared::extend`] runs beside it. The ring's thread reads the state,
-//! so the state is never locked during a call that may block.
+//! All changes to an address run one after the other on one thread. Only [`Shared::extend`] runs concurrently with them. The ring's thread
+//! reads the state, so the state is never locked during a call that may block.
 
 use std::io;
 use std::net::IpAddr;
@@ -19,7 +19,7 @@ use super::announce::announce;
 use super::error::AddressError;
 use super::expiry::{Expiry, LIFETIME_MARGIN, fit_lifetime};
 use super::kernel::{self, PROTOCOL, Place, Presence, SetOutcome, blocking};
-use super::order::leads;
+use super::order::precedes_own_address;
 use super::owner::RevokedHosts;
 use super::place::is_network_or_broadcast;
 use super::reclaim::Reclaim;
@@ -27,22 +27,26 @@ use super::spec::AddressSpec;
 use super::{filter, guard};
 use crate::interfaces::{Address, Carrier};
 
-/// Time for which an address that was removed may fail to be put back, as while its interface is created anew.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// How long to keep trying to put back an address that another program has removed, for example while its interface is created anew.
+const PUT_BACK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Longest time between two checks of an address; other programs may have changed the addresses next to it.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// One floating address.
+/// One floating address, as its [`super::AddressLease`] and its background tasks share it.
 #[derive(Debug)]
 pub(super) struct Shared {
+    /// The address and its options.
     pub(super) spec: AddressSpec,
+    /// How the kernel ends the lease.
     pub(super) expiry: Expiry,
+    /// The hosts whose leases this host has revoked, and whose claims to the address therefore don't count.
     pub(super) revoked_hosts: RevokedHosts,
-    /// The announcements that are due.
+    /// The schedule of repeated announcements, if any are due.
     pub(super) reclaim: watch::Sender<Option<Reclaim>>,
     /// Notified when the lifetime has to be renewed sooner than planned.
     pub(super) lifetime_due: Notify,
+    /// Everything that changes.
     state: Mutex<State>,
 }
 
@@ -55,7 +59,7 @@ pub(super) struct Shared {
 pub(super) struct State {
     /// The lease, at whose end the address must be gone; `None` if it has no end.
     pub(super) lease: Option<Lease<Instant>>,
-    /// The place of the address while it is added, else `None`.
+    /// The interface and prefix of the address while it is added, else `None`.
     pub(super) place: Option<Place>,
     /// The packet filter knows of `lease`.
     is_granted: bool,
@@ -101,6 +105,7 @@ impl State {
         }
     }
 
+    /// Tells the guard process when the lease of `ip` now ends, or that there is none, and records whether the guard watches it.
     fn tell_guard(&mut self, ip: IpAddr) {
         let lease = self.place.as_ref().zip(self.until());
         self.is_guarded = self.is_guarded && guard::tell(ip, lease) && lease.is_some();
@@ -187,7 +192,7 @@ impl Shared {
         announce(ip, &place, count, interval, wanted).await
     }
 
-    /// Returns true if an announcement has to be left out because of a [`Doubt`].
+    /// Returns true if an announcement has to be left out, because the interface has received nothing since the first one; see [`Doubt`].
     fn is_in_doubt(&self, link: u32) -> io::Result<bool> {
         let received = kernel::frames_received(link)?;
         let doubt = &mut self.lock().doubt;
@@ -199,7 +204,7 @@ impl Shared {
         Ok(false)
     }
 
-    /// Begins a series of announcements, which doesn't cut short the last one.
+    /// Begins a series of announcements now. It lasts at least as long as the series that it replaces.
     pub(super) fn reclaim_at_once(&self) {
         let new = Reclaim::at_once(Instant::now());
         self.reclaim
@@ -212,8 +217,8 @@ impl Shared {
         state.over || state.until().is_some_and(|until| until <= Instant::now())
     }
 
-    /// Finds the place for the address, and whether it is already there. `Free` only holds once the network has been probed for
-    /// an owner.
+    /// Finds the interface for the address, brings it up, and returns it with whether the address is already there. If this returns
+    /// [`Presence::Free`], the caller still has to probe the network for another owner.
     pub(super) fn prepare(&self) -> Result<(Place, Presence), AddressError> {
         let ip = self.spec.ip;
         let table = kernel::interfaces()?;
@@ -261,6 +266,7 @@ impl Shared {
         Ok((place, known))
     }
 
+    /// Gives the address its lease, and adds it to its interface.
     pub(super) fn add(&self, place: Place, known: Presence) -> Result<(), AddressError> {
         let until = self.grant()?;
         let added = self.expiry.set(&self.spec, &place, until, known);
@@ -298,8 +304,8 @@ impl Shared {
         Ok(state.until())
     }
 
-    /// Extends a valid lease if that takes the packet filter at most. `renew` does so there, and returns true if it has succeeded.
-    /// `None` leaves the answer to another way of renewing.
+    /// Extends a valid exact lease, if that needs nothing but the packet filter. `renew` extends it in the filter, and returns true on
+    /// success. Returns `None` if the caller has to try a slower way of renewing.
     pub(super) fn extend(
         &self,
         until: Instant,
@@ -368,7 +374,7 @@ impl Shared {
             }
             Some(place) => {
                 if until < last {
-                    // The lifetime first: the address would answer again if it outlasted its silence.
+                    // Shorten the lifetime first. If it outlasted the entry that silences the address, the address would answer again.
                     self.fit_lifetime(place, until)?;
                 }
                 filter::renew(self.spec.ip, until)
@@ -410,7 +416,8 @@ impl Shared {
         let (Some(until), Some(place)) = (until, place) else {
             return Ok(None);
         };
-        // With long leases, the next renewal would be late to notice that the firewall was reloaded.
+        // Called for its side effect: it rebuilds the tables if the firewall was reloaded. With a long lease, the next renewal would be too
+        // late for that.
         self.expiry.is_over(self.spec.ip)?;
         let started = guard::start(self.spec.ip, &place, until);
         let until = {
@@ -444,7 +451,8 @@ impl Shared {
         };
         let (ip, all) = (self.spec.ip, kernel::all_addresses()?);
         let is_here = match find(&all, ip, &place) {
-            Some(ours) if leads(ours, &all) => {
+            // The host's own address must come first. Adding ours again puts it at the end of the interface's list.
+            Some(ours) if precedes_own_address(ours, &all) => {
                 kernel::remove(ip, place.link, place.prefix_len)?;
                 info!(
                     "{ip} moves behind the host's own addresses on {}",
@@ -453,7 +461,7 @@ impl Shared {
                 self.add_again(&place)?
             }
             Some(_) => true,
-            // Another program wants it elsewhere.
+            // Another program has moved the address to another interface or prefix, so it is no longer ours.
             None if all.iter().any(|address| address.ip == ip) => false,
             None => self.put_back(place)?,
         };
@@ -462,6 +470,7 @@ impl Shared {
         Ok(is_here)
     }
 
+    /// Adds the address again under its current lease, without probing. Returns false if the lease is too short or over.
     fn add_again(&self, place: &Place) -> io::Result<bool> {
         self.lock().lifetime_end = None;
         let until = self.lock().until();
@@ -480,7 +489,7 @@ impl Shared {
                 *state.missing.get_or_insert(now),
             )
         };
-        if !may || now > missing + PATIENCE {
+        if !may || now > missing + PUT_BACK_TIMEOUT {
             return Ok(false);
         }
         if self.expiry.is_over(ip)? {
@@ -519,7 +528,7 @@ impl Shared {
         {
             info!("{} is no longer on {}", self.spec.ip, place.name);
         }
-        // Only now: if the removal has failed, the guard tries again.
+        // The guard is told only after the removal. If the removal has failed, the guard tries again.
         self.lock().tell_guard(self.spec.ip);
         self.expiry.forget(self.spec.ip, place.as_ref())
     }

@@ -1,5 +1,7 @@
-//! Keeps a leased address in the kernel: renews its lifetime, and puts it back when another program removes it, as network managers
-//! do when they restart.
+//! The background task that keeps an address with an exact lease in the kernel. `lease` starts one for each such address.
+//!
+//! The task renews the address's lifetime, and puts the address back when another program removes it, as network managers do when they
+//! restart.
 
 use std::future::pending;
 use std::io;
@@ -65,7 +67,7 @@ impl Removals {
     fn open() -> io::Result<Self> {
         use nix::libc::{RTM_DELADDR, RTMGRP_IPV4_IFADDR, RTMGRP_IPV6_IFADDR};
         let mut socket = Socket::new(NETLINK_ROUTE)?;
-        // Each renewed lifetime of each address is reported too.
+        // Only removals may wake the task. The kernel also reports each renewed lifetime of each address.
         let kind = u16::from_be_bytes(RTM_DELADDR.to_ne_bytes());
         receive_only(&socket, &[(Field::Half(4), kind.into())])?;
         let groups = (RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR).unsigned_abs();

@@ -122,6 +122,7 @@ pub(crate) fn routes(ip: IpAddr) -> io::Result<Vec<Route>> {
     )
 }
 
+/// Converts the kernel's description of a route. Returns `None` for a route that [`routes`] leaves out.
 fn route(message: &RouteMessage, ip: IpAddr, loopback: bool) -> Option<Route> {
     let header = &message.header;
     let wanted = if loopback {
@@ -151,6 +152,7 @@ fn route(message: &RouteMessage, ip: IpAddr, loopback: bool) -> Option<Route> {
     })
 }
 
+/// Returns the IP address in a route's attribute, or `None` for another kind of address.
 fn plain(address: &RouteAddress) -> Option<IpAddr> {
     match address {
         RouteAddress::Inet(ip) => Some((*ip).into()),
@@ -303,6 +305,7 @@ fn shorten(spec: &AddressSpec, place: &Place, until: Instant) -> io::Result<SetO
     Ok(SetOutcome::TooLate)
 }
 
+/// Builds the request that adds the address, or updates it, with a lifetime of `valid` seconds.
 fn message(spec: &AddressSpec, place: &Place, valid: u32, no_dad: bool) -> AddressMessage {
     let mut message = AddressMessage::default();
     message.header.family = family(spec.ip);

@@ -1,4 +1,7 @@
-//! The lifecycle of one floating address, from before it is acquired until it is released.
+//! [`AddressLease`]: acquires, renews and releases one floating address.
+//!
+//! This is the async interface that `resource` uses. It passes the blocking work in `held` to the worker threads, and starts the background
+//! tasks in `keep` and `defend`.
 
 use std::future::ready;
 use std::io;
@@ -28,6 +31,7 @@ use crate::worker::{ADDRESSES, FILTER, LEASES};
 /// before Linux 5.18, by not being known to this lease.
 #[derive(Clone, Debug)]
 pub struct AddressLease {
+    /// The address's state, which the background tasks also use.
     shared: Arc<Shared>,
 }
 
@@ -93,6 +97,7 @@ impl AddressLease {
         result
     }
 
+    /// Returns true if the lease has expired or was revoked, so that another host may have the address now.
     async fn may_be_taken_over(&self) -> Result<bool, AddressError> {
         let shared = self.shared.clone();
         let lease = shared.lock().lease;
@@ -103,21 +108,22 @@ impl AddressLease {
         blocking(may_be_taken_over).await
     }
 
+    /// Does the work of [`Self::acquire`], but leaves the cleanup after an error to the caller.
     async fn try_acquire(&self, deadline: Instant) -> Result<(), AddressError> {
         let shared = self.shared.clone();
         let (place, found) = blocking(move || shared.prepare()).await?;
         let AddressSpec { ip, probes, .. } = self.shared.spec;
-        let asks = found == Presence::Free;
+        let must_probe = found == Presence::Free;
         let lease = self.shared.lock().lease;
         let inherited = lease.is_some_and(|lease| lease.inherited);
-        if asks && !inherited {
+        if must_probe && !inherited {
             let may = || ready(!self.shared.is_over());
             probe(ip, &place, probes, &self.shared.revoked_hosts, may).await?;
         }
         let shared = self.shared.clone();
         let there = place.clone();
         blocking(move || shared.add(there, found)).await?;
-        // These are left if the address was acquired before.
+        // Background tasks are still running if the address was acquired before.
         self.shared
             .lock()
             .tasks
@@ -126,13 +132,13 @@ impl AddressLease {
         if self.shared.expiry == Expiry::Exact {
             self.spawn(keep(self.shared.clone()));
         }
-        if ip.is_ipv6() && !asks {
+        if ip.is_ipv6() && !must_probe {
             self.wait_for_duplicate_detection(&place, deadline).await?;
         }
         self.announce().await?;
         // For an inherited address, probe only after announcing it, because clients are waiting. No other host had it until now, or
         // the last holder would have noticed the conflict too.
-        if asks && inherited {
+        if must_probe && inherited {
             let may = || Shared::may_announce(self.shared.clone());
             probe(ip, &place, probes, &self.shared.revoked_hosts, may).await?;
         }
@@ -175,6 +181,7 @@ impl AddressLease {
         self.shared.lock().tasks.push(task);
     }
 
+    /// Announces the address once, and then sends the remaining announcements, in the background if `arp_bg` says so.
     async fn announce(&self) -> Result<(), AddressError> {
         Shared::announce(&self.shared, 1).await?;
         let (spec, shared) = (&self.shared.spec, self.shared.clone());
@@ -198,12 +205,12 @@ impl AddressLease {
         Ok(())
     }
 
-    /// Replaces the announcements that are due.
+    /// Replaces the schedule of repeated announcements.
     pub(super) fn reclaim(&self, series: Reclaim) {
         self.shared.reclaim.send_replace(Some(series));
     }
 
-    /// Announces the address at once, then as long as was planned.
+    /// Announces the address at once, and goes on for at least as long as the current schedule.
     pub(super) fn reclaim_at_once(&self) {
         self.shared.reclaim_at_once();
     }
@@ -239,7 +246,8 @@ impl AddressLease {
     /// that is stopped between reading the clock and the system call until the lease has expired adds the address when it
     /// resumes, and removes it immediately afterwards.
     pub async fn renew(&self, until: Instant) -> Renewal {
-        // Each way is slower than the last, and may wait for more.
+        // There are three ways to renew: a packet to the packet filter, a transaction of the filter, and rtnetlink. Each is slower than the
+        // one before, and can be held up by more programs.
         let renewed = async {
             let [first, second, third] = [(); 3].map(|()| self.shared.clone());
             let by_packet = move || first.extend(until, filter::renew_by_packet);
@@ -264,7 +272,7 @@ impl AddressLease {
         self.shared.lock().until()
     }
 
-    /// Puts the address in its place, and returns that if it is held. Blocks.
+    /// Puts the address back or reorders it if necessary, and returns its interface and prefix if it is still held. Blocks.
     pub(super) fn check_position(&self) -> io::Result<Option<Place>> {
         let is_held = self.shared.check_position()? && self.is_held();
         Ok(self.shared.lock().place.clone().filter(|_| is_held))

@@ -1,5 +1,6 @@
-//! IPv6 neighbour discovery: finds the owner of an address, and announces this host as its owner (RFC 4861, RFC 4862 section
-//! 5.4).
+//! The messages of IPv6 neighbour discovery, which is IPv6's counterpart of ARP (RFC 4861, RFC 4862 section 5.4).
+//!
+//! `owner` uses them to find another owner of an address, and `announce` to announce this host as the owner.
 
 use std::io;
 use std::net::{Ipv6Addr, SocketAddrV6};

@@ -1,14 +1,16 @@
-//! Keeps the host's own IPv4 addresses first on each interface. Pure.
+//! Detects when a floating IPv4 address has come to stand before the host's own addresses on an interface. `held` then removes the floating
+//! address and adds it again, which moves it to the end.
 //!
-//! The kernel uses the first address of a network as the source address, and programs that look for "the host's address" take the
-//! first one of an interface. If the host's own address is removed and added again, a floating address that stayed comes before
-//! it.
+//! The order matters because the kernel uses the first address of a network as the source address, and programs that look for "the host's
+//! address" take the first one of an interface. It goes wrong if the host's own address is removed and added again while the floating
+//! address stays.
 
 use super::kernel::PROTOCOL;
 use crate::interfaces::{Address, same_network};
 
-/// Returns true if `floating`, one of `all` in the kernel's order, is where one of the host's own addresses should be.
-pub(super) fn leads(floating: &Address, all: &[Address]) -> bool {
+/// Returns true if `floating` stands before one of the host's own addresses that should come first. `all` are the host's addresses in the
+/// kernel's order, including `floating`.
+pub(super) fn precedes_own_address(floating: &Address, all: &[Address]) -> bool {
     // Kernels without address protocols can't tell other floating addresses from the host's own.
     if floating.ip.is_ipv6() || floating.protocol != PROTOCOL {
         return false;
@@ -63,11 +65,11 @@ mod tests {
             ),
         ] {
             let ours = all.iter().find(|a| a.ip == floating(false).ip).unwrap();
-            assert_eq!(leads(ours, &all), expected, "{all:?}");
+            assert_eq!(precedes_own_address(ours, &all), expected, "{all:?}");
         }
         let alone = address("10.0.0.56", 32, false, PROTOCOL);
-        assert!(leads(&alone, &[alone, own(false)]));
+        assert!(precedes_own_address(&alone, &[alone, own(false)]));
         let unknown = address("10.0.0.56", 24, false, 0);
-        assert!(!leads(&unknown, &[unknown, own(true)]));
+        assert!(!precedes_own_address(&unknown, &[unknown, own(true)]));
     }
 }

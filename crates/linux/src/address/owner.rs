@@ -1,4 +1,7 @@
-//! Finds the owner of an address on its network.
+//! Detects other hosts that use a floating address, by ARP or IPv6 neighbour discovery.
+//!
+//! `lease` probes for another owner when it acquires an address and at each monitor. `defend` listens for other hosts' claims for as long
+//! as the address is held.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -53,23 +56,32 @@ impl RevokedHosts {
 
 /// A host that has, or claims to have, the address.
 struct Claim {
+    /// The other host's MAC, if its message contains it.
     mac: Option<Mac>,
-    /// It answers our probe; a host whose leases were revoked doesn't.
+    /// True if the claim is an answer to our probe. A host whose leases were revoked never answers.
     answers: bool,
 }
 
+/// The address in question, with the socket on which claims to it arrive.
 enum Receiver {
+    /// ARP frames.
     V4(Ipv4Addr, ArpReceiver),
+    /// Neighbour advertisements, on a raw `ICMPv6` socket.
     V6(Ipv6Addr, UdpSocket),
 }
 
 /// Receives other hosts' claims to an address.
 pub(super) struct Claims {
+    /// The socket on which the claims arrive.
     receiver: Receiver,
+    /// The address in question.
     ip: IpAddr,
+    /// The link-layer address of the interface.
     hardware: Hardware,
-    /// Another interface of this host may be on the same network and answer for it.
+    /// The MACs of all interfaces of this host. Their claims are ignored: a second interface on the same network may answer for the
+    /// address.
     own: Vec<Mac>,
+    /// The interface and prefix of the address.
     place: Place,
     /// The MAC with which the network itself answers for every address.
     proxy: OnceLock<Mac>,
@@ -81,7 +93,7 @@ impl Claims {
         Self::open_for(ip, place, false).await
     }
 
-    /// With `probes`, a host that probes for an IPv4 address claims it too.
+    /// Like [`Self::open`]. If `probes` is true, a host that merely probes for an IPv4 address also counts as claiming it.
     async fn open_for(ip: IpAddr, place: &Place, probes: bool) -> io::Result<Option<Self>> {
         let Some(hardware) = Hardware::look_up(&place.name).await? else {
             return Ok(None);
@@ -180,6 +192,7 @@ impl Claims {
         AddressError::Duplicate { ip, link, mac }
     }
 
+    /// Waits for the next claim that doesn't come from this host.
     async fn next(&self) -> io::Result<Claim> {
         let is_foreign = |claim: &Claim| !claim.mac.is_some_and(|mac| self.own.contains(&mac));
         loop {
@@ -189,6 +202,7 @@ impl Claims {
         }
     }
 
+    /// Receives one frame, and returns the claim in it, if any.
     async fn receive(&self) -> io::Result<Option<Claim>> {
         Ok(match &self.receiver {
             Receiver::V4(ip, socket) => {

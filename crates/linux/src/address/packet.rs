@@ -1,4 +1,6 @@
-//! Sends and receives raw frames on an interface: ARP and others.
+//! Packet sockets, which send and receive whole Ethernet frames on an interface.
+//!
+//! Floating addresses use them for ARP, for IPv6 probes, and for the packets that renew a lease. Opening one needs `CAP_NET_RAW`.
 
 use std::io::{self, Read};
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -19,6 +21,7 @@ const ARPHRD_ETHER: u16 = 1;
 /// The link-layer address of an interface, used to send frames and to bind sockets.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Hardware {
+    /// The address to which a packet socket is bound in order to send on the interface.
     address: LinkAddr,
     /// The MAC address.
     pub(crate) mac: Mac,
@@ -133,7 +136,7 @@ impl PacketSocket {
         self.send_frame(&arp.encode(mac)).await
     }
 
-    /// Waits until there is room for a frame.
+    /// Waits until the socket's buffer can take a frame.
     pub(crate) async fn writable(&self) -> io::Result<()> {
         self.socket.writable().await
     }

@@ -1,4 +1,6 @@
-//! Finds the interface and network of an address on this host.
+//! Works out the interface, prefix length and broadcast address with which a floating address is added on this host.
+//!
+//! What the resource's parameters leave open is taken from the host's route to the address, as the script `IPaddr2` does.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -38,6 +40,7 @@ fn missing(name: &str) -> AddressError {
     AddressError::NoInterface(name.to_owned())
 }
 
+/// Returns the broadcast address that the parameter `broadcast` asks for; `None` for IPv6.
 fn broadcast(
     spec: &AddressSpec,
     prefix_len: u8,
@@ -70,6 +73,7 @@ pub(crate) fn is_network_or_broadcast(ip: IpAddr, prefix_len: u8) -> bool {
             .contains(&ip)
 }
 
+/// Returns `ip` with all bits after the prefix set (if `set`) or cleared.
 fn with_host_bits(ip: Ipv4Addr, prefix_len: u8, set: bool) -> Ipv4Addr {
     let host = u32::MAX.checked_shr(prefix_len.into()).unwrap_or(0);
     let bits = if set {

@@ -1,4 +1,6 @@
-//! The times at which an owner announces its address again. Pure.
+//! The schedule on which a holder repeats the announcement of its address, to win back clients that may have learnt another host's MAC.
+//!
+//! `resource` and `held` start a schedule, and `defend` follows it. This module only computes times.
 
 use std::time::Duration;
 
@@ -6,21 +8,27 @@ use tokio::time::Instant;
 
 /// Time for which announcements go on after an event.
 const SERIES: Duration = Duration::from_secs(10);
+/// The first pause between two announcements after an event.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
+/// The limit up to which the pause doubles.
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
-/// Time for which a node that is away may be a suspended machine, whose process might not come back to the ring with it.
+/// How long announcements go on while a former member is absent. Its machine may be suspended, and may resume and answer for the address
+/// without its daemon rejoining the ring.
 const ABSENCE: Duration = Duration::from_mins(10);
 
 /// A series of announcements, with pauses that double.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Reclaim {
+    /// When the next announcement is due.
     pub(super) next: Instant,
+    /// The time from the next announcement to the one after it.
     pause: Duration,
+    /// When the series ends.
     until: Instant,
 }
 
 impl Reclaim {
-    /// Another host may just have claimed the address.
+    /// Returns a short series that begins almost at once, for when another host may just have claimed the address.
     pub(super) fn at_once(now: Instant) -> Self {
         Self {
             next: now + FIRST_PAUSE,
@@ -29,7 +37,7 @@ impl Reclaim {
         }
     }
 
-    /// The last holder is away, and may claim the address at any time.
+    /// Returns a long, slow series, for when the last holder is absent and may claim the address at any time.
     pub(super) fn during_absence(now: Instant) -> Self {
         Self {
             next: now + LONGEST_PAUSE,

@@ -14,8 +14,8 @@ use socket2::Socket;
 use super::packet::{checksum, loopback_sender};
 use super::rules::{RENEWAL_OPERATION, RENEWAL_PROTOCOL};
 
-/// The number of timeouts for which there are rules. For the briefest lease, they reach from a fresh voucher to a voucher that has
-/// taken a third of a second.
+/// The number of timeouts for which there are rules. For the shortest lease, they cover lease acknowledgements that are between 0 and a
+/// third of a second old.
 const COUNT: u32 = 20;
 
 /// The least difference between two timeouts, in milliseconds. A renewal ends a lease early by up to one difference.
@@ -30,6 +30,7 @@ pub(super) struct Timeouts {
     step: u32,
 }
 
+/// Converts a time to milliseconds, capped so that sums can't overflow.
 fn millis(time: Duration) -> u32 {
     u32::try_from(time.as_millis())
         .unwrap_or(u32::MAX)
@@ -37,7 +38,8 @@ fn millis(time: Duration) -> u32 {
 }
 
 impl Timeouts {
-    /// Returns the timeouts for a lease that has this much time left. Most are shorter, as later renewals may have older evidence.
+    /// Returns the timeouts for a lease that has this much time left. Most are shorter than `left`, because later renewals may rest on
+    /// older acknowledgements.
     pub(super) fn around(left: Duration) -> Self {
         let left = millis(left);
         // A step is at most a sixty-fourth of a long lease.
@@ -144,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn the_timeouts_of_a_brief_lease_fit_fresh_and_late_vouchers() {
+    fn the_timeouts_of_a_brief_lease_fit_fresh_and_late_acknowledgements() {
         let timeouts = Timeouts::around(Duration::from_millis(440));
         let fit = [99, 100, 440, 499, 500].map(|left| timeouts.fit(Duration::from_millis(left)));
         assert_eq!(fit, [false, true, true, true, false]);

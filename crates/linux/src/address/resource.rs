@@ -28,18 +28,22 @@ const META_DATA: &str = include_str!("IPaddr2.xml");
 /// Holds floating addresses, each on its resource's lease.
 #[derive(Debug, Default)]
 pub struct AddressExecutor {
+    /// How the kernel ends the leases.
     expiry: Expiry,
+    /// The addresses that this host holds or is acquiring, by resource id.
     leases: Mutex<BTreeMap<String, AddressLease>>,
     /// Hosts whose leases were revoked.
     revoked_hosts: RevokedHosts,
+    /// The current and the absent members, which determine when addresses are announced again.
     nodes: Mutex<Nodes>,
-    /// The resources whose next start takes over from a node that may be alive.
+    /// The resources whose next start takes over from a node that may still be alive, by id.
     contested: Mutex<BTreeSet<String>>,
 }
 
 /// The nodes that may claim addresses.
 #[derive(Debug, Default)]
 struct Nodes {
+    /// The members of the current ring.
     members: BTreeSet<NodeId>,
     /// Former members whose hosts aren't known to have released their addresses.
     away: BTreeSet<NodeId>,
@@ -73,12 +77,13 @@ impl AddressExecutor {
         let before = std::mem::replace(&mut nodes.members, members.iter().copied().collect());
         let has_grown = !nodes.members.is_subset(&before);
         nodes.away.extend(before);
-        // The next ring's check of the network says whether a start is still contested.
+        // A node has joined, so earlier findings are outdated. `await_network` marks a start as contested again if it still is.
         if has_grown {
             self.contested().clear();
         }
         nodes.away.retain(|node| !members.contains(node));
         for lease in self.leases().values().filter(|_| has_grown) {
+            // Once no node is absent, a short series replaces the long one that ran during the absence.
             if nodes.away.is_empty() {
                 lease.reclaim(Reclaim::at_once(Instant::now()));
             } else {
@@ -99,8 +104,9 @@ impl AddressExecutor {
             Ok(spec) => spec,
             Err(error) => return self.execute_without_spec(action, &error).await,
         };
-        let judged = [Operation::Start, Operation::ValidateAll].contains(&action.operation);
-        if judged && is_on_several_nodes(action) {
+        let checks_parameters =
+            [Operation::Start, Operation::ValidateAll].contains(&action.operation);
+        if checks_parameters && is_on_several_nodes(action) {
             let reason = "clone-max is above 1: only one node may hold an address";
             return Outcome::done(ExitCode::NotConfigured).because(reason);
         }
@@ -140,7 +146,7 @@ impl AddressExecutor {
 
     /// Carries out an operation whose parameters don't describe an address.
     async fn execute_without_spec(&self, action: &Action, error: &SpecError) -> Outcome {
-        let judged = match action.operation {
+        let is_config_error = match action.operation {
             Operation::MetaData => return meta_data(),
             Operation::Start | Operation::ValidateAll => true,
             // A stop succeeds if nothing is held, even if the resource could never have been started.
@@ -150,10 +156,10 @@ impl AddressExecutor {
                     Err(error) => failure(&error),
                 };
             }
-            Operation::Monitor => error.always,
+            Operation::Monitor => error.affects_monitor,
             _ => return Outcome::done(ExitCode::Unimplemented),
         };
-        let code = match judged {
+        let code = match is_config_error {
             true => ExitCode::NotConfigured,
             false if action.is_probe() => ExitCode::NotRunning,
             // The script reports "not running" despite these errors.
@@ -215,6 +221,7 @@ impl AddressExecutor {
         }
     }
 
+    /// Removes an address. If it has a lease, the stop succeeds at the latest when the lease has expired.
     async fn stop(&self, resource: &str, spec: AddressSpec) -> Outcome {
         let (ip, lease) = (spec.ip, self.lease(resource));
         let has_lease = lease.as_ref().is_some_and(|lease| lease.until().is_some());
@@ -243,7 +250,8 @@ impl AddressExecutor {
                 sleep_until(until).await;
             }
         };
-        // A removal that fails or blocks holds nothing up for longer than the lease. It stays queued, ahead of any later start.
+        // If the removal fails or blocks, the stop waits no longer than the lease lasts. The removal stays queued, ahead of any later
+        // start.
         tokio::select! {
             biased;
             outcome = removed => outcome,
@@ -260,16 +268,17 @@ impl AddressExecutor {
         }
     }
 
+    /// Checks whether the address is held on this host.
     async fn monitor(&self, action: &Action, spec: AddressSpec) -> Outcome {
         let refresh = spec.refresh;
         let known = self.lease(&action.resource);
-        let sure = spec.prefix_len.is_some();
+        let has_prefix_len = spec.prefix_len.is_some();
         let (expiry, lease) = (self.expiry, known.clone());
-        let looked = blocking(move || {
+        let checked = blocking(move || {
             let held = lease.map_or(Ok(None), |lease| lease.check_position());
-            look(&spec, expiry, held.ok().flatten())
+            check_present(&spec, expiry, held.ok().flatten())
         });
-        match looked.await {
+        match checked.await {
             Err(AddressError::TooLate) if action.is_probe() => Outcome::done(ExitCode::NotRunning),
             Ok(outcome) => match known.filter(|_| outcome.code == ExitCode::Ok) {
                 Some(lease) => confirm(&lease, refresh).await,
@@ -279,7 +288,7 @@ impl AddressExecutor {
                 Outcome::done(ExitCode::NotRunning)
             }
             // The interface is gone, and its addresses with it.
-            Err(AddressError::NoInterface(name)) if sure => {
+            Err(AddressError::NoInterface(name)) if has_prefix_len => {
                 let reason = AddressError::NoInterface(name).to_string();
                 Outcome::done(ExitCode::NotRunning).because(&reason)
             }
@@ -316,7 +325,11 @@ fn is_on_several_nodes(action: &Action) -> bool {
 
 /// Checks that the address is in its place, was added by ringwright and isn't silenced. `held` is where this process has
 /// added it; the routes that led there may be gone for a moment.
-fn look(spec: &AddressSpec, expiry: Expiry, held: Option<Place>) -> Result<Outcome, AddressError> {
+fn check_present(
+    spec: &AddressSpec,
+    expiry: Expiry,
+    held: Option<Place>,
+) -> Result<Outcome, AddressError> {
     let table = kernel::interfaces()?;
     let remembered = held.is_some();
     let place = held.map_or_else(|| Place::find(spec, &table), Ok)?;
@@ -340,6 +353,7 @@ fn look(spec: &AddressSpec, expiry: Expiry, held: Option<Place>) -> Result<Outco
     Ok(Outcome::done(ExitCode::NotRunning).because(&reason))
 }
 
+/// Checks that this host has an interface and a network for the address.
 async fn validate(spec: AddressSpec) -> Outcome {
     let place = blocking(move || Place::find(&spec, &kernel::interfaces()?)).await;
     match place {

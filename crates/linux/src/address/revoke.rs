@@ -1,16 +1,19 @@
-//! Revokes all leases of another host. The host's kernel does this by itself, whatever state the host's process is in.
+//! Revokes all leases of another host, so that this host can take over its addresses without waiting for the leases to expire. The other
+//! host's kernel does the work, whatever state its daemon is in.
 //!
-//! It takes two requests that every kernel answers: an ARP probe for the host's own address, and an echo request to it. Each
-//! carries a word of that host's ticket. Its packet filter rules ([`super::rules`]) revoke the leases before they let the request
-//! pass, and write another word of the ticket into the answer. That proves the revocation: no other host has seen it before. Both
-//! requests must come from the same network, and neither can be sent without `CAP_NET_RAW`.
+//! Each node gives the other members a revocation nonce, from which both sides derive the same secret [`Words`]. A revocation takes two
+//! requests that every kernel answers: an ARP probe for the host's own address, and an ICMP echo request to it. Each carries one secret
+//! word. The host's packet filter rules ([`super::rules`]) revoke the leases before they let the request pass, and write a second secret
+//! word into the answer. That word proves the revocation, because it has never been on the network before.
+//!
+//! Both requests must come from the same network, and neither can be sent without `CAP_NET_RAW`.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
-use ringwright_node::manager::Ticket;
+use ringwright_node::manager::RevocationNonce;
 use sha2::{Digest, Sha512};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::UdpSocket;
@@ -26,26 +29,30 @@ use crate::bpf::Field;
 /// code 0.
 pub(super) const ECHO_CODE: u8 = b'r';
 
-/// Time to wait for an answer before the host is asked again. It doubles up to the second value; a late answer still counts.
-const AGAIN: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(160)];
+/// The first and the longest time to wait for an answer before the host is asked again. The time doubles; a late answer still counts.
+const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(160)];
 
-/// These words stand for a ticket in requests, answers and rules. No word reveals another, of this ticket or any other.
+/// The secret byte strings ("words") that are derived from one revocation nonce, for use in requests, answers and rules. They are parts of
+/// a SHA-512 hash, so no word reveals another word or the nonce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Words {
-    /// Names the ticket in the packet filter; never zero.
+    /// Identifies the nonce in the packet filter's set `revoked`; never zero.
     pub(super) label: [u8; 4],
-    /// The target MAC of a probe, and the target address of its answer, which is never unspecified.
+    /// The word in the ARP probe, where it takes the place of the target MAC.
     pub(super) probe: [u8; 6],
+    /// The word in the answer to the probe, where it takes the place of the target address; never 0.0.0.0.
     pub(super) probe_proof: [u8; 4],
-    /// The data after the header of an echo request, and of its answer.
+    /// The word in the echo request, as its data.
     pub(super) echo: [u8; 16],
+    /// The word in the echo reply, as its data.
     pub(super) echo_proof: [u8; 16],
 }
 
 impl Words {
-    pub(crate) fn new(ticket: Ticket) -> Self {
-        let [low, high] = ticket.secret;
-        let digest = Sha512::digest([low, high, ticket.serial].map(u64::to_le_bytes).concat());
+    /// Derives the words from a revocation nonce.
+    pub(crate) fn new(nonce: RevocationNonce) -> Self {
+        let [low, high] = nonce.secret;
+        let digest = Sha512::digest([low, high, nonce.serial].map(u64::to_le_bytes).concat());
         let mut words = Self {
             label: std::array::from_fn(|at| digest[at]),
             probe: std::array::from_fn(|at| digest[4 + at]),
@@ -73,7 +80,8 @@ pub(crate) async fn revoke(host: Ipv4Addr, words: Words) -> io::Result<Mac> {
     let (sender, echo) = (PacketSocket::sender(&hardware)?, Echo::open(host)?);
     let own = hardware.mac;
 
-    // If another member was faster, the answer to a plain probe has the proof too.
+    // First check with plain requests that the host answers at all. If another member has already revoked the leases, the answer to the
+    // plain probe carries the proof.
     let (probe, either) = (Arp::probe(own, host), [[0; 4], words.probe_proof]);
     let (mac, ()) = tokio::try_join!(
         ask(
@@ -82,6 +90,7 @@ pub(crate) async fn revoke(host: Ipv4Addr, words: Words) -> io::Result<Mac> {
         ),
         ask(|| echo.send([0; 16]), || echo.receive([0; 16])),
     )?;
+    // Now send the secret words, and wait for both proofs.
     let (probe, proof) = (Arp::probe_with(own, host, words.probe), [words.probe_proof]);
     let (mac, ()) = tokio::try_join!(
         ask(
@@ -98,7 +107,7 @@ async fn ask<T, S: Future<Output = io::Result<()>>, R: Future<Output = io::Resul
     send: impl Fn() -> S,
     receive: impl Fn() -> R,
 ) -> io::Result<T> {
-    let [mut pause, longest] = AGAIN;
+    let [mut pause, longest] = RETRY_PAUSES;
     loop {
         let asked = async {
             send().await?;
@@ -178,7 +187,7 @@ mod tests {
     fn no_word_is_used_twice() {
         let mut seen = std::collections::BTreeSet::new();
         for (secret, serial) in [([1, 2], 1), ([1, 2], 2), ([1, 3], 1), ([2, 2], 1)] {
-            let it = Words::new(Ticket { secret, serial });
+            let it = Words::new(RevocationNonce { secret, serial });
             let words: [&[u8]; 5] = [
                 &it.label,
                 &it.probe,

@@ -1,4 +1,6 @@
-//! Finds the interface for an address from this host's routes. Pure.
+//! Chooses the route that determines the interface and prefix length of a floating address.
+//!
+//! `place` calls this with the routes that it has read from the kernel. This module makes no system calls.
 
 use std::net::IpAddr;
 

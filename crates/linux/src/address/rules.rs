@@ -1,20 +1,27 @@
-//! The sets and rules of the tables `ringwright`. Pure; [`super::filter`] says what they do.
+//! Describes the sets and rules of the packet filter tables `ringwright`. [`super::filter`] explains what they do, and writes them to the
+//! kernel.
 //!
-//! Administrators save their firewall with `nft list ruleset`, so every rule must be one that `nft` can print and read again, in
-//! JSON too: it has a name for each field that is looked up in a set, and no number of more than four bytes.
+//! Administrators save their firewall with `nft list ruleset`; the result is called a listing here. So every rule must be one that `nft`
+//! can print and read again, in JSON too. That means that each field that is looked up in a set must have a name in `nft`, and that no
+//! number may be longer than four bytes.
 
 use std::time::Duration;
 
 use super::revoke::{ECHO_CODE, Words};
 use crate::nftables::{Chain, Expression, Family, Header, Key};
 
+/// The name of both tables.
 pub(super) const TABLE: &str = "ringwright";
+/// There is one table for IP packets and one for ARP.
 pub(super) const FAMILIES: [Family; 2] = [Family::Inet, Family::Arp];
 
+/// The sets (IPv4, IPv6) of the addresses whose lease is valid.
 pub(super) const LEASED: [&str; 2] = ["leased", "leased6"];
+/// The sets (IPv4, IPv6) of the addresses that are silenced unless they are also in [`LEASED`].
 pub(super) const FLOATING: [&str; 2] = ["floating", "floating6"];
-/// Has [`ALL`] after a revocation, and the label of the ticket that was used.
+/// The set that records a revocation. It then contains [`ALL`], and the label of the revocation nonce that was used.
 pub(super) const REVOKED: &str = "revoked";
+/// The key in [`REVOKED`] that silences all floating addresses.
 pub(super) const ALL: [u8; 4] = [0; 4];
 /// Matches every packet if the table was loaded from a listing, and none otherwise; see [`markers`].
 pub(super) const RESTORED: &str = "restored";
@@ -39,10 +46,11 @@ pub(super) fn sets(family: Family) -> Vec<(&'static str, Key)> {
 /// The padding of our [`markers`]. It changes with the sets and chains, so that the tables of another version are built anew.
 const LAYOUT: u8 = 2;
 
-/// Returns the elements of [`RESTORED`]: for each protocol that the table sees, as this process writes it and as `nft` does.
+/// Returns the elements of [`RESTORED`]. There is a pair for each protocol that the table sees: the element as this process writes it, and
+/// as `nft` writes it when it restores a listing.
 ///
-/// The kernel pads the parts of a key to four bytes, with zeros when it looks a packet up. Our elements have other padding, so they
-/// never match. A listing has no padding, so those that `nft` makes from it always do.
+/// The kernel pads the parts of a key to four bytes, with zeros when it looks a packet up. Our elements have other padding, so they never
+/// match a packet. A listing omits the padding, so the elements that `nft` makes from it have zeros, and always match.
 pub(super) fn markers(family: Family) -> impl Iterator<Item = [[u8; 8]; 2]> {
     let protocols: &[u16] = match family {
         Family::Inet => &[0x0800, 0x86dd],
@@ -54,9 +62,10 @@ pub(super) fn markers(family: Family) -> impl Iterator<Item = [[u8; 8]; 2]> {
     })
 }
 
+/// A rule, and the chain that it belongs in.
 pub(super) type Rule<'a> = (Chain, Vec<Expression<'a>>);
 
-/// Returns the rules of a table, which obey the ticket with these words.
+/// Returns the rules of a table. With `words`, they include the rules that let another host revoke this host's leases.
 pub(super) fn rules(family: Family, words: Option<&Words>) -> Vec<Rule<'_>> {
     use Header::Network;
     let field = |version: &[Expression<'static>], offset, len| {
@@ -195,22 +204,22 @@ fn silence<'a>(
     use Expression::{Drop, In, NotIn};
     let lapsed = [found, &[NotIn(LEASED[version])], &ORIGINAL].concat();
     let revoked = [is_revoked(&ALL), ORIGINAL].concat();
-    // The next holder may rely on this ticket's proof already, so loading a listing must not undo it.
+    // The next holder may already rely on this nonce's proof, so restoring a listing must not undo the revocation.
     let proven = words.map(|words| is_revoked(&words.label).to_vec());
     let reasons = [lapsed, revoked].into_iter().chain(proven);
     let rule = |reason: Vec<_>| [found, &[In(FLOATING[version])], &reason, &[Drop]].concat();
     reasons.map(|reason| (chain, rule(reason))).collect()
 }
 
-/// Revokes all leases, and notes which ticket did it.
+/// Returns the expressions that revoke all leases, and record which nonce was used.
 fn revoke(words: &Words) -> Vec<Expression<'_>> {
     use Expression::{Mark, Put};
     let put = |key| [Mark(key), Put(REVOKED, MEMORY)];
     [ORIGINAL, put(&ALL), put(&words.label)].concat()
 }
 
-/// Matches an echo request with the ticket's word, and replaces that with the proof, which the kernel then echoes. A TTL of 255
-/// shows that no router has forwarded the request (RFC 5082).
+/// Returns the rule that revokes the leases when an echo request carries the secret word. It replaces the word with the proof, which the
+/// kernel then echoes. A TTL of 255 shows that no router has forwarded the request (RFC 5082).
 fn revoke_by_echo(words: &Words) -> Vec<Rule<'_>> {
     use Expression::{Constant, Is, Write};
     use Header::{Network, Transport};
@@ -239,8 +248,8 @@ fn revoke_by_echo(words: &Words) -> Vec<Rule<'_>> {
     vec![(Chain::In, rule)]
 }
 
-/// Matches a unicast ARP request without a sender address that has the ticket's word in the target MAC field, which has no meaning
-/// there. From then on, replies to such requests carry the proof.
+/// Returns the rules that revoke the leases when an ARP probe carries the secret word: a unicast request without a sender address, with the
+/// word in its unused target MAC field. From then on, replies to probes carry the proof.
 fn revoke_by_probe(words: &Words) -> Vec<Rule<'_>> {
     use Expression::{Constant, Is, PacketType, Write};
     use Header::Network;

@@ -1,4 +1,7 @@
-//! Reads a floating address from its resource's parameters: those of `ocf:heartbeat:IPaddr2`, and two of our own. Pure.
+//! Parses a resource's parameters into an [`AddressSpec`].
+//!
+//! The parameters are those of `ocf:heartbeat:IPaddr2`, plus ringwright's own `probe_count` and `probe_interval`. `resource` calls this for
+//! each action. This module makes no system calls.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -37,7 +40,7 @@ pub struct Frames {
 /// A floating address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddressSpec {
-    /// `ip`.
+    /// `ip`: the floating address itself.
     pub ip: IpAddr,
     /// `cidr_netmask`, also as a dotted quad. Defaults to the prefix of the route to the address.
     pub prefix_len: Option<u8>,
@@ -63,21 +66,22 @@ pub struct AddressSpec {
     pub refresh: u32,
     /// `probe_count` and `probe_interval` (ms), default 3 and 50 ms: the ARP probes before an IPv4 address is taken. RFC 5227
     /// also uses three probes, but 1 to 2 s apart; a failover can't wait that long, and a host on the same network answers within
-    /// milliseconds. The kernel probes for IPv6 addresses, at its own pace.
+    /// milliseconds. The kernel probes for IPv6 addresses itself.
     pub probes: Frames,
 }
 
 /// The reason why parameters don't describe an address.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct SpecError {
     /// The parameter's name.
     pub parameter: &'static str,
     /// The value; `None` if it has none.
     pub value: Option<String>,
-    /// The expected value.
+    /// A description of the values that are allowed.
     pub expected: &'static str,
-    /// The error also applies to stop and monitor operations.
-    pub always: bool,
+    /// True if the script would report this error for any operation, so that a monitor reports a configuration error too. Otherwise only a
+    /// start and a validation do.
+    pub affects_monitor: bool,
 }
 
 impl fmt::Display for SpecError {
@@ -93,8 +97,6 @@ impl fmt::Display for SpecError {
         }
     }
 }
-
-impl std::error::Error for SpecError {}
 
 impl AddressSpec {
     /// Creates a spec with defaults for everything but the address.
@@ -137,7 +139,7 @@ impl AddressSpec {
                 parameter: "nic",
                 value: None,
                 expected: "an interface, as for every link-local address",
-                always: false,
+                affects_monitor: false,
             });
         }
         Ok(spec)
@@ -156,7 +158,7 @@ impl AddressSpec {
                 parameter: "iflabel",
                 value: Some(label),
                 expected: "at most 15 characters with the interface's name",
-                always: false,
+                affects_monitor: false,
             }),
             _ => Ok(()),
         }
@@ -175,6 +177,7 @@ fn is_true(value: &str) -> bool {
     ["yes", "true", "1", "YES", "TRUE", "True", "ja", "on", "ON"].contains(&value)
 }
 
+/// A resource's parameters by name, with methods that parse them.
 struct Parameters<'a>(&'a BTreeMap<String, String>);
 
 impl Parameters<'_> {
@@ -187,12 +190,13 @@ impl Parameters<'_> {
         self.get(name).is_some_and(is_true)
     }
 
+    /// Returns the error for a parameter whose value isn't what was `expected`.
     fn refuse(&self, parameter: &'static str, expected: &'static str) -> SpecError {
         SpecError {
             parameter,
             value: self.get(parameter).map(str::to_owned),
             expected,
-            always: false,
+            affects_monitor: false,
         }
     }
 
@@ -213,27 +217,27 @@ impl Parameters<'_> {
         // Like the script, which requires the first octet to be from 1 to 255.
         let ip = ip.filter(|ip| !matches!(ip, IpAddr::V4(ip) if ip.octets()[0] == 0));
         ip.filter(|ip| !ip.is_multicast()).ok_or_else(|| SpecError {
-            always: self.get("ip").is_none(),
+            affects_monitor: self.get("ip").is_none(),
             ..self.refuse("ip", "an IPv4 or IPv6 address")
         })
     }
 
-    /// IPaddr2 checks these numbers for every operation.
+    /// Reads the number and the intervals of announcements and probes into `spec`. IPaddr2 checks these numbers for every operation.
     fn frames(&self, spec: &mut AddressSpec) -> Result<(), SpecError> {
-        let judged = |name, default| {
+        let positive = |name, default| {
             let expected = "a number above 0";
             let number = self.number(name, default, expected);
             let number =
                 number.and_then(|n| (n > 0).then_some(n).ok_or(self.refuse(name, expected)));
             number.map_err(|error| SpecError {
-                always: true,
+                affects_monitor: true,
                 ..error
             })
         };
-        let count = judged("arp_count", 5)?;
-        spec.announcements = frames(count, judged("arp_interval", 200)?);
+        let count = positive("arp_count", 5)?;
+        spec.announcements = frames(count, positive("arp_interval", 200)?);
         let count = self.number("probe_count", 3, "a number, 0 for no probes")?;
-        spec.probes = frames(count, judged("probe_interval", 50)?);
+        spec.probes = frames(count, positive("probe_interval", 50)?);
         let refresh = self.number("arp_count_refresh", 0, "a number")?;
         spec.refresh = refresh.min(FRAMES_MAX);
         if let Some(background) = self.get("arp_bg") {
@@ -249,7 +253,7 @@ impl Parameters<'_> {
             if self.is_true(name) {
                 let refused = self.refuse(name, "false: only IPaddr2's script can do that");
                 return Err(SpecError {
-                    always: true,
+                    affects_monitor: true,
                     ..refused
                 });
             }
@@ -261,6 +265,7 @@ impl Parameters<'_> {
         Ok(())
     }
 
+    /// Returns the interface's name and the address's label, from `nic` (such as `eth0` or `eth0:label`) and `iflabel`.
     fn link_and_label(&self) -> Result<(Option<String>, Option<String>), SpecError> {
         let nic = self.get("nic");
         let (link, label) = match nic.and_then(|nic| nic.split_once(':')) {
@@ -274,6 +279,7 @@ impl Parameters<'_> {
         Ok((link.map(str::to_owned), label.map(str::to_owned)))
     }
 
+    /// Reads the prefix length, which is given as a number of bits or as a netmask such as 255.255.255.0.
     fn prefix_len(&self, ip: IpAddr) -> Result<Option<u8>, SpecError> {
         // The old name of the parameter.
         let name = match self.get("cidr_netmask") {
@@ -382,9 +388,17 @@ mod tests {
     #[test]
     fn announcement_counts_are_always_checked() {
         for bad in ["arp_count=0", "arp_count=x", "arp_interval=0"] {
-            assert!(read(&format!("ip=10.0.0.9 {bad}")).unwrap_err().always);
+            assert!(
+                read(&format!("ip=10.0.0.9 {bad}"))
+                    .unwrap_err()
+                    .affects_monitor
+            );
         }
-        assert!(!read("ip=10.0.0.9 cidr_netmask=99").unwrap_err().always);
+        assert!(
+            !read("ip=10.0.0.9 cidr_netmask=99")
+                .unwrap_err()
+                .affects_monitor
+        );
         let many = read("ip=10.0.0.9 arp_count=4000000000").unwrap();
         assert_eq!(many.announcements.count, FRAMES_MAX);
     }

@@ -1,4 +1,6 @@
-//! Keeps calls that may wait for a disk away from the caller's thread, which may also run a ring.
+//! Moves calls that may wait for a disk to tokio's blocking threads.
+//!
+//! The caller's thread may also run the node's ring, which must not stall when the disk with the agents' files hangs.
 
 use std::panic::resume_unwind;
 

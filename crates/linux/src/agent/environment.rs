@@ -12,10 +12,10 @@ use super::paths::Paths;
 /// The API version, major and minor.
 const VERSION: (&str, &str) = ("1", "1");
 
-/// Pacemaker 2.1.5's feature set, by which agents know what it supports.
+/// Pacemaker 2.1.5's feature set. Agents use this version number to find out what the cluster manager supports.
 const FEATURES: &str = "3.16.1";
 
-/// Prefix of a reason on an agent's standard error.
+/// The prefix of a line on an agent's standard error that gives the reason for a failure.
 pub(crate) const REASON_PREFIX: &str = "ocf-exit-reason:";
 
 /// The search path of agents.
@@ -76,6 +76,7 @@ pub(crate) fn environment(
     Ok(variables)
 }
 
+/// Returns the name of the environment variable for a parameter, or an error if the name or the value can't be in the environment.
 fn reskey(name: &str, value: &str) -> Result<String, InvalidName> {
     if name.is_empty() || name.contains(['=', '\0']) || value.contains('\0') {
         return Err(InvalidName(name.to_owned()));

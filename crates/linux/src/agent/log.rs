@@ -16,7 +16,9 @@ const LEVELS: [&str; 5] = ["CRIT: ", "ERROR: ", "WARNING: ", "INFO: ", "DEBUG: "
 pub(super) struct AgentLog {
     /// The agent and the resource, as in Pacemaker's log: `mariadb(db)`.
     tag: String,
+    /// True for a recurring action, such as a periodic monitor.
     is_recurring: bool,
+    /// The latest lines, oldest first; at most [`LOG_LINES_MAX`].
     last: VecDeque<String>,
     /// The last reason for a failure. It may come after more output than is kept.
     reason: String,
@@ -32,6 +34,7 @@ impl AgentLog {
         }
     }
 
+    /// Logs one line of the agent's standard error at the level that the line names, and remembers it.
     pub(super) fn add(&mut self, line: &str) {
         let level = LEVELS.iter().filter_map(|level| line.find(level)).min();
         // The date before the level repeats the log's own.
@@ -44,7 +47,8 @@ impl AgentLog {
         if line.is_empty() {
             return;
         }
-        // The daemon limits the lines from each place in the program, so talkative monitors have one of their own.
+        // The daemon rate-limits each log statement separately. Recurring actions have their own statements, so that a talkative monitor
+        // can't suppress the lines of a start or a stop.
         match line.split(':').next() {
             Some("DEBUG") => return debug!("{tag}: {line}"),
             Some("CRIT" | "ERROR" | "WARNING") if self.is_recurring => warn!("{tag}: {line}"),
@@ -58,7 +62,8 @@ impl AgentLog {
         self.last.push_back(line);
     }
 
-    /// Gives the outcome the last lines; those of standard output if there are no others, as with most init scripts.
+    /// Adds the last lines of standard error to the outcome. If there were none, as with most init scripts, it adds those of standard
+    /// output.
     pub(super) fn attach(self, outcome: Outcome) -> Outcome {
         let mut log = Vec::from(self.last);
         if log.is_empty() {

@@ -1,4 +1,7 @@
-//! Runs agents of all classes as external programs.
+//! Runs resource agents: OCF scripts, init scripts, systemd units and fence agents.
+//!
+//! [`LinuxExecutor`](crate::LinuxExecutor) passes each action here that isn't for a built-in floating address. This module chooses the
+//! submodule for the agent's class, which converts the result to an `Outcome` with an OCF exit code.
 
 mod blocking;
 mod environment;
@@ -23,7 +26,7 @@ use ringwright_node::resource::{
 };
 use tokio::time::timeout;
 
-/// Time beyond an action's timeout after which its files count as unreadable. An agent that has started is killed well before.
+/// How long after an action's timeout the disk with the agent's files counts as hung. An agent that has started is killed well before.
 const DISK_GRACE: Duration = Duration::from_secs(10);
 
 /// Runs an agent for one action. This takes at most a little longer than the action's timeout.
@@ -55,7 +58,8 @@ pub(crate) async fn execute(
     })
 }
 
-/// Fence devices don't run on a node: a device is started if it answers, and there is nothing to stop.
+/// Carries out an action of a fence device's resource. Nothing runs on the node for such a resource: a start or a monitor checks that the
+/// device answers, and a stop does nothing.
 async fn device(paths: &Paths, fencers: &FenceAgents, action: &Action) -> Outcome {
     if action.is_probe() {
         return Outcome::done(ExitCode::NotRunning);

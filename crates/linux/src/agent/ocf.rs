@@ -1,4 +1,7 @@
-//! Runs installed OCF agents.
+//! Runs OCF resource agents, the scripts in `/usr/lib/ocf/resource.d`.
+//!
+//! An agent gets the operation as its argument and the resource's parameters in its environment (`environment`), and answers with an OCF
+//! exit code.
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -37,6 +40,7 @@ pub(crate) async fn execute(paths: &Paths, reloads: &Reloads, action: &Action) -
             .then(|| MetaData::parse(&described.output).unwrap_or_default())
     };
     let operation = match action.operation {
+        // An agent of API 1.0 calls this operation `reload`.
         Operation::ReloadAgent => reloads
             .get(&path, describe())
             .await
@@ -62,6 +66,7 @@ pub(crate) async fn execute(paths: &Paths, reloads: &Reloads, action: &Action) -
     outcome
 }
 
+/// Runs the agent's script once for `operation`, and kills it after `limit`.
 async fn call(paths: &Paths, action: &Action, operation: Operation, limit: Duration) -> Outcome {
     let path = script(paths, action);
     if let Some(refused) = missing(&path).await {
@@ -84,7 +89,7 @@ async fn call(paths: &Paths, action: &Action, operation: Operation, limit: Durat
     log.attach(outcome(finished, &path, limit, ExitCode::from))
 }
 
-/// Returns the reason why `path` can't be run, if there is one.
+/// Returns a failed outcome if the program at `path` can't be run, or `None` if it can.
 pub(crate) async fn missing(path: &Path) -> Option<Outcome> {
     let script = path.to_owned();
     let (execution, code, problem) = match on_disk(move || fs::metadata(script)).await {

@@ -1,4 +1,7 @@
-//! Paths of agents and their files.
+//! [`Paths`]: where agents and their files are on this host.
+//!
+//! The defaults are the usual system directories. The daemon adds the paths of its own commands, and tests point everything at temporary
+//! directories.
 
 use std::path::PathBuf;
 

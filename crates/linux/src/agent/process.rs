@@ -1,4 +1,6 @@
-//! Runs a program until it exits or times out.
+//! Runs an agent's process with a time limit, and collects its output.
+//!
+//! OCF agents, init scripts and fence agents are all run by [`run`]. `outcome` then interprets the result.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt;
@@ -37,11 +39,13 @@ pub(crate) enum Termination {
 /// The result of a program.
 #[derive(Debug)]
 pub(crate) struct ProcessResult {
+    /// How the process ended.
     pub(crate) termination: Termination,
     /// The first [`OUTPUT_MAX`] bytes of its standard output; invalid UTF-8 becomes the replacement character.
     pub(crate) stdout: String,
-    /// The same for its standard error.
+    /// The first [`OUTPUT_MAX`] bytes of its standard error, converted likewise.
     pub(crate) stderr: String,
+    /// The time from the attempt to start the process to its end.
     pub(crate) took: Duration,
 }
 
@@ -155,6 +159,7 @@ impl Group {
         }
     }
 
+    /// Records that the child has exited, so that any daemons that it started are not killed on drop.
     fn done(&mut self) {
         self.0 = None;
     }
@@ -168,21 +173,25 @@ impl Drop for Group {
 
 /// Splits output into lines, and cuts off what exceeds [`REASON_MAX`] bytes of each.
 struct Lines<F> {
+    /// The start of the line whose end hasn't been read yet.
     begun: Vec<u8>,
+    /// Called with each complete line.
     on_line: F,
 }
 
 impl<F: FnMut(&str)> Lines<F> {
+    /// Takes the next bytes of output, and passes on each line that they complete.
     fn add(&mut self, bytes: &[u8]) {
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
-            let room = REASON_MAX.saturating_sub(self.begun.len());
-            self.begun.extend(part.iter().take(room));
+            let capacity = REASON_MAX.saturating_sub(self.begun.len());
+            self.begun.extend(part.iter().take(capacity));
             if part.ends_with(b"\n") {
                 self.end();
             }
         }
     }
 
+    /// Passes on the current line, even if it has no newline.
     fn end(&mut self) {
         if !self.begun.is_empty() {
             (self.on_line)(&String::from_utf8_lossy(&self.begun));
@@ -194,10 +203,12 @@ impl<F: FnMut(&str)> Lines<F> {
 /// The start of a program's output. The rest is read and discarded, so that the program never blocks on it.
 #[derive(Default)]
 struct Output {
+    /// The first bytes of the output, at most [`OUTPUT_MAX`].
     bytes: Vec<u8>,
 }
 
 impl Output {
+    /// Reads `from` to its end, and passes each chunk to `on_chunk`.
     async fn fill(
         &mut self,
         from: Option<impl AsyncRead + Unpin>,
@@ -207,8 +218,8 @@ impl Output {
         let mut chunk = vec![0; 8192];
         while let Ok(length @ 1..) = from.read(&mut chunk).await {
             on_chunk(&chunk[..length]);
-            let room = OUTPUT_MAX.saturating_sub(self.bytes.len());
-            self.bytes.extend(chunk.iter().take(length.min(room)));
+            let capacity = OUTPUT_MAX.saturating_sub(self.bytes.len());
+            self.bytes.extend(chunk.iter().take(length.min(capacity)));
         }
     }
 

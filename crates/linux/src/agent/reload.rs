@@ -14,11 +14,12 @@ use ringwright_node::resource::Operation;
 
 use super::blocking::on_disk;
 
-/// An agent's way to reload.
+/// How an agent applies changed parameters to a running resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Reload {
+    /// The operation that does it: `reload-agent`, or `reload` for an older agent.
     pub(super) operation: Operation,
-    /// The parameters whose change needs a restart nevertheless.
+    /// The parameters that a reload can't change, so that changing them needs a restart.
     pub(super) restart_parameters: Vec<String>,
 }
 
@@ -41,9 +42,10 @@ impl Reload {
     }
 }
 
+/// For each agent's script: its modification time, and how it reloads (`None` if it can't).
 type Known = BTreeMap<PathBuf, (Option<SystemTime>, Option<Reload>)>;
 
-/// The ways of all agents that have described themselves, each valid until its script changes.
+/// A cache of how each agent reloads. An entry is valid until the agent's script is modified.
 #[derive(Debug, Default)]
 pub(crate) struct Reloads(Mutex<Known>);
 
@@ -52,7 +54,7 @@ impl Reloads {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the way of the agent with this script. `describe` only runs if that isn't known.
+    /// Returns how the agent with this script reloads, or `None` if it can't. `describe` only runs if the cache has no valid entry.
     pub(super) async fn get(
         &self,
         script: &Path,

@@ -1,4 +1,6 @@
-//! A watchdog device of the kernel. Source: the kernel's `Documentation/watchdog/watchdog-api.rst`.
+//! Opens, feeds and disarms a kernel watchdog device such as `/dev/watchdog`. The parent module decides when.
+//!
+//! Source: the kernel's `Documentation/watchdog/watchdog-api.rst`.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -11,13 +13,17 @@ use std::time::Duration;
 #[repr(C)]
 #[derive(Default)]
 struct Info {
+    /// The features of the device, as `WDIOF_*` bits.
     options: u32,
+    /// The version of the device's firmware; unused.
     firmware_version: u32,
+    /// The device's name; unused.
     identity: [u8; 32],
 }
 
 /// The device stays armed when it is closed without [`MAGIC`].
 const WDIOF_MAGICCLOSE: u32 = 0x100;
+/// Writing this just before closing the device disarms it.
 const MAGIC: &[u8] = b"V";
 
 #[expect(unsafe_code, reason = "std has no ioctl")]
@@ -51,6 +57,7 @@ mod ioctl {
 /// An open, and so armed, device. Dropping it leaves it armed.
 #[derive(Debug)]
 pub(super) struct Device {
+    /// The open device.
     pub(super) file: File,
     /// The time from the last feeding to the reset. A device may round the requested one up.
     pub(super) timeout: Duration,

@@ -1,4 +1,7 @@
 //! Feeds the host's watchdog, so that it resets a host that hangs, or that keeps its services without quorum.
+//!
+//! While the node runs services that other nodes would take over, it gives the [`Watchdog`] a lease, and renews it as long as it has
+//! quorum. The device is only fed until the lease ends. The other nodes can then rely on the reset, in place of a fence device.
 
 mod device;
 mod note;
@@ -21,20 +24,28 @@ const PERIOD_MAX: Duration = Duration::from_secs(1);
 /// A watchdog device, and the lease during which it may be fed. Dropping it leaves the device armed.
 #[derive(Debug)]
 pub struct Watchdog {
+    /// The device's path.
     path: PathBuf,
-    /// The file with the lease.
+    /// The file in which the lease is saved for the next daemon on this host.
     note: PathBuf,
+    /// The time from the last feeding to the reset.
     timeout: Duration,
+    /// False for a device that stops when this process dies.
     can_fence: bool,
+    /// The open device and the lease.
     state: Mutex<State>,
+    /// Notified when the lease changes while the device isn't being fed, so that feeding resumes at once.
     renewed: Notify,
 }
 
+/// The mutable state of a [`Watchdog`].
 #[derive(Debug)]
 struct State {
     /// `None` while the lease of an earlier process is over: opening the device would feed it.
     device: Option<Device>,
+    /// The lease that limits feeding. With `None`, the device is fed for as long as this process runs.
     lease: Option<WatchdogLease<Instant>>,
+    /// True while the device isn't fed because the lease has ended.
     is_starving: bool,
 }
 
@@ -96,6 +107,7 @@ impl Watchdog {
         self.state().lease.clone()
     }
 
+    /// Replaces the lease, and saves it for the next daemon on this host.
     pub(crate) fn set_lease(&self, lease: Option<WatchdogLease<Instant>>) {
         if let Err(error) = note::write(&self.note, lease.as_ref()) {
             error!(
@@ -118,6 +130,7 @@ impl Watchdog {
         let _ = timeout((self.timeout / 4).min(PERIOD_MAX), self.renewed.notified()).await;
     }
 
+    /// Feeds the device unless the lease has ended, and logs when feeding stops or resumes.
     fn feed_now(&self) -> io::Result<()> {
         let mut state = self.state();
         let may_feed = state.may_feed();
@@ -171,7 +184,7 @@ mod tests {
     fn lease(left: Duration) -> WatchdogLease<Instant> {
         WatchdogLease {
             until: Instant::now() + left,
-            promise: Duration::from_secs(30),
+            reset_delay: Duration::from_secs(30),
             services: ["db".into(), "fs".into()].into(),
         }
     }

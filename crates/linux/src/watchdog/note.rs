@@ -1,6 +1,7 @@
-//! The watchdog's lease as a file, for the next process on this host.
+//! Saves the watchdog's lease in a file, so that a restarted daemon doesn't feed the watchdog beyond the lease of its predecessor.
 //!
-//! The lines are the kernel's boot id; the end of the lease by `CLOCK_MONOTONIC` and the promise, both in milliseconds; and the services.
+//! The file's lines are: the kernel's boot id; the end of the lease by `CLOCK_MONOTONIC`, in milliseconds; the time within which the host
+//! has promised to be reset, in milliseconds; and the services, one on each line.
 
 use std::path::Path;
 use std::time::Duration;
@@ -30,7 +31,7 @@ pub(super) fn write(path: &Path, lease: Option<&WatchdogLease<Instant>>) -> io::
     let head = [
         boot_id(),
         until.as_millis().to_string(),
-        lease.promise.as_millis().to_string(),
+        lease.reset_delay.as_millis().to_string(),
     ];
     let lines: Vec<&str> = head
         .iter()
@@ -51,7 +52,7 @@ pub(super) fn read(path: &Path) -> Option<WatchdogLease<Instant>> {
     let (until, promise) = (time()?, time()?);
     Some(WatchdogLease {
         until: Instant::now() + until.saturating_sub(since_boot().ok()?),
-        promise,
+        reset_delay: promise,
         services: lines.map(str::to_owned).collect(),
     })
 }

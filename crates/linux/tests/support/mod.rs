@@ -10,7 +10,7 @@ use ringwright_node::resource::{Action, AttemptId, Operation};
 use tokio::sync::watch::Receiver;
 use tokio::time::timeout;
 
-pub(crate) use ringwright_testbed::alone::{Host, Lan, inside, ip};
+pub(crate) use ringwright_testbed::alone::{Lan, PeerHost, inside, ip};
 
 /// Time limit of a test; only reached if something is broken.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_mins(1);

@@ -1,5 +1,6 @@
-//! Checks that every configuration has to pass: it must not be too long for the ring, must leave room for changes, and its ids
-//! must fit in a log line.
+//! Checks on a new configuration as a document: its size, version numbers, ids, node names, and the roles and scores of constraints.
+//!
+//! `plan::changes` runs these checks before it sends a change to the other members.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -12,33 +13,34 @@ use ringwright_cib::{Constraint, Node};
 use super::stored_cib::{CibVersion, StoredCib};
 use crate::NodeId;
 
-/// Maximum size of a configuration, in bytes. Every member reads it, compares it and plans with it between two token visits.
+/// The maximum size of a configuration, in bytes. It is limited because every member has to parse it and plan with it between two visits of
+/// the token.
 pub const CIB_MAX: usize = 1 << 20;
 
 /// Maximum of `admin_epoch`, `epoch` and `num_updates`, so that they can still increase.
 const VERSION_MAX: u64 = 1 << 62;
 
-/// Returns the reasons to refuse a document. Empty if it is accepted.
-pub(crate) fn refusals(base: &StoredCib) -> Vec<String> {
-    let unprintable = base.document().unprintable().into_iter();
+/// Returns the reasons to refuse a document, or an empty list if the document is acceptable.
+pub(crate) fn refusals(config: &StoredCib) -> Vec<String> {
+    let unprintable = config.document().unprintable().into_iter();
     let mut reasons: Vec<_> = unprintable
         .map(|id| format!("the id or name {id:?} has a control character"))
         .collect();
-    let twice = base.document().duplicates().into_iter();
+    let twice = config.document().duplicates().into_iter();
     reasons.extend(twice.map(|id| format!("duplicate id {id}")));
     for section in ["crm_config", "nodes", "resources", "constraints"] {
-        if !base.text().contains(&format!("<{section}")) {
+        if !config.text().contains(&format!("<{section}")) {
             reasons.push(format!(
                 "<{section}> is missing: write <{section}/> if it is empty"
             ));
         }
     }
-    reasons.extend(base.document().constraints.iter().flat_map(value_errors));
+    reasons.extend(config.document().constraints.iter().flat_map(value_errors));
     let CibVersion {
         admin_epoch,
         epoch,
         num_updates,
-    } = base.version();
+    } = config.version();
     for (name, number) in [
         ("admin_epoch", admin_epoch),
         ("epoch", epoch),
@@ -51,10 +53,10 @@ pub(crate) fn refusals(base: &StoredCib) -> Vec<String> {
     reasons
 }
 
-/// Describes nodes whose name differs from corosync.conf and from the name they run under. Names used in the configuration
-/// wouldn't be found.
-pub(crate) fn misnamed(
-    base: &StoredCib,
+/// Describes nodes whose name in the configuration differs both from corosync.conf (`listed`) and from the name they run under (`running`).
+/// Constraints that use such a name would never match.
+pub(crate) fn misnamed_nodes(
+    config: &StoredCib,
     listed: &BTreeMap<NodeId, String>,
     running: &BTreeMap<NodeId, String>,
 ) -> Vec<String> {
@@ -62,12 +64,17 @@ pub(crate) fn misnamed(
         let (id, name) = (node.attrs.id(), node.attrs.get("uname")?);
         let node = NodeId(id.parse().ok()?);
         let right = listed.get(&node)?;
-        // A node without a name goes by its id.
+        // A node without a name in corosync.conf is known by its id.
         let is_known = running.get(&node).is_some_and(|known| known == name);
         let differs = right != id && !right.eq_ignore_ascii_case(name) && !is_known;
         differs.then(|| format!("node {id} is called {right} in corosync.conf, not {name}: write {right}, also in constraints"))
     };
-    base.document().nodes.iter().filter_map(describe).collect()
+    config
+        .document()
+        .nodes
+        .iter()
+        .filter_map(describe)
+        .collect()
 }
 
 /// Describes invalid roles and scores of a constraint.
@@ -158,15 +165,15 @@ mod tests {
     #[test]
     fn node_names_must_match_corosync_conf() {
         let text = StoredCib::default().text().replace("<nodes/>", "<nodes><node id=\"1\" uname=\"N1\"/><node id=\"2\" uname=\"n2.lan\"/><node id=\"3\" uname=\"x\"/></nodes>");
-        let base = StoredCib::parse("cib.xml", &text).unwrap();
+        let config = StoredCib::parse("cib.xml", &text).unwrap();
         let listed = [(NodeId(1), "n1"), (NodeId(2), "n2"), (NodeId(3), "3")]
             .map(|(id, name)| (id, name.into()));
         assert_eq!(
-            misnamed(&base, &listed.clone().into(), &BTreeMap::new()),
+            misnamed_nodes(&config, &listed.clone().into(), &BTreeMap::new()),
             ["node 2 is called n2 in corosync.conf, not n2.lan: write n2, also in constraints"]
         );
         let running = [(NodeId(2), "n2.lan".into())].into();
-        assert!(misnamed(&base, &listed.into(), &running).is_empty());
+        assert!(misnamed_nodes(&config, &listed.into(), &running).is_empty());
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! The cluster options that are needed after every input, and so are parsed only once.
+//! The cluster options that the manager needs after every input. They are parsed once, when a [`StoredCib`](super::stored_cib::StoredCib)
+//! is created.
 
 use core::time::Duration;
 
@@ -6,15 +7,21 @@ use ringwright_cib::Cib;
 use ringwright_cib::options::LEASE;
 use ringwright_cib::value::{Strictness, parse_bool, parse_duration};
 
+/// The parsed values of frequently used cluster options.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 pub(crate) struct FrequentOptions {
+    /// False if `ringwright-lease` is set to false.
     pub(super) has_leases: bool,
-    /// `None` if leases are off, or the members choose their length.
+    /// The length that `ringwright-lease` sets; `None` if leases are off, or if the members choose the length.
     pub(crate) lease: Option<Duration>,
+    /// True if `no-quorum-policy` is `ignore`.
     pub(crate) ignores_quorum: bool,
+    /// The value of `maintenance-mode`.
     pub(super) is_in_maintenance: bool,
-    pub(super) fences: bool,
+    /// The value of `stonith-enabled`.
+    pub(super) is_fencing_enabled: bool,
+    /// The value of `stonith-watchdog-timeout`; zero if watchdogs don't fence.
     pub(super) watchdog_timeout: Duration,
 }
 
@@ -29,7 +36,7 @@ impl FrequentOptions {
                 .and_then(|text| parse_duration(text, Strictness::Lenient)),
             ignores_quorum: cib.option("no-quorum-policy") == Some("ignore"),
             is_in_maintenance: cib.setting("maintenance-mode").is_on(),
-            fences: cib.setting("stonith-enabled").is_on(),
+            is_fencing_enabled: cib.setting("stonith-enabled").is_on(),
             watchdog_timeout: cib.setting("stonith-watchdog-timeout").time(),
         }
     }

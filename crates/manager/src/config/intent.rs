@@ -1,37 +1,44 @@
-//! The intended state of resources, by their meta-attributes and the cluster's options.
+//! Answers what the configuration intends for a resource: whether it should run, is managed, is leased, or needs fencing.
+//!
+//! The answers combine the resource's meta-attributes with the cluster's options.
 
 use ringwright_cib::primitive::base_id;
 
 use super::options::has_leases;
 use super::stored_cib::StoredCib;
 
-/// Returns true if a resource stops by itself soon after its node has died: it is held on a lease, except in maintenance.
-pub(crate) fn expires(base: &StoredCib, resource: &str) -> bool {
-    has_leases(base) && base.dependents().leased.contains(base_id(resource))
+/// Returns true if the resource is configured to be held on a lease, so that it stops by itself soon after its node has died. Maintenance
+/// is not considered here.
+pub(crate) fn is_configured_with_lease(config: &StoredCib, resource: &str) -> bool {
+    has_leases(config) && config.resource_kinds().leased.contains(base_id(resource))
 }
 
 /// Returns a resource's priority. A promoted instance counts slightly more, unless the priority is zero.
-pub(crate) fn priority(base: &StoredCib, id: &str, promoted: bool) -> i64 {
-    match base.primitive(id).map_or(0, |primitive| primitive.priority) {
+pub(crate) fn priority(config: &StoredCib, id: &str, promoted: bool) -> i64 {
+    match config
+        .primitive(id)
+        .map_or(0, |primitive| primitive.priority)
+    {
         0 => 0,
         priority => i64::from(promoted) + priority,
     }
 }
 
-/// Returns true if a resource, or the one it is an instance of, should run somewhere.
-pub(crate) fn is_wanted(base: &StoredCib, resource: &str) -> bool {
-    let primitive = base.primitive(resource);
+/// Returns true if the resource is configured and not disabled. `resource` may be the id of a clone instance.
+pub(crate) fn is_enabled(config: &StoredCib, resource: &str) -> bool {
+    let primitive = config.primitive(resource);
     primitive.is_some_and(|primitive| !primitive.is_stopped)
 }
 
-/// Returns true if a configured resource that ran on a lost node only starts elsewhere after fencing.
-pub(crate) fn needs_fencing(base: &StoredCib, resource: &str) -> bool {
-    base.primitive(resource)
+/// Returns true if the resource, after its node is lost, may only start elsewhere once that node has been fenced.
+pub(crate) fn needs_fencing(config: &StoredCib, resource: &str) -> bool {
+    config
+        .primitive(resource)
         .is_some_and(|primitive| primitive.needs_fencing)
 }
 
 /// Returns true if the cluster doesn't manage a resource: by its meta-attributes, or in maintenance mode.
-pub(crate) fn is_unmanaged(base: &StoredCib, resource: &str) -> bool {
-    let primitive = base.primitive(resource);
-    base.is_in_maintenance() || primitive.is_some_and(|primitive| primitive.is_unmanaged)
+pub(crate) fn is_unmanaged(config: &StoredCib, resource: &str) -> bool {
+    let primitive = config.primitive(resource);
+    config.is_in_maintenance() || primitive.is_some_and(|primitive| primitive.is_unmanaged)
 }

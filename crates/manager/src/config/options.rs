@@ -1,4 +1,4 @@
-//! The cluster options for leases and fencing.
+//! Reads the cluster options that concern leases and fencing from a [`StoredCib`].
 
 use core::time::Duration;
 
@@ -13,28 +13,32 @@ pub(crate) fn duration(text: &str) -> Option<Duration> {
 }
 
 /// Returns true if leases are enabled.
-pub(crate) fn has_leases(base: &StoredCib) -> bool {
-    base.frequent().has_leases
+pub(crate) fn has_leases(config: &StoredCib) -> bool {
+    config.frequent().has_leases
 }
 
-/// Returns the time after which watchdogs have fenced a lost node, if they do. They only can if a partition without quorum stops its services.
-pub(crate) fn watchdog(base: &StoredCib) -> Option<Duration> {
-    let timeout = base.frequent().watchdog_timeout;
-    (!timeout.is_zero() && fences(base) && stops_without_quorum(base)).then_some(timeout)
+/// Returns `stonith-watchdog-timeout`, the time after which a lost node has been reset by its watchdog, or `None` if watchdogs don't fence.
+/// They can only fence if a partition without quorum stops its services.
+pub(crate) fn watchdog_timeout(config: &StoredCib) -> Option<Duration> {
+    let timeout = config.frequent().watchdog_timeout;
+    (!timeout.is_zero() && is_fencing_enabled(config) && stops_without_quorum(config))
+        .then_some(timeout)
 }
 
-pub(crate) fn stops_without_quorum(base: &StoredCib) -> bool {
-    base.setting("no-quorum-policy")
+/// Returns true if `no-quorum-policy` is `stop`.
+pub(crate) fn stops_without_quorum(config: &StoredCib) -> bool {
+    config
+        .setting("no-quorum-policy")
         .text()
         .eq_ignore_ascii_case("stop")
 }
 
-/// Returns true if there is a fence device, or watchdogs fence.
-pub(crate) fn has_fencer(base: &StoredCib) -> bool {
-    has_device(base.document()) || watchdog(base).is_some()
+/// Returns true if there is any means of fencing: a fence device, or watchdogs.
+pub(crate) fn can_fence(config: &StoredCib) -> bool {
+    has_device(config.document()) || watchdog_timeout(config).is_some()
 }
 
 /// Returns true if fencing is enabled.
-pub(crate) fn fences(base: &StoredCib) -> bool {
-    base.frequent().fences
+pub(crate) fn is_fencing_enabled(config: &StoredCib) -> bool {
+    config.frequent().is_fencing_enabled
 }

@@ -1,4 +1,7 @@
-//! The configuration that every node stores: its text, its version, and the last ring that agreed on it.
+//! The configuration that every node stores on disk and that the members replicate: the CIB's text, its version, and the last quorate ring
+//! that agreed on it.
+//!
+//! When members meet, they compare these values to find the newest configuration.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -10,8 +13,8 @@ use ringwright_cib::primitive::{PrimitiveIndex, PrimitiveInfo};
 use ringwright_cib::{Cib, Diagnostic};
 use serde::{Deserialize, Serialize};
 
-use super::dependents::AddressDependents;
 use super::frequent::FrequentOptions;
+use super::resource_kinds::ResourceKinds;
 use crate::codec::fnv;
 use crate::resource::Agent;
 
@@ -22,7 +25,7 @@ pub struct CibVersion {
     pub admin_epoch: u64,
     /// Increases with every change of the configuration.
     pub epoch: u64,
-    /// Increases with every change of the status, and restarts with every epoch.
+    /// Increases with every change of the status, and restarts at 0 with every new epoch.
     pub num_updates: u64,
 }
 
@@ -48,57 +51,67 @@ impl CibVersion {
         }
     }
 
-    /// Returns the version without the part that counts status changes.
-    pub(crate) fn configured(self) -> (u64, u64) {
+    /// Returns `admin_epoch` and `epoch`, which change only with the configuration and not with the status.
+    pub(crate) fn epochs(self) -> (u64, u64) {
         (self.admin_epoch, self.epoch)
     }
 }
 
-/// The configuration part of the cluster information base, as every node stores it.
+/// The configuration part of the CIB (Pacemaker's cluster information base), as every node stores it.
 ///
-/// Configurations are compared by the ring in which a quorate membership last agreed on them, then by version. The ring comes
-/// first so that acknowledged changes are kept: a node that was cut off with a change that no other node has seen hasn't agreed
-/// with a quorum since, however high its version.
+/// Configurations are compared first by their *term*, which is the sequence number of the last quorate ring that agreed on them, and then
+/// by their version. The term comes first so that acknowledged changes are never lost: a node that was cut off with a change that no other
+/// node has seen has an older term, however high its version is.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct StoredCib {
-    history: u64,
+    /// The id of the cluster that this configuration belongs to; 0 until the first change.
+    cluster_id: u64,
+    /// The sequence number of the last quorate ring that agreed on this configuration; 0 if none has.
     term: u64,
+    /// The current version, which may be later than the version written in `text`.
     version: CibVersion,
+    /// The XML document.
     text: Arc<str>,
-    /// Digest of the text, which is needed for every message.
+    /// The digest of `text`. It is cached because it is needed for every message.
     digest: u64,
+    /// The parsed form of `text`.
     cib: Arc<Cib>,
-    dependents: Arc<AddressDependents>,
+    /// Which resources are leased, and whether there are services.
+    resource_kinds: Arc<ResourceKinds>,
+    /// The agent and meta-attributes of each primitive, by its id.
     primitives: Arc<PrimitiveIndex>,
+    /// The parsed values of frequently used cluster options.
     frequent: FrequentOptions,
 }
 
-/// Identifies a stored configuration. Status changes don't change it, since they aren't stored on their own.
+/// Identifies one version of the configuration on disk. A change of the status doesn't change the mark, because the status isn't stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigMark {
+    /// The sequence number of the last quorate ring that agreed on the configuration.
     pub(crate) term: u64,
     /// `admin_epoch` and `epoch`.
-    pub(crate) configured: (u64, u64),
+    pub(crate) epochs: (u64, u64),
+    /// The digest of the document's text.
     digest: u64,
 }
 
 impl PartialEq for StoredCib {
     fn eq(&self, other: &Self) -> bool {
-        (self.history, self.term, self.version, &self.text)
-            == (other.history, other.term, other.version, &other.text)
+        (self.cluster_id, self.term, self.version, &self.text)
+            == (other.cluster_id, other.term, other.version, &other.text)
     }
 }
 
 impl Eq for StoredCib {}
 
-/// Reason why stored bytes aren't a [`StoredCib`].
+/// The reason why the contents of a file can't be read as a [`StoredCib`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Damaged {
-    /// The last line, with the ring and the digest, is missing: the end was cut off, or something else wrote the file.
+pub enum DamagedCib {
+    /// The last line, which has the term and the digest, is missing. The file was truncated, or another program wrote it.
     #[error("the last line, which holds the digest, is missing")]
-    NoSeal,
+    MissingTrailer,
     /// The digest doesn't match.
     #[error("digest mismatch: the file is corrupt")]
     Digest,
@@ -107,7 +120,8 @@ pub enum Damaged {
     Cib(Diagnostic),
 }
 
-/// Configuration of a new cluster, as written by `pcs cluster setup`: stickiness 1 keeps resources from moving because others do.
+/// The configuration of a new cluster. Like `pcs cluster setup`, it sets a stickiness of 1, so that a resource doesn't move merely because
+/// other resources do.
 const EMPTY: &str = "<cib admin_epoch=\"0\" epoch=\"0\" num_updates=\"0\" validate-with=\"pacemaker-3.9\">\
 <configuration><crm_config/><nodes/><resources/><constraints/>\
     <rsc_defaults><meta_attributes id=\"build-resource-defaults\"><nvpair id=\"build-resource-stickiness\" name=\"resource-stickiness\" \
@@ -130,21 +144,21 @@ impl StoredCib {
         cib.status = ringwright_cib::Status::default();
         let text = text.trim_end();
         Ok(Self {
-            history: 0,
+            cluster_id: 0,
             term: 0,
             version: CibVersion::from_cib(&cib),
             text: text.into(),
             digest: fnv(text.as_bytes()),
-            dependents: Arc::new(AddressDependents::new(&cib)),
+            resource_kinds: Arc::new(ResourceKinds::new(&cib)),
             primitives: Arc::new(PrimitiveIndex::new(&cib)),
             frequent: FrequentOptions::new(&cib),
             cib: Arc::new(cib),
         })
     }
 
-    /// Returns the configuration with this term and version.
+    /// Returns a copy of the configuration with this term and version.
     #[must_use]
-    pub fn stamped(&self, term: u64, version: CibVersion) -> Self {
+    pub fn with_version(&self, term: u64, version: CibVersion) -> Self {
         Self {
             term,
             version,
@@ -152,16 +166,17 @@ impl StoredCib {
         }
     }
 
-    /// Returns the same configuration as a part of this history.
+    /// Returns the same configuration with this cluster id.
     #[must_use]
-    pub fn in_history(self, history: u64) -> Self {
-        Self { history, ..self }
+    pub fn with_cluster_id(self, cluster_id: u64) -> Self {
+        Self { cluster_id, ..self }
     }
 
-    /// The identity of the installation, which it gets with its first change, or with the first agreement on a file; 0 before that.
+    /// Returns the id of the cluster that this configuration belongs to. The id is chosen at the first change, or when a quorum first
+    /// agrees on a file that was put in place by hand. It is 0 before that.
     #[must_use]
-    pub fn history(&self) -> u64 {
-        self.history
+    pub fn cluster_id(&self) -> u64 {
+        self.cluster_id
     }
 
     /// Sequence number of the quorate ring whose members last agreed on this configuration; 0 if none did.
@@ -170,13 +185,13 @@ impl StoredCib {
         self.term
     }
 
-    /// The current version. The one in the text is older.
+    /// Returns the current version. The version that is written in [`Self::text`] may be older.
     #[must_use]
     pub fn version(&self) -> CibVersion {
         self.version
     }
 
-    /// The document as last replaced.
+    /// Returns the XML document as it was last submitted.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
@@ -197,15 +212,15 @@ impl StoredCib {
         cib
     }
 
-    /// The document, with the version it was written with.
+    /// Returns the parsed document, with the version that its text has.
     #[must_use]
     pub fn document(&self) -> &Cib {
         &self.cib
     }
 
-    /// Services and routes that depend on the configured addresses.
-    pub(crate) fn dependents(&self) -> &AddressDependents {
-        &self.dependents
+    /// Returns which resources are leased, and whether there are services.
+    pub(crate) fn resource_kinds(&self) -> &ResourceKinds {
+        &self.resource_kinds
     }
 
     /// Returns a primitive. The id may be that of a clone instance.
@@ -224,7 +239,7 @@ impl StoredCib {
         self.primitive(id)?.agent.as_ref()
     }
 
-    /// Returns true if the two differ at most in nodes, attributes and cluster options.
+    /// Returns true if the two configurations differ at most in their nodes, node attributes and cluster options.
     pub(crate) fn has_same_resources(&self, other: &Self) -> bool {
         let (one, other) = (&self.cib, &other.cib);
         one.resources == other.resources
@@ -241,6 +256,7 @@ impl StoredCib {
         self.frequent.is_in_maintenance
     }
 
+    /// Returns the parsed values of frequently used cluster options.
     pub(crate) fn frequent(&self) -> &FrequentOptions {
         &self.frequent
     }
@@ -251,12 +267,12 @@ impl StoredCib {
         self.cib.option(name)
     }
 
-    /// Returns a cluster option's value in force.
+    /// Returns the effective value of a cluster option, which is its default if it isn't configured.
     pub(crate) fn setting(&self, name: &str) -> Setting<'_> {
         self.cib.setting(name)
     }
 
-    /// Returns the bytes to store: the document, and a comment with the other fields and a digest.
+    /// Returns the text to write to disk: the document, followed by an XML comment with the term, the version, the cluster id and a digest.
     #[must_use]
     pub fn encode(&self) -> String {
         let CibVersion {
@@ -269,45 +285,53 @@ impl StoredCib {
             "{text}\n<!-- ringwright: ring {:x}, version {admin_epoch}.{epoch}.{num_updates}",
             self.term
         );
-        if self.history != 0 {
-            line = format!("{line}, history {:x}", self.history);
+        if self.cluster_id != 0 {
+            line = format!("{line}, history {:x}", self.cluster_id);
         }
         let digest = fnv(line.as_bytes());
         format!("{line}, digest {digest:016x} -->\n")
     }
 
-    /// Reads the output of [`StoredCib::encode`].
+    /// Reads the output of [`StoredCib::encode`]. `file` is the file's name in messages.
     ///
     /// # Errors
-    /// The bytes aren't what was written.
-    pub fn decode(file: &str, stored: &str) -> Result<Self, Damaged> {
-        let (line, seal) = stored.rsplit_once(", digest ").ok_or(Damaged::NoSeal)?;
-        let digest = seal.strip_suffix(" -->\n").ok_or(Damaged::NoSeal)?;
+    ///
+    /// Fails if the text was truncated or changed after it was encoded.
+    pub fn decode(file: &str, stored: &str) -> Result<Self, DamagedCib> {
+        let (line, trailer) = stored
+            .rsplit_once(", digest ")
+            .ok_or(DamagedCib::MissingTrailer)?;
+        let digest = trailer
+            .strip_suffix(" -->\n")
+            .ok_or(DamagedCib::MissingTrailer)?;
         if u64::from_str_radix(digest, 16) != Ok(fnv(line.as_bytes())) || digest.len() != 16 {
-            return Err(Damaged::Digest);
+            return Err(DamagedCib::Digest);
         }
         let (text, facts) = line
             .rsplit_once("\n<!-- ringwright: ring ")
-            .ok_or(Damaged::NoSeal)?;
+            .ok_or(DamagedCib::MissingTrailer)?;
         let facts = facts.split(", history ").next().unwrap_or(facts);
-        let (term, version) = facts.split_once(", version ").ok_or(Damaged::NoSeal)?;
-        let term = u64::from_str_radix(term, 16).map_err(|_| Damaged::NoSeal)?;
+        let (term, version) = facts
+            .split_once(", version ")
+            .ok_or(DamagedCib::MissingTrailer)?;
+        let term = u64::from_str_radix(term, 16).map_err(|_| DamagedCib::MissingTrailer)?;
         let mut numbers = version.split('.').map(|number| number.parse().ok());
-        let mut number = || numbers.next().flatten().ok_or(Damaged::NoSeal);
+        let mut number = || numbers.next().flatten().ok_or(DamagedCib::MissingTrailer);
         let version = CibVersion {
             admin_epoch: number()?,
             epoch: number()?,
             num_updates: number()?,
         };
-        let base = Self::parse(file, text).map_err(Damaged::Cib)?;
-        Ok(base
-            .stamped(term, version)
-            .in_history(Self::history_in(stored)))
+        let config = Self::parse(file, text).map_err(DamagedCib::Cib)?;
+        Ok(config
+            .with_version(term, version)
+            .with_cluster_id(Self::cluster_id_in(stored)))
     }
 
-    /// Returns the [history](StoredCib::history) in the output of [`StoredCib::encode`], without reading the document; 0 if there is none.
+    /// Returns the [cluster id](StoredCib::cluster_id) in the output of [`StoredCib::encode`] without parsing the document, or 0 if there
+    /// is none.
     #[must_use]
-    pub fn history_in(stored: &str) -> u64 {
+    pub fn cluster_id_in(stored: &str) -> u64 {
         let history = || {
             stored
                 .lines()
@@ -322,47 +346,48 @@ impl StoredCib {
             .unwrap_or(0)
     }
 
-    /// Sort key for comparing configurations. The digest only breaks ties.
+    /// Returns the key by which configurations are ordered from oldest to newest. The digest only breaks ties.
     pub(crate) fn rank(&self) -> (u64, CibVersion, u64) {
         (self.term, self.version, self.digest)
     }
 
-    /// Returns the mark by which the store refers to this configuration.
+    /// Returns the mark that identifies this configuration in [`Input::Stored`](crate::Input::Stored).
     #[must_use]
     pub fn mark(&self) -> ConfigMark {
         ConfigMark {
             term: self.term,
-            configured: self.version.configured(),
+            epochs: self.version.epochs(),
             digest: self.digest,
         }
     }
 
-    /// Returns the same configuration, agreed on by the quorate members of a ring. The term is the ring's sequence number, or
-    /// the next higher term if all nodes have lost their sequence numbers and ring numbers restart.
-    pub(crate) fn agreed(&self, ring: u64) -> Self {
+    /// Returns the same configuration after the quorate ring with sequence number `ring` has agreed on it. That number becomes the term. If
+    /// ring numbers have restarted because all nodes lost their state, the term increases by one instead.
+    pub(crate) fn agreed_on_ring(&self, ring: u64) -> Self {
         let next = self.term.saturating_add(1);
         let term = if ring < self.term { next } else { ring };
-        // The same file, put on several nodes by hand, begins the same history.
-        let is_first = self.history == 0 && self.version.configured() != (0, 0);
+        // The cluster id comes from the digest, so that the same file, put on several nodes by hand, gives the same id.
+        let is_first = self.cluster_id == 0 && self.version.epochs() != (0, 0);
         let history = if is_first {
             self.digest >> 40 | 1
         } else {
-            self.history
+            self.cluster_id
         };
-        self.stamped(term, self.version).in_history(history)
+        self.with_version(term, self.version)
+            .with_cluster_id(history)
     }
 }
 
 impl From<StoredCib> for String {
-    fn from(base: StoredCib) -> Self {
-        base.encode()
+    fn from(config: StoredCib) -> Self {
+        config.encode()
     }
 }
 
 impl TryFrom<String> for StoredCib {
-    type Error = Damaged;
+    type Error = DamagedCib;
 
-    fn try_from(stored: String) -> Result<Self, Damaged> {
+    fn try_from(stored: String) -> Result<Self, DamagedCib> {
         Self::decode("the configuration", &stored)
     }
 }
@@ -371,17 +396,17 @@ impl TryFrom<String> for StoredCib {
 mod tests {
     use super::*;
 
-    fn base() -> StoredCib {
+    fn config() -> StoredCib {
         let text = EMPTY.replace("epoch=\"0\" num", "epoch=\"12\" num");
-        let base = StoredCib::parse("cib.xml", &text).unwrap();
-        let version = base.version();
-        base.stamped(0x1f, version).in_history(0xabc)
+        let config = StoredCib::parse("cib.xml", &text).unwrap();
+        let version = config.version();
+        config.with_version(0x1f, version).with_cluster_id(0xabc)
     }
 
     #[test]
     fn decode_detects_truncation_and_flipped_bits() {
-        let stored = base().encode();
-        assert_eq!(StoredCib::decode("cib.xml", &stored), Ok(base()));
+        let stored = config().encode();
+        assert_eq!(StoredCib::decode("cib.xml", &stored), Ok(config()));
         for len in 0..stored.len() {
             assert!(
                 StoredCib::decode("cib.xml", &stored[..len]).is_err(),
@@ -400,18 +425,18 @@ mod tests {
 
     #[test]
     fn term_outranks_version() {
-        let cut_off = base();
+        let cut_off = config();
         let version = CibVersion {
             epoch: 11,
             ..cut_off.version()
         };
-        let agreed = cut_off.stamped(0x23, version);
+        let agreed = cut_off.with_version(0x23, version);
         assert!(agreed.rank() > cut_off.rank());
         let higher = CibVersion {
             admin_epoch: 1,
             ..CibVersion::default()
         };
-        assert!(cut_off.stamped(0x1f, higher).rank() > cut_off.rank());
+        assert!(cut_off.with_version(0x1f, higher).rank() > cut_off.rank());
     }
 
     #[test]
@@ -420,7 +445,7 @@ mod tests {
 </cluster_property_set><cluster_property_set id=\"b\" score=\"5\"><nvpair id=\"b1\" name=\"x\" value=\"2\"/>\
 </cluster_property_set></crm_config>";
         let text = EMPTY.replace("<crm_config/>", sets);
-        let base = StoredCib::parse("cib.xml", &text).unwrap();
-        assert_eq!((base.option("x"), base.option("y")), (Some("2"), None));
+        let config = StoredCib::parse("cib.xml", &text).unwrap();
+        assert_eq!((config.option("x"), config.option("y")), (Some("2"), None));
     }
 }

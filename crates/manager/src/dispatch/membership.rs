@@ -1,4 +1,7 @@
-//! Inputs from the ring and the group, up to the point at which the members have settled on one state.
+//! Handles the inputs from the ring and from the managers' process group, up to the point at which the members have *settled*.
+//!
+//! After each membership change, every member sends a `Hello`. The member with the newest state then sends that state to the others, if it
+//! differs from theirs. From then on the membership is settled, and the module `messages` takes over.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -14,48 +17,52 @@ use ringwright_totem::wire::service::cpg::Reason;
 use crate::config::options;
 use crate::config::stored_cib::CibVersion;
 use crate::io::Event;
+use crate::lease::acks::Datagram;
+use crate::lease::policy::adopt_lease_policies;
 use crate::lease::superseded::superseded;
-use crate::lease::terms::adopt_terms;
-use crate::lease::vouch::Datagram;
 use crate::shared::SharedState;
-use crate::sync::asked::AskedProgress;
 use crate::sync::membership::{Received, View};
-use crate::sync::message::{FEATURE, GROUP, Hello, Message, PID, ViewId};
+use crate::sync::message::{GROUP, Hello, Message, PID, PROTOCOL_VERSION, ViewId};
+use crate::sync::pending_changes::ChangeProgress;
 use crate::{Instant, Manager, NodeId};
 
-/// Time that a node which starts alone waits for other nodes before it changes anything. By then it has joined them, if it can. Longer
-/// timers lengthen it.
-const START: Duration = Duration::from_secs(10);
+/// How long a node that starts alone waits for other nodes before it changes anything. If it can join them, it has done so by then. Long
+/// Totem timeouts make the wait longer.
+const STARTUP_WAIT: Duration = Duration::from_secs(10);
 
 impl Manager {
-    /// Returns until when this node waits for other nodes while it is alone without quorum. Otherwise it would stop services and start
-    /// them again a moment later: the services that a killed process left running, or all services after a short interruption. With
-    /// fencing, no service starts elsewhere before twice that time. Addresses don't wait: their leases expire.
+    /// Returns until when this node delays its next plan because it is alone and has no quorum.
+    ///
+    /// Without this delay, it would stop services and start them again a moment later: the services that a killed process left running, or
+    /// all services after a short interruption. The delay is safe with fencing, because no service starts elsewhere before twice that time.
+    /// Addresses are not affected, because their leases expire anyway.
     pub(super) fn join_deadline(&self) -> Option<Instant> {
         let is_alone =
             self.cx.members().len() < 2 && !self.cx.is_quorate() && self.leaving.is_none();
         if !is_alone {
             return None;
         }
-        let base = &self.shared.base;
+        let config = &self.shared.config;
+        // This process has never had quorum, so it has just started.
         let until = if self.cx.ring.last_quorate == 0 {
             let wait = if self.watchdog.is_armed() {
-                self.fencing.late / 2
+                self.fencing.corosync_detection_time / 2
             } else {
-                START.max(self.fencing.late)
+                STARTUP_WAIT.max(self.fencing.corosync_detection_time)
             };
             Some(self.cx.clock.started + wait)
         } else {
-            // A watchdog leaves no time to spare.
-            let is_fenced = options::fences(base)
-                && primitive::has_device(base.document())
+            // With an armed watchdog, the services have to stop at once, or the host is reset.
+            let is_fenced = options::is_fencing_enabled(config)
+                && primitive::has_device(config.document())
                 && !self.watchdog.is_armed();
-            is_fenced.then(|| self.cx.ring.since + self.fencing.late / 2)
+            is_fenced.then(|| self.cx.ring.since + self.fencing.corosync_detection_time / 2)
         };
         until.filter(|until| self.cx.now < *until)
     }
 
-    /// Looks for a visit of the token. Call this after every input to the ring.
+    /// Takes note of the token's latest visit, which is this node's evidence that the ring is alive. Call this after every input to the
+    /// ring.
     pub fn on_visits(&mut self, now: Instant, ring: &Ring) {
         let Some(visits) = ring.visits() else {
             return;
@@ -64,17 +71,18 @@ impl Manager {
         let is_news = self.leases.on_visits(visits);
         if is_news {
             let members = || ring.members_of(visits.ring_id).map(<[_]>::to_vec);
-            self.others
+            self.peer_leases
                 .on_token(visits.ring_id, visits.accepted, members);
-            self.terms.conditions = ring.conditions();
+            self.lease_policy.conditions = ring.conditions();
             if self.leases.evidence_of(self.cx.ring.id).is_some() {
-                self.terms_handler().on_evidence(visits);
-                self.terms_handler().note_shortest_lease(visits);
-                self.watchdog.loosen_promise(&self.cx, &self.own, visits);
+                self.lease_policy_handler().on_evidence(visits);
+                self.lease_policy_handler().note_shortest_lease(visits);
+                self.watchdog
+                    .apply_announced_delay(&self.cx, &self.own, visits);
             }
         }
-        if self.local.waits() {
-            self.begin_local();
+        if self.local.has_waiting_jobs() {
+            self.start_queued_jobs();
         }
         if is_news {
             if !self.fencing.own.is_empty() {
@@ -94,7 +102,8 @@ impl Manager {
             joined,
             ..
         } = configuration;
-        self.vouching.previous = core::mem::replace(&mut self.cx.ring.id, *ring_id);
+        self.lease_acks.previous_ring = core::mem::replace(&mut self.cx.ring.id, *ring_id);
+        // A node that is alone may install one ring after another. Only the first of them restarts the wait in `join_deadline`.
         if self.cx.ring.members.len() > 1 {
             self.cx.ring.since = now;
         }
@@ -107,15 +116,16 @@ impl Manager {
             .copied()
             .collect();
         self.leases.on_ring(*ring_id);
-        let is_majority = |nodes: &[NodeId]| self.vouching.is_majority(nodes);
-        self.others
+        let is_majority = |nodes: &[NodeId]| self.lease_acks.is_majority(nodes);
+        self.peer_leases
             .on_ring(now, *ring_id, (members, &joined), is_majority);
         self.network_checks.cancel_all(&mut self.out);
-        if self.vouching.is_majority(members) {
+        if self.lease_acks.is_majority(members) {
             self.leases.on_majority();
         }
+        // A node that joins may come from a quorate ring that has taken over this node's expired resources.
         if !joined.is_empty() {
-            self.tickets.on_joined(now);
+            self.revocation_nonces.on_joined(now);
             self.resources().give_up_suspended();
         }
         self.cx.ring.newcomers.on_ring(now, members, &joined);
@@ -123,14 +133,14 @@ impl Manager {
         self.fencer().spare_returned();
     }
 
-    /// The ring's services are synchronised.
+    /// Handles the end of the synchronisation that follows each new ring.
     pub fn on_synchronised(&mut self, now: Instant) {
         self.cx.now = now;
         self.cx.ring.synchronised = true;
         self.cx
             .ring
             .newcomers
-            .on_synchronised(now, self.terms.conditions.delay);
+            .on_synchronised(now, self.lease_policy.conditions.delay);
         self.end_wait_for_newcomers();
         if !self.cx.ring.quorate && self.cx.is_settled() {
             self.callers
@@ -140,7 +150,8 @@ impl Manager {
             && self.cx.dc() == Some(self.cx.me)
             && !self.fencing.spared.is_empty()
         {
-            // A corosync node doesn't change the membership, but fencing depends on whether it is online.
+            // A returning corosync node doesn't change the managers' membership, but whether it is online affects fencing. So all members
+            // plan again.
             self.out.send(&Message::Tick {
                 now: self.cx.unix(),
             });
@@ -151,53 +162,57 @@ impl Manager {
     pub fn on_quorum(&mut self, now: Instant, quorate: bool) {
         self.cx.now = now;
         self.leases
-            .on_quorum(quorate || self.shared.base.frequent().ignores_quorum);
+            .on_quorum(quorate || self.shared.config.frequent().ignores_quorum);
         if !quorate {
             self.resources().give_up_suspended();
         }
         let is_quorate =
             quorate && self.cx.ring.quorate || self.cx.ring.newcomers.on_quorum(quorate);
         self.cx.set_quorate(&mut self.out, is_quorate);
-        self.greet();
+        self.send_hello();
         if !quorate && self.cx.is_settled() {
             self.callers
                 .resend_changes(&self.cx, &self.shared, &mut self.out);
         }
     }
 
-    /// Sets whether votequorum really needs a majority of the nodelist's votes. Members only vouch while it does. Default: yes.
+    /// Sets whether votequorum currently needs a majority of the nodelist's votes. Members acknowledge each other's lease renewals only
+    /// while it does. Default: true.
     pub fn on_votes(&mut self, needs_majority: bool) {
-        self.vouching.on_votes(&mut self.others, needs_majority);
+        self.lease_acks
+            .on_votes(&mut self.peer_leases, needs_majority);
     }
 
-    /// Handles a datagram from another manager. Returns false if the datagram isn't from a manager.
+    /// Handles a datagram from another node's manager. Returns false if the datagram isn't from a manager.
     ///
-    /// A member vouches until it puts the holder into its failed list, or installs a ring without the holder, however long that ring
-    /// takes to form.
+    /// A member acknowledges a holder's lease renewals until it puts the holder on its failed list or installs a ring without the holder,
+    /// however long that ring takes to form.
     pub fn on_datagram(&mut self, now: Instant, datagram: &[u8], ring: &Ring) -> bool {
         let Some(datagram) = Datagram::decode(datagram) else {
             return false;
         };
         self.cx.now = now;
-        let may_vouch = |holder| self.leaving.is_none() && !ring.has_given_up(holder);
-        if self.vouching.on_datagram(
+        let may_acknowledge = |holder| self.leaving.is_none() && !ring.has_declared_failed(holder);
+        if self.lease_acks.on_datagram(
             &self.cx,
             &mut self.leases,
-            &mut self.others,
+            &mut self.peer_leases,
             datagram,
-            may_vouch,
+            may_acknowledge,
         ) {
             self.renew();
         }
         true
     }
 
-    /// Updates when the targets of fencings were last heard from outside the ring.
+    /// Updates when each target of a fencing was last heard from. A target that still sends messages from outside the ring gets time to
+    /// rejoin.
     pub fn note_last_heard(&mut self, last: impl Fn(NodeId) -> Option<Instant>) {
         self.fencing.note_last_heard(last);
     }
 
-    /// Ends the wait if it is over, and introduces this member if it may.
+    /// Ends the wait for the managers of nodes that have just joined the ring, if that wait is over, and sends this member's `Hello` if it
+    /// is due.
     pub(super) fn end_wait_for_newcomers(&mut self) {
         if self.cx.ring.synchronised {
             let group = self
@@ -210,7 +225,7 @@ impl Manager {
                 self.cx.grant_quorum(&mut self.out);
             }
         }
-        self.greet();
+        self.send_hello();
         if self.cx.ring.newcomers.ends_deferral(self.cx.now) && self.cx.is_settled() {
             self.callers
                 .resend_changes(&self.cx, &self.shared, &mut self.out);
@@ -230,7 +245,7 @@ impl Manager {
                     self.on_bytes(from.node, &whole);
                 }
             }
-            // From another process that uses the same group name.
+            // The message is from another process that happens to use the same group name.
             group::Event::Message { .. } => {}
             group::Event::Membership {
                 members,
@@ -251,6 +266,7 @@ impl Manager {
         true
     }
 
+    /// Handles a new membership of the managers' group: drops everything that belonged to the old membership, and starts to settle.
     fn on_members(&mut self, members: Vec<NodeId>, left: &[(NodeId, Reason)]) {
         for (node, reason) in left {
             self.parts.forget(*node);
@@ -258,14 +274,14 @@ impl Manager {
         }
         self.planning.transition = None;
         self.planning.unfinished.clear();
-        self.clean_up();
+        self.apply_postponed_cleanups();
         self.planning.recheck = None;
         self.resources().drop_waiting();
         self.callers.clear_outbox(&mut self.out);
         self.fencer().on_members();
         self.shared.unfenced.clear();
-        self.tickets.on_members(&mut self.out, &members);
-        self.terms.on_members();
+        self.revocation_nonces.on_members(&mut self.out, &members);
+        self.lease_policy.on_members();
         if !members.contains(&self.cx.me) {
             self.cx.view = None;
             return;
@@ -277,8 +293,9 @@ impl Manager {
         self.end_wait_for_newcomers();
     }
 
+    /// Records that a member has left the group, and which resources it may still hold.
     fn on_departed(&mut self, node: NodeId, orderly: bool) {
-        self.others.on_departed(self.cx.now, node);
+        self.peer_leases.on_departed(self.cx.now, node);
         let Some(view) = &self.cx.view else {
             return;
         };
@@ -288,9 +305,9 @@ impl Manager {
         self.shared.departed(node, orderly, held);
     }
 
-    /// Introduces this member as soon as it knows whether it is quorate.
-    fn greet(&mut self) {
-        let Some(view) = self.cx.begin_greeting() else {
+    /// Sends this member's `Hello`, as soon as the member knows whether it is quorate.
+    fn send_hello(&mut self) {
+        let Some(view) = self.cx.begin_hello() else {
             return;
         };
         let joined = self.cx.ring.joined.iter();
@@ -303,20 +320,20 @@ impl Manager {
             admin_epoch,
             epoch,
             num_updates,
-        } = self.shared.base.version();
+        } = self.shared.config.version();
         let hello = Hello {
             view,
-            history: self.shared.base.history(),
-            term: self.shared.base.term(),
+            cluster_id: self.shared.config.cluster_id(),
+            term: self.shared.config.term(),
             version: [admin_epoch, epoch, num_updates],
             last_quorate_ring: self.cx.ring.last_quorate,
-            base_digest: self.shared.base.rank().2,
+            config_digest: self.shared.config.rank().2,
             digest: self.shared.digest(),
             quorate: self.cx.ring.quorate,
-            blind,
+            has_unmanaged_joiner: blind,
             now: self.cx.unix(),
-            lease: self.terms.stated.clone(),
-            lease_min: self.terms.lengths.fast,
+            lease: self.lease_policy.announced.clone(),
+            lease_min: self.lease_policy.lengths.fast,
             own: self.own.clone(),
             in_flight: self
                 .local
@@ -326,20 +343,21 @@ impl Manager {
                 .collect(),
             jobs: u32::try_from(self.local.jobs()).unwrap_or(u32::MAX),
             listed: self.cx.listed.names.clone(),
-            support: self.others.support(self.cx.now),
-            absences: self.others.absences(self.cx.now),
+            support: self.peer_leases.support(self.cx.now),
+            absences: self.peer_leases.absences(self.cx.now),
         };
         self.out.send(&Message::Hello(hello.into()));
     }
 
+    /// Decodes and handles a complete message from a member.
     fn on_bytes(&mut self, from: NodeId, bytes: &[u8]) {
         if let Some(message) = Message::decode(bytes) {
             self.on_message(from, message);
             return;
         }
         let why = match Message::feature_of_hello(bytes) {
-            Some(feature) if feature > FEATURE => {
-                // This node can't follow newer members: it stops its resources, and the other members continue without it.
+            Some(feature) if feature > PROTOCOL_VERSION => {
+                // This node can't take part with newer members. It stops its resources, and the other members continue without it.
                 self.planning.transition = None;
                 self.resources().stop_all();
                 "it runs a newer, incompatible version"
@@ -349,14 +367,16 @@ impl Manager {
         self.out.event(Event::Dropped { from, why });
     }
 
+    /// Handles a member's message. Lease policies count at once, and all other messages depend on whether the members have settled.
     fn on_message(&mut self, from: NodeId, message: Message) {
         match &message {
-            Message::Lease(terms) => self
-                .terms
-                .on_stated(&self.cx, &mut self.others, from, terms),
+            Message::Lease(policy) => {
+                self.lease_policy
+                    .on_announced(&self.cx, &mut self.peer_leases, from, policy);
+            }
             Message::Hello(hello) => {
-                self.terms
-                    .on_stated(&self.cx, &mut self.others, from, &hello.lease);
+                self.lease_policy
+                    .on_announced(&self.cx, &mut self.peer_leases, from, &hello.lease);
             }
             _ => {}
         }
@@ -364,27 +384,29 @@ impl Manager {
             return;
         };
         match view.receive(from, message) {
-            Received::LastHello => self.choose_owner(),
+            Received::LastHello => self.choose_state_source(),
             Received::QuorateHello => {
-                // That member was quorate all along, so it has the newest configuration.
+                // The sender was quorate all along, so it has the newest configuration, and there is no need to wait for newcomers.
                 self.cx.grant_quorum(&mut self.out);
-                self.greet();
+                self.send_hello();
             }
-            Received::State(state) => self.adopt(from, &state),
+            Received::State(state) => self.adopt_state(from, &state),
             Received::Settled(message) => self.on_settled_message(from, message),
             Received::EarlyChange(id) if from == self.cx.me => {
-                self.callers.set_progress(id, AskedProgress::Again);
+                // The change arrived before the members had settled, so no member has applied it.
+                self.callers.set_progress(id, ChangeProgress::ToResend);
             }
             Received::EarlyChange(_) | Received::Nothing => {}
         }
     }
 
-    /// All members have introduced themselves: picks the member with the newest state.
-    fn choose_owner(&mut self) {
+    /// Picks the member with the newest state, once all members have sent their `Hello`. That member sends its state unless all states are
+    /// equal.
+    fn choose_state_source(&mut self) {
         let Some(view) = &mut self.cx.view else {
             return;
         };
-        let Some((owner, same)) = view.choose_owner() else {
+        let Some((owner, same)) = view.choose_state_source() else {
             return;
         };
         if same {
@@ -396,7 +418,8 @@ impl Manager {
         }
     }
 
-    fn adopt(&mut self, owner: NodeId, state: &[u8]) {
+    /// Replaces this node's shared state by the encoded state that `owner` has sent, and settles.
+    fn adopt_state(&mut self, owner: NodeId, state: &[u8]) {
         let Some(shared) = SharedState::decode(state) else {
             let why = "its state is malformed";
             self.out.event(Event::Dropped { from: owner, why });
@@ -411,43 +434,51 @@ impl Manager {
         self.settle(owner);
     }
 
-    /// All members have the same state: the membership settles.
+    /// Completes a membership change, now that all members have the same state. `owner` is the member that the state came from.
     fn settle(&mut self, owner: NodeId) {
         let Some(mut view) = self.cx.view.take() else {
             return;
         };
         view.settled = true;
-        if view.hellos[&owner].blind {
-            self.shared.possible_holders.unknown(BTreeSet::new());
+        // A node without a manager has joined the ring. It may come from a quorate ring in which absent nodes took any resource.
+        if view.hellos[&owner].has_unmanaged_joiner {
+            self.shared
+                .possible_holders
+                .assume_all_except(BTreeSet::new());
         }
         self.cx.ring.joined.clear();
         let survivors = self.note_returns(&view);
-        for node in view.strangers() {
-            self.out.event(Event::Stranger { node });
+        for node in view.members_of_other_clusters() {
+            self.out.event(Event::ForeignConfiguration { node });
         }
         let names = self.shared.names();
         view.merge_hellos(&mut self.shared, |shared, node, hello| {
-            self.terms
+            self.lease_policy
                 .unleased_of(&self.cx, shared, &self.own, node, hello)
         });
-        adopt_terms(&self.cx, &mut self.shared, &mut self.others, &view.hellos);
-        self.terms_handler().note_new_leases();
+        adopt_lease_policies(
+            &self.cx,
+            &mut self.shared,
+            &mut self.peer_leases,
+            &view.hellos,
+        );
+        self.lease_policy_handler().note_new_leases();
         self.drop_superseded(&view.hellos);
         let lists: Vec<_> = view.hellos.values().map(|hello| &hello.listed).collect();
         self.shared.disambiguate_names(&names, &lists);
         view.list_unseen(&mut self.shared, &self.cx.ring.members);
         let (low, high) = view.features();
-        let late = core::mem::take(&mut view.late);
+        let late = core::mem::take(&mut view.deferred);
         self.cx.view = Some(view);
-        self.planning.dirty = true;
+        self.planning.needs_plan = true;
         if self.cx.is_quorate() {
             self.cx.ring.last_quorate = self.cx.ring.id.seq;
-            self.shared.base = self.shared.base.agreed(self.cx.ring.id.seq);
+            self.shared.config = self.shared.config.agreed_on_ring(self.cx.ring.id.seq);
         } else {
             self.callers.fail_lost_changes(&mut self.out);
         }
         if low != high {
-            self.out.event(Event::Features { range: (low, high) });
+            self.out.event(Event::MixedVersions { range: (low, high) });
         }
         for node in survivors {
             let failure =
@@ -478,7 +509,8 @@ impl Manager {
         found
     }
 
-    /// Lets each member give up what another has started, or is starting, on a later quorate ring. All members do this as they settle.
+    /// Makes each member give up the resources that another member has started, or is starting, on a later quorate ring. All members run
+    /// this as they settle.
     fn drop_superseded(&mut self, hellos: &BTreeMap<NodeId, Hello>) {
         for (node, hello) in hellos {
             for resource in superseded(&self.shared, hello, hellos) {
@@ -488,7 +520,7 @@ impl Manager {
                 if *node == self.cx.me {
                     self.own.resources.remove(&resource);
                     self.resources().stop_unplanned(&resource);
-                    self.begin_local();
+                    self.start_queued_jobs();
                 }
             }
         }

@@ -1,4 +1,7 @@
-//! Messages in a settled membership, which all members see in the same order.
+//! Handles the messages that members send once their membership has settled.
+//!
+//! The ring delivers these messages to all members in the same order, so all members change their shared state and their transition in the
+//! same way.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -6,7 +9,7 @@ use core::time::Duration;
 use crate::fencing::{FenceReport, NotFenced, TERMINATE};
 use crate::io::{AbandonReason, Event};
 use crate::local::retry::NO_CALLER;
-use crate::plan::changes::reason_of;
+use crate::plan::changes::abandon_reason_of;
 use crate::resource::Operation;
 use crate::shared::change::Change;
 use crate::shared::report::Report;
@@ -27,14 +30,14 @@ impl Manager {
                     return;
                 }
                 self.cx.ring.last_quorate = self.cx.ring.id.seq;
-                self.shared.base = self.shared.base.agreed(self.cx.ring.id.seq);
+                self.shared.config = self.shared.config.agreed_on_ring(self.cx.ring.id.seq);
                 self.storage
                     .store_config(&self.cx, &self.shared, &mut self.out);
                 self.callers
                     .resend_changes(&self.cx, &self.shared, &mut self.out);
             }
             Message::Change { id, change } => self.on_change(from, id, &change),
-            Message::Lease(terms) => self.shared.on_terms(from, &terms),
+            Message::Lease(policy) => self.shared.on_lease_policy(from, &policy),
             Message::Stored { term, version } => {
                 if let Some(view) = &mut self.cx.view {
                     view.stored.insert(from, (term, version));
@@ -48,9 +51,14 @@ impl Manager {
                 target,
                 failure,
                 attempt,
-                nobody,
+                no_device: nobody,
             } => {
-                let result = failure.map_or(Ok(()), |why| Err(NotFenced { why, nobody }));
+                let result = failure.map_or(Ok(()), |why| {
+                    Err(NotFenced {
+                        why,
+                        no_device: nobody,
+                    })
+                });
                 let report = FenceReport {
                     step,
                     target,
@@ -71,8 +79,8 @@ impl Manager {
                 self.abandon(AbandonReason::Time);
             }
             Message::Proceed => self.on_proceed(),
-            Message::Ticket(ticket) => self.tickets.on_ticket(from, ticket),
-            Message::Watchdog(promise) => self.shared.on_watchdog(from, promise),
+            Message::RevocationNonce(nonce) => self.revocation_nonces.on_nonce(from, nonce),
+            Message::Watchdog(reset_delay) => self.shared.on_watchdog(from, reset_delay),
             Message::Reset { target } => self.watchdog.on_reset_request(
                 &self.cx,
                 &mut self.shared,
@@ -87,14 +95,15 @@ impl Manager {
     /// Requests a new plan. Running actions complete, and the other steps are dropped.
     fn abandon(&mut self, why: AbandonReason) {
         if self.planning.abandon(&self.cx, why) {
-            // Actions that this node hasn't started are no longer needed.
+            // The actions that this node has queued but not started are no longer needed.
             self.resources().drop_steps();
         }
     }
 
+    /// Applies a member's report on its resources, and decides whether the current transition can go on.
     fn on_report(&mut self, from: NodeId, report: &Report) {
         let was_in_flight = self.cx.end_in_flight(from, report.attempt);
-        let unexpected = self.shared.report(from, report);
+        let unexpected = self.shared.apply_report(from, report);
         let failed = report
             .done
             .as_ref()
@@ -106,8 +115,9 @@ impl Manager {
         let known = report
             .step
             .is_some_and(|step| self.planning.end_current(step, is_done));
+        // The current plan was made without this result.
         if is_unfinished {
-            self.abandon(AbandonReason::Earlier);
+            self.abandon(AbandonReason::EarlierResult);
         }
         if let Some(done) = &report.done {
             let record = &done.record;
@@ -126,7 +136,7 @@ impl Manager {
             if unexpected {
                 self.abandon(AbandonReason::Unexpected);
             } else if !known {
-                self.abandon(AbandonReason::Earlier);
+                self.abandon(AbandonReason::EarlierResult);
             }
         } else if !report.attributes.is_empty() {
             self.abandon(AbandonReason::Attribute);
@@ -138,10 +148,12 @@ impl Manager {
                 .as_ref()
                 .is_some_and(|t| t.abandoned().is_none())
         {
-            self.abandon(AbandonReason::Late);
+            // The step was dropped although the transition is still valid. That only happens to a start whose lease had expired.
+            self.abandon(AbandonReason::StartTooLate);
         }
     }
 
+    /// Counts a step as failed, because the DC has announced that its result is overdue.
     fn on_overdue(&mut self, step: (u32, u32)) {
         if self.planning.unfinished.end(step, false) {
             self.abandon(AbandonReason::Overdue);
@@ -151,7 +163,7 @@ impl Manager {
         }
     }
 
-    /// The DC announced to proceed: an abandoned transition's running steps no longer delay the next plan.
+    /// Handles the DC's announcement that the running steps of an abandoned transition shall no longer delay the next plan.
     fn on_proceed(&mut self) {
         self.planning.unfinished.proceed();
         if let Some(transition) = self
@@ -164,22 +176,23 @@ impl Manager {
         }
     }
 
+    /// Applies a change that the ring has delivered, and requests a new plan if the change can affect placement.
     fn on_change(&mut self, from: NodeId, id: u64, change: &Change) {
-        if self.planning.postpones(&self.cx, &self.shared, change) {
+        if self.planning.must_postpone(&self.cx, &self.shared, change) {
             return self.postpone(from, id, change);
         }
-        let is_known = self.shared.has_attribute(change);
-        let before = matches!(change, Change::Replace { .. }).then(|| self.shared.base.clone());
-        if !self.changes().make(from, id, change) {
+        let is_unchanged = self.shared.has_attribute(change);
+        let before = matches!(change, Change::Replace { .. }).then(|| self.shared.config.clone());
+        if !self.changes().apply(from, id, change) {
             return;
         }
         self.fencing.notes.on_change(change);
         match change {
             Change::Replace { .. } => {
-                self.own.forget_missing_agents(&self.shared.base);
-                self.terms_handler().note_new_leases();
+                self.own.forget_missing_agents(&self.shared.config);
+                self.lease_policy_handler().note_new_leases();
                 self.out
-                    .event(Event::Configured(self.shared.base.version()));
+                    .event(Event::Configured(self.shared.config.version()));
             }
             Change::Cleanup { resource, node } => {
                 if node.as_ref().is_none_or(|name| *name == self.own.name) {
@@ -193,7 +206,8 @@ impl Manager {
                 if name == TERMINATE && value.is_some() {
                     self.shared.on_fence_request(node);
                 }
-                if name.starts_with(PRIVATE) || is_known {
+                // Neither a private attribute nor an unchanged value can change the plan.
+                if name.starts_with(PRIVATE) || is_unchanged {
                     return;
                 }
             }
@@ -210,30 +224,31 @@ impl Manager {
             }
         }
         if id != NO_CALLER && !matches!(change, Change::Attribute { .. }) {
-            // This may have removed the cause of a failed fencing or start.
+            // An operator's change may have removed the cause of a failed fencing or start, so both are tried again at once.
             self.shared.unfenced.clear();
-            self.local.forgive();
+            self.local.reset_failure_streaks();
         }
-        let why = reason_of(&self.shared, change, before.as_ref());
+        let why = abandon_reason_of(&self.shared, change, before.as_ref());
         self.abandon(why);
         self.storage
             .store_config(&self.cx, &self.shared, &mut self.out);
     }
 
+    /// Keeps a cleanup until the current transition has ended. The caller is answered at once.
     fn postpone(&mut self, from: NodeId, id: u64, change: &Change) {
-        if from == self.cx.me && self.callers.asked.contains_key(&id) {
+        if from == self.cx.me && self.callers.pending.contains_key(&id) {
             self.callers
-                .answer(&mut self.out, id, Ok(self.shared.base.version()));
+                .answer(&mut self.out, id, Ok(self.shared.config.version()));
         }
         if !self.planning.postponed.contains(change) {
             self.planning.postponed.push(change.clone());
         }
-        // The start may be in a pause after failures.
-        self.local.forgive();
+        // The start that the cleanup waits for may itself be waiting in a pause after failures.
+        self.local.reset_failure_streaks();
     }
 
     /// Applies the cleanups postponed until the end of a transition.
-    pub(super) fn clean_up(&mut self) {
+    pub(super) fn apply_postponed_cleanups(&mut self) {
         for change in core::mem::take(&mut self.planning.postponed) {
             self.on_change(self.cx.me, NO_CALLER, &change);
         }
@@ -251,7 +266,7 @@ impl Manager {
         if from == self.cx.me {
             self.fencing.forget(attempt);
         }
-        // A node that was fenced and has started again may hold resources.
+        // A node that was fenced and has already rejoined may hold resources again, so the steps after the fencing must not run.
         let is_back = self.cx.members().contains(&target);
         if let Some(step) = step {
             self.planning
@@ -260,7 +275,7 @@ impl Manager {
         let (is_confirmed, has_succeeded) = (self.shared.is_fenced(target), result.is_ok());
         let failure = self.fence_recorder().on_result(target, result);
         if has_succeeded {
-            self.planning.dirty = true;
+            self.planning.needs_plan = true;
         } else if failure.is_some() {
             self.abandon(AbandonReason::NotFenced);
         }
@@ -269,8 +284,8 @@ impl Manager {
         }
     }
 
-    /// An operator has confirmed that a node is off: its fencing ends, and so does an agent in progress, which could switch the node off
-    /// after its return.
+    /// Handles an operator's confirmation that `target` is off. Its fencing ends, and a fence agent that is still running is cancelled,
+    /// because it could switch the node off after the node has returned.
     fn on_confirmed(&mut self, by: NodeId, target: NodeId) {
         self.fence_recorder().note_confirmed(by, target);
         for step in self.planning.fence_steps(target).collect::<Vec<_>>() {

@@ -1,8 +1,8 @@
 //! Passes each input to the parts of the manager, in the order in which they have to see it.
 //!
-//! A part either has methods of its own, whose arguments name the other state that they use, or it has a handler: a struct of
-//! references that lives for one call. No part calls back into [`Manager`]. This file creates the handlers, except the
-//! `Gatekeeper`, which is in use while the jobs are borrowed too.
+//! A part either has methods of its own, whose arguments name the other state that they use, or it has a *handler*: a struct of references
+//! to that state, which lives for one call. No part calls back into [`Manager`]. This file creates the handlers, except the `Gatekeeper`,
+//! which `work` creates because the job queue is borrowed at the same time.
 
 mod membership;
 mod messages;
@@ -13,7 +13,7 @@ use crate::Manager;
 use crate::fencing::Fencer;
 use crate::fencing::report::FenceRecorder;
 use crate::fencing::watchdog::WatchdogHandler;
-use crate::lease::terms::TermsHandler;
+use crate::lease::policy::LeasePolicyHandler;
 use crate::plan::changes::ChangeHandler;
 use crate::plan::gate::WaitHandler;
 use crate::plan::leaving::{Departure, Leaving};
@@ -21,7 +21,7 @@ use crate::plan::resources::ResourceHandler;
 use crate::plan::transition::TransitionHandler;
 
 impl Manager {
-    /// Lends what requests for changes need.
+    /// Returns the handler that sends and applies configuration changes.
     fn changes(&mut self) -> ChangeHandler<'_> {
         ChangeHandler {
             cx: &self.cx,
@@ -32,7 +32,7 @@ impl Manager {
         }
     }
 
-    /// Lends what plans and transitions change.
+    /// Returns the handler that makes plans, and begins and ends transitions.
     fn transitions(&mut self) -> TransitionHandler<'_> {
         TransitionHandler {
             cx: &self.cx,
@@ -44,61 +44,61 @@ impl Manager {
         }
     }
 
-    /// Lends what the actions on this node's resources change.
+    /// Returns the handler that queues this node's actions and records their results.
     fn resources(&mut self) -> ResourceHandler<'_> {
         ResourceHandler {
             cx: &self.cx,
             shared: &self.shared,
             own: &mut self.own,
             local: &mut self.local,
-            calls: &mut self.calls,
+            last_call_id: &mut self.last_call_id,
             retries: &mut self.retries,
             leases: &mut self.leases,
-            terms: &mut self.terms,
+            lease_policy: &mut self.lease_policy,
             suspended: &mut self.suspended,
             watchdog: &mut self.watchdog,
             out: &mut self.out,
         }
     }
 
-    /// Lends what may shorten the wait of queued jobs.
+    /// Returns the handler that tries to shorten the wait of queued jobs.
     fn waits(&mut self) -> WaitHandler<'_> {
         WaitHandler {
-            tickets: &self.tickets,
+            revocation_nonces: &self.revocation_nonces,
             reported_waits: &mut self.planning.reported_waits,
             local: &mut self.local,
-            terms: &mut self.terms,
-            others: &mut self.others,
+            lease_policy: &mut self.lease_policy,
+            peer_leases: &mut self.peer_leases,
             network_checks: &mut self.network_checks,
             out: &mut self.out,
         }
     }
 
-    /// Lends what this node's lease terms depend on.
-    fn terms_handler(&mut self) -> TermsHandler<'_> {
-        TermsHandler {
+    /// Returns the handler that adapts and announces this node's lease policy.
+    fn lease_policy_handler(&mut self) -> LeasePolicyHandler<'_> {
+        LeasePolicyHandler {
             cx: &self.cx,
             shared: &self.shared,
             own: &self.own,
             local: &self.local,
-            others: &self.others,
-            vouching: &self.vouching,
+            peer_leases: &self.peer_leases,
+            lease_acks: &self.lease_acks,
             suspended: &self.suspended,
             in_transition: self.planning.transition.is_some(),
             leases: &mut self.leases,
-            terms: &mut self.terms,
+            lease_policy: &mut self.lease_policy,
             out: &mut self.out,
         }
     }
 
-    /// Lends what the watchdog's promise and lease depend on.
+    /// Returns the handler that announces the watchdog's reset delay and renews its lease.
     fn watchdog_handler(&mut self) -> WatchdogHandler<'_> {
         WatchdogHandler {
             cx: &self.cx,
             shared: &self.shared,
             leases: &self.leases,
-            vouching: &self.vouching,
-            late: self.fencing.late,
+            lease_acks: &self.lease_acks,
+            corosync_detection_time: self.fencing.corosync_detection_time,
             is_leaving: self.leaving.is_some(),
             own: &mut self.own,
             watchdog: &mut self.watchdog,
@@ -106,22 +106,22 @@ impl Manager {
         }
     }
 
-    /// Lends what this node's own fencings need.
+    /// Returns the handler that carries out the fencings assigned to this node.
     fn fencer(&mut self) -> Fencer<'_> {
         Fencer {
             cx: &self.cx,
             shared: &self.shared,
             leases: &self.leases,
-            terms: &self.terms,
-            others: &self.others,
-            vouching: &self.vouching,
+            lease_policy: &self.lease_policy,
+            peer_leases: &self.peer_leases,
+            lease_acks: &self.lease_acks,
             local: &mut self.local,
             fencing: &mut self.fencing,
             out: &mut self.out,
         }
     }
 
-    /// Lends what the results of fencings change.
+    /// Returns the handler that records the results of all members' fencings.
     fn fence_recorder(&mut self) -> FenceRecorder<'_> {
         FenceRecorder {
             cx: &self.cx,
@@ -132,7 +132,7 @@ impl Manager {
         }
     }
 
-    /// Lends what decides whether this node can leave.
+    /// Returns the handler that decides whether this node can leave.
     fn departure(&self) -> Departure<'_> {
         Departure {
             cx: &self.cx,

@@ -1,4 +1,4 @@
-//! What callers can ask the manager. Nothing here changes it.
+//! The read-only methods of [`Manager`], which the daemon uses for `status`, metrics and its shutdown.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -8,7 +8,7 @@ use core::time::Duration;
 use ringwright_cib::Cib;
 use ringwright_totem::wire::service::cpg::GroupName;
 
-use crate::config::{options, owners};
+use crate::config::{addresses, options};
 use crate::fencing::served::unserved_nodes;
 use crate::fencing::{self, PastFencing};
 use crate::graph::{Step, Transition};
@@ -24,10 +24,11 @@ use crate::sync::message::{GROUP, PID};
 use crate::{Instant, Manager, NodeId};
 
 impl Manager {
-    /// The process id and group through which managers exchange their messages.
+    /// Returns the process id and the group name through which managers exchange their messages.
     ///
     /// # Panics
-    /// Never: the group's name fits.
+    ///
+    /// Never, because the group's name is short enough.
     #[must_use]
     pub fn process(&self) -> (u32, GroupName) {
         (PID, GroupName::new(GROUP).expect("the name fits"))
@@ -51,7 +52,7 @@ impl Manager {
         self.cx.members()
     }
 
-    /// Returns true if the members agree on one state.
+    /// Returns true if all members have the same state after the last membership change.
     #[must_use]
     pub fn is_settled(&self) -> bool {
         self.cx.is_settled()
@@ -63,16 +64,16 @@ impl Manager {
         self.cx.is_quorate()
     }
 
-    /// The member that tools call the DC: the one with the lowest id.
+    /// Returns the member that tools show as the DC (designated controller), which is the member with the lowest id.
     #[must_use]
     pub fn dc(&self) -> Option<NodeId> {
         self.cx.dc()
     }
 
-    /// Returns true if a node is online: on the ring or in the group.
+    /// Returns true if a node is online, which means that it is on the ring or in the managers' group.
     #[must_use]
-    pub fn hears(&self, node: NodeId) -> bool {
-        self.cx.hears(node)
+    pub fn is_online(&self, node: NodeId) -> bool {
+        self.cx.is_online(node)
     }
 
     /// The current transition.
@@ -81,13 +82,14 @@ impl Manager {
         self.planning.transition.as_ref()
     }
 
-    /// Running steps of this transition and of earlier ones, with the number of each and when it started.
+    /// Returns the running steps of the current and of earlier transitions. Each has its transition number and step number, and the time at
+    /// which it started.
     pub fn running(&self) -> impl Iterator<Item = ((u32, u32), &Step, Instant)> {
         self.planning.running()
     }
 
-    /// Actions that began in an earlier membership and are still running: the node, and the resource and operation; `None` for a
-    /// fencing.
+    /// Returns the actions that began in an earlier membership and are still running. Each has its node, and its resource and operation,
+    /// which are `None` for a fencing.
     pub fn carried_over(&self) -> impl Iterator<Item = (NodeId, Option<(&str, Operation)>)> {
         let in_flight = self.cx.view.iter().flat_map(|view| &view.in_flight);
         in_flight.map(|((node, _), begun)| {
@@ -100,8 +102,8 @@ impl Manager {
     }
 
     /// Reasons why there is no plan, or why parts of it can't be carried out. Empty if all is well.
-    pub fn impossible(&self) -> impl Iterator<Item = &str> {
-        self.planning.impossible.iter().map(String::as_str)
+    pub fn planning_errors(&self) -> impl Iterator<Item = &str> {
+        self.planning.errors.iter().map(String::as_str)
     }
 
     /// Returns true if nothing is in progress or pending: all actions have ended, and the configuration is stored.
@@ -122,8 +124,8 @@ impl Manager {
         self.leaving.is_some()
     }
 
-    /// Returns true if this node can leave: it announced that, holds nothing and its resources run elsewhere, or it has waited long
-    /// enough.
+    /// Returns true if this node can leave now: it has announced its departure, holds nothing, and its resources run elsewhere. Also
+    /// returns true once it has waited long enough.
     #[must_use]
     pub fn can_leave(&self) -> bool {
         self.departure().can_leave()
@@ -135,12 +137,14 @@ impl Manager {
         self.shared.cib(self.cx.is_quorate(), self.cx.dc())
     }
 
-    /// The CIB as passed to placement, for display. Without fencing, it shows a lost node's resources as stopped.
-    /// After a cleanup, resources that ran are shown as running until they are probed.
+    /// Returns the CIB in the form that the scheduler gets, for display.
+    ///
+    /// Without fencing, it shows a lost node's resources as stopped. After a cleanup, resources that were running are shown as running
+    /// until they are probed again.
     #[must_use]
     pub fn cib_to_show(&self) -> Cib {
         let mut cib = self.cib();
-        self.shared.recall(&mut cib);
+        self.shared.add_history_before_cleanup(&mut cib);
         placement_input(&self.shared, cib, &self.cx.ring.members, &self.unrunnable())
     }
 
@@ -151,12 +155,12 @@ impl Manager {
         with_bans(&self.shared, self.cib_to_show())
     }
 
-    /// Describes floating addresses that a new nodelist would give to nodes.
+    /// Describes the floating addresses that would conflict with a node's own address if the nodelist were replaced by `new`.
     #[must_use]
     pub fn conflicts(&self, new: impl Into<Nodelist>) -> Vec<String> {
-        let cib = self.shared.base.document();
-        let mut taken = owners::refusals(cib, &new.into().hosts);
-        let before = owners::refusals(cib, &self.cx.listed.hosts);
+        let cib = self.shared.config.document();
+        let mut taken = addresses::refusals(cib, &new.into().hosts);
+        let before = addresses::refusals(cib, &self.cx.listed.hosts);
         taken.retain(|reason| !before.contains(reason));
         taken
     }
@@ -166,23 +170,27 @@ impl Manager {
         self.leases.held()
     }
 
-    /// The longest lease of any member; `None` if addresses are held until they are stopped. See [`Manager::hold_lease`].
+    /// Returns the longest lease that any member may hold; `None` if leases are off. See also [`Manager::own_lease_length`].
     #[must_use]
-    pub fn lease(&self) -> Option<Duration> {
+    pub fn longest_lease_length(&self) -> Option<Duration> {
         self.shared.members_lease()
     }
 
-    /// The length that this node gives to its leases; `None` if addresses are held until they are stopped.
+    /// Returns the length that this node gives to its own leases; `None` if leases are off.
     #[must_use]
-    pub fn hold_lease(&self) -> Option<Duration> {
-        self.terms.hold_lease(&self.shared, &self.leases)
+    pub fn own_lease_length(&self) -> Option<Duration> {
+        self.lease_policy
+            .own_lease_length(&self.shared, &self.leases)
     }
 
-    /// Returns how long a datagram may wait behind the ring's messages, so that vouchers still come in time; `None` without leases.
-    /// A holder asks when half of its lease is left, and both its request and the answer may wait.
+    /// Returns how long a datagram may be queued behind the ring's messages, so that lease acknowledgements still arrive in time; `None`
+    /// without leases.
+    ///
+    /// This is a quarter of the shortest lease: a holder asks when half of its lease is left, and both its request and the answer may be
+    /// queued.
     #[must_use]
     pub fn queueing_max(&self) -> Option<Duration> {
-        self.terms.queueing_max()
+        self.lease_policy.queueing_max()
     }
 
     /// Returns true if the configuration has leased addresses, and both halves of a split would start them.
@@ -190,9 +198,9 @@ impl Manager {
     pub fn may_split_addresses(&self) -> bool {
         // Until this process has had quorum, votequorum may not have counted the votes.
         let is_counted = self.cx.ring.last_quorate != 0;
-        let needs_majority = (self.vouching.is_possible() || !is_counted)
-            && !self.shared.base.frequent().ignores_quorum;
-        !needs_majority && !self.shared.base.dependents().leased.is_empty()
+        let needs_majority = (self.lease_acks.is_majority_required() || !is_counted)
+            && !self.shared.config.frequent().ignores_quorum;
+        !needs_majority && !self.shared.config.resource_kinds().leased.is_empty()
     }
 
     /// Returns true if the configuration has resources that a new ring may stop or restart: anything but leases, health checks and
@@ -205,7 +213,7 @@ impl Manager {
     /// Configured resources that can't be run, with the reason. They are left as they are.
     #[must_use]
     pub fn unrunnable(&self) -> BTreeMap<String, String> {
-        refusals::unrunnable(&self.shared.base)
+        refusals::unrunnable(&self.shared.config)
     }
 
     /// Returns true if this node is asking fence devices.
@@ -219,8 +227,8 @@ impl Manager {
         self.fencing.unfenced(&self.cx, &self.shared)
     }
 
-    /// Returns true if a node may be fenced while it is online: an administrator asked for it, or one of its agents tried to stop a
-    /// resource and failed, and nothing has happened to that resource since.
+    /// Returns true if a node may be fenced while it is online. That is the case if an administrator asked for it, or if an agent on the
+    /// node failed to stop a resource and nothing has happened to that resource since.
     #[must_use]
     pub fn may_fence_online(&self, node: NodeId) -> bool {
         fencing::may_fence_online(&self.shared, node)
@@ -234,41 +242,41 @@ impl Manager {
     /// Warnings about the configuration.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = refusals::warnings(&self.shared.base);
+        let mut warnings = refusals::warnings(&self.shared.config);
         let nodes = self.shared.nodes.values();
         let nodes: Vec<_> = nodes.map(|node| &*node.name).collect();
         warnings.extend(ringwright_cib::check::unknown_hosts(
-            self.shared.base.document(),
+            self.shared.config.document(),
             &nodes,
         ));
         warnings.extend(self.departure().warning());
         warnings.extend(self.network_checks.warning(&self.own, &self.local));
-        warnings.extend(self.shared.namesake_warnings());
+        warnings.extend(self.shared.duplicate_name_warnings());
         warnings.extend(unplugged::warnings(&self.shared));
         warnings.extend(self.storage.warning(&self.cx, &self.shared));
-        if options::fences(&self.shared.base) {
+        if options::is_fencing_enabled(&self.shared.config) {
             warnings.extend(unserved_nodes(&self.shared, &self.cib_to_show()));
             warnings.extend(self.watchdog.warnings(
                 &self.shared,
-                &self.vouching,
-                self.fencing.late,
+                &self.lease_acks,
+                self.fencing.corosync_detection_time,
             ));
             warnings.extend(self.fencing.notes.warnings(&self.shared));
             warnings.extend(self.shared.fatal_stops.warning());
         }
         warnings.extend(unstopped_warnings(&self.shared));
-        // Members state their stops when a transition ends.
+        // Members announce which unleased addresses they have stopped only when a transition ends. Until then, this warning could be wrong.
         if self.planning.transition.is_none() {
             warnings.extend(self.shared.abandoned_warnings());
         }
         warnings.extend(monitor_warnings(&self.shared));
         let pause = self
-            .terms
+            .lease_policy
             .conditions
             .is_patient
-            .then_some(self.fencing.late);
+            .then_some(self.fencing.corosync_detection_time);
         warnings.extend(short_lease(
-            &self.shared.base,
+            &self.shared.config,
             self.shared.members_lease(),
             pause,
         ));

@@ -1,4 +1,5 @@
-//! Answers of the executor, timeouts and leaving, and the work that follows each input: plans, steps, jobs and renewals.
+//! Handles the executor's answers, timeouts and this node's departure, and does the work that follows each input: planning, starting steps
+//! and jobs, and renewing leases.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -9,18 +10,19 @@ use crate::graph::{Step, Transition, Work};
 use crate::io::{AbandonReason, Event, Input, Output};
 use crate::local::{ExecutorRequest, Job};
 use crate::plan::Planned;
-use crate::plan::gate::{Gatekeeper, Obstacles};
+use crate::plan::gate::{Blockers, Gatekeeper};
 use crate::plan::leaving::Leaving;
 use crate::resource::{AttemptId, Operation, Outcome};
 use crate::shared::report::Report;
 use crate::sync::message::Message;
 use crate::{Instant, Manager, fencing};
 
-/// Maximum number of consecutive plans that end at once, before a pause. Two are normal: one clears old failures.
+/// The maximum number of plans in a row whose transitions end at once, after which planning pauses. Two such plans are normal, because the
+/// first plan may only clear old failures.
 const PLANS_MAX: u32 = 10;
 
 impl Manager {
-    /// Handles an answer or a request.
+    /// Handles an answer from the executor, or a client's request for a change.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         self.cx.now = now;
         match input {
@@ -31,7 +33,7 @@ impl Manager {
                 renewal,
             } => self.resources().on_renewed(&resource, until, renewal),
             Input::Revoked { attempt } => {
-                if let Some(node) = self.others.on_revoked(now, attempt) {
+                if let Some(node) = self.peer_leases.on_revoked(now, attempt) {
                     self.out.event(Event::Revoked { node });
                 }
             }
@@ -39,7 +41,7 @@ impl Manager {
                 self.storage
                     .on_durable(&self.cx, &self.shared, &mut self.out, mark);
             }
-            Input::Change { id, change } => self.changes().ask(id, change),
+            Input::Change { id, change } => self.changes().submit(id, change),
         }
         self.run_pending();
     }
@@ -47,18 +49,20 @@ impl Manager {
     /// Returns the latest time at which to call [`Manager::handle_timeout`].
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        let lease = self.terms.hold_lease(&self.shared, &self.leases);
+        let lease = self
+            .lease_policy
+            .own_lease_length(&self.shared, &self.leases);
         [
             self.local
                 .poll_timeout()
                 .filter(|at| at.as_nanos() < u64::MAX),
             self.leases.poll_timeout(self.cx.now, lease),
-            self.vouching.poll_timeout(&self.cx, &self.leases, lease),
-            self.tickets.poll_timeout(),
+            self.lease_acks.poll_timeout(&self.cx, &self.leases, lease),
+            self.revocation_nonces.poll_timeout(),
             self.retries.poll_timeout(self.cx.now),
             self.fencing.poll_timeout(),
             self.planning
-                .driver_timeout(&self.cx, &self.shared, &self.fencing),
+                .dc_timeout(&self.cx, &self.shared, &self.fencing),
             self.callers.poll_timeout(),
             self.departure().poll_timeout(),
             self.join_deadline(),
@@ -77,15 +81,17 @@ impl Manager {
     pub fn handle_timeout(&mut self, now: Instant) {
         self.cx.now = now;
         self.end_wait_for_newcomers();
-        self.resources().on_lapsed();
-        if let Some(lease) = self.terms.hold_lease(&self.shared, &self.leases) {
-            self.vouching
-                .ask_for_vouchers(&self.cx, &self.leases, lease);
+        self.resources().expire_leases();
+        if let Some(lease) = self
+            .lease_policy
+            .own_lease_length(&self.shared, &self.leases)
+        {
+            self.lease_acks.request_acks(&self.cx, &self.leases, lease);
         }
         self.callers.answer_late_stores(&self.cx, &mut self.out);
         self.resources().end_overdue();
         self.planning
-            .drive(&self.cx, &self.shared, &mut self.fencing, &mut self.out);
+            .announce_as_dc(&self.cx, &self.shared, &mut self.fencing, &mut self.out);
         self.run_pending();
         let stays = self.departure().blocker();
         if let (Some(leaving), Some(stays)) = (&mut self.leaving, stays) {
@@ -109,7 +115,8 @@ impl Manager {
         self.run_pending();
     }
 
-    /// Refuses changes from now on, since this node leaves the ring. Until then agents may set attributes while they stop.
+    /// Refuses all changes from now on, because this node is leaving the ring. Until this call, agents may still set attributes while they
+    /// stop.
     pub fn finish_leaving(&mut self) {
         if let Some(leaving) = &mut self.leaving {
             leaving.finish();
@@ -122,14 +129,14 @@ impl Manager {
         self.fencer().poll();
         self.planning.plans = 0;
         while self.advance() {}
-        self.begin_local();
+        self.start_queued_jobs();
         self.renew();
-        self.terms_handler().state_terms();
+        self.lease_policy_handler().update_policy();
         self.watchdog_handler().update();
-        self.tickets
+        self.revocation_nonces
             .replace(&self.cx, &self.local, &self.leases, &mut self.out);
-        if self.cx.is_quorate() && !self.planning.dirty && self.leaving.is_none() {
-            let is_at_work_on = |resource: &str| self.planning.is_at_work_on(&self.cx, resource);
+        if self.cx.is_quorate() && !self.planning.needs_plan && self.leaving.is_none() {
+            let is_at_work_on = |resource: &str| self.planning.has_step_for(&self.cx, resource);
             self.retries.try_again(
                 &self.cx,
                 &self.shared,
@@ -145,6 +152,7 @@ impl Manager {
         if !self.cx.is_settled() {
             return false;
         }
+        // Abandoned transitions still send their post-notifications.
         let ready = self.planning.unfinished.begin(self.cx.now);
         if !ready.is_empty() {
             for (number, step) in ready {
@@ -172,20 +180,21 @@ impl Manager {
             }
             return true;
         }
-        if !self.planning.dirty
+        if !self.planning.needs_plan
             || self.join_deadline().is_some()
             || !self.planning.unfinished.may_plan(&self.cx)
         {
             return false;
         }
-        self.planning.dirty = false;
+        self.planning.needs_plan = false;
         self.planning.plans += 1;
+        // Plans that keep asking for another plan would never return control to the ring.
         if self.planning.plans > PLANS_MAX {
             self.fencing.retry_at = Some(self.transitions().plan_later());
             return false;
         }
         self.plan();
-        self.planning.dirty || self.planning.transition.is_some()
+        self.planning.needs_plan || self.planning.transition.is_some()
     }
 
     /// Makes a plan, and turns its steps into the current transition.
@@ -193,7 +202,7 @@ impl Manager {
         let Some(Planned {
             graph,
             spared,
-            impossible,
+            errors: impossible,
         }) = self.transitions().make_plan()
         else {
             return;
@@ -204,23 +213,24 @@ impl Manager {
             .filter(|node| self.planning.fence_steps(*node).next().is_some())
             .collect();
         if self.fence_recorder().drop_refused_requests(&begun) {
-            // This plan counts on the fencings.
-            self.planning.dirty = true;
+            // This plan relies on the fencings that were just dropped, so another plan is needed.
+            self.planning.needs_plan = true;
             return;
         }
         if self.transitions().accept_plan(&graph, impossible) {
-            self.terms_handler().expect_leases(&graph);
+            self.lease_policy_handler().expect_leases(&graph);
             self.transitions().begin_transition(graph);
         }
     }
 
+    /// Reports the end of a transition, and applies the cleanups that waited for it.
     pub(super) fn end_transition(&mut self, transition: &Transition) {
         let (number, abandoned) = (transition.number(), transition.abandoned());
         self.transitions().forget_transition(abandoned);
         if let Some(view) = &mut self.cx.view {
             match abandoned {
-                None if transition.acts() => view.disturbed = 0,
-                Some(AbandonReason::Attribute) => view.disturbed += 1,
+                None if transition.has_real_actions() => view.attribute_aborts = 0,
+                Some(AbandonReason::Attribute) => view.attribute_aborts += 1,
                 _ => {}
             }
         }
@@ -228,12 +238,16 @@ impl Manager {
             transition: number,
             abandoned,
         });
-        self.clean_up();
+        self.apply_postponed_cleanups();
     }
 
+    /// Starts a step of transition `number`. Every member calls this for every step, but only the step's own node runs an agent.
     fn begin_step(&mut self, number: u32, step: &Step) {
         match &step.work {
-            Work::Point(_) | Work::Cancel { .. } | Work::Forgive { .. } | Work::Forget { .. } => {
+            Work::Pseudo(_)
+            | Work::Cancel { .. }
+            | Work::ClearFailCount { .. }
+            | Work::DeleteHistory { .. } => {
                 self.transitions().apply_step(number, step);
             }
             Work::Agent {
@@ -243,10 +257,10 @@ impl Manager {
                 digests,
             } => {
                 if action.operation == Operation::Stop {
-                    self.shared.offer_to_successor(*node, &action.resource);
+                    self.shared.note_handover(*node, &action.resource);
                 }
                 if *node == self.cx.me {
-                    let leased = &self.shared.base.dependents().leased;
+                    let leased = &self.shared.config.resource_kinds().leased;
                     let leased = leased.contains(base_id(&action.resource));
                     let job = Job {
                         step: Some((number, step.id)),
@@ -271,23 +285,23 @@ impl Manager {
         }
     }
 
-    /// Begins the queued jobs that may begin, and works on what the other jobs wait for.
-    pub(super) fn begin_local(&mut self) {
+    /// Starts the queued jobs that may start now, and tries to remove what the other jobs are waiting for.
+    pub(super) fn start_queued_jobs(&mut self) {
         let gatekeeper = Gatekeeper {
             cx: &self.cx,
             shared: &self.shared,
             retries: &self.retries,
             leases: &self.leases,
-            terms: &self.terms,
-            others: &self.others,
+            lease_policy: &self.lease_policy,
+            peer_leases: &self.peer_leases,
             network_checks: &self.network_checks,
-            vouching: &self.vouching,
+            lease_acks: &self.lease_acks,
             watchdog: &self.watchdog,
         };
-        let mut obstacles = Obstacles::default();
+        let mut blockers = Blockers::default();
         let begun = self
             .local
-            .begin(self.cx.now, |job| gatekeeper.gate(job, &mut obstacles));
+            .begin(self.cx.now, |job| gatekeeper.gate(job, &mut blockers));
         for it in &begun {
             let ExecutorRequest::Act(action) = it else {
                 continue;
@@ -296,11 +310,14 @@ impl Manager {
             self.resources().on_begun(action);
         }
         if !begun.is_empty() {
-            // The executor hears of a service before its agent runs.
+            // The executor must have the watchdog lease for a service before the service's agent runs.
             self.watchdog_handler().update();
         }
+        // Some actions on fence devices need no agent, and are answered here.
         let answered = begun.iter().filter_map(|it| match it {
-            ExecutorRequest::Act(action) => Some((action.attempt, fencing::answer(action)?)),
+            ExecutorRequest::Act(action) => {
+                Some((action.attempt, fencing::outcome_without_agent(action)?))
+            }
             ExecutorRequest::Cancel(_) | ExecutorRequest::Drop(_) => None,
         });
         let answered: BTreeMap<_, _> = answered.collect();
@@ -311,13 +328,13 @@ impl Manager {
         for (attempt, outcome) in answered {
             self.on_done(attempt, outcome);
         }
-        self.waits().remove_obstacles(obstacles);
+        self.waits().unblock(blockers);
     }
 
     /// Handles an executor's answer.
     fn on_done(&mut self, attempt: AttemptId, outcome: Outcome) {
-        // Expire leases first: a resource that is then found stopped hasn't failed.
-        self.resources().on_lapsed();
+        // Expire leases first. A resource that is then found stopped has lost its lease, and hasn't failed.
+        self.resources().expire_leases();
         if self.fencer().on_answer(attempt, &outcome) || self.network_checks.on_done(attempt) {
             return;
         }
@@ -328,17 +345,17 @@ impl Manager {
 
     /// Renews this node's leases, and starts resources in place whose lease has to begin or end.
     pub(super) fn renew(&mut self) {
-        // Running resources start again in place if they have a lease and shouldn't, or the other way round.
-        let changed = self.terms_handler().review_lease_options();
+        // A running resource is started again in place if it has a lease and shouldn't, or should have a lease and hasn't.
+        let changed = self.lease_policy_handler().review_lease_options();
         for resource in &changed {
             self.resources().start_in_place(resource);
         }
         if !changed.is_empty() {
-            self.begin_local();
+            self.start_queued_jobs();
         }
-        let lease = self.terms.in_force;
+        let lease = self.lease_policy.current_length;
         if self.resources().resume_suspended(lease) {
-            self.begin_local();
+            self.start_queued_jobs();
         }
         for (resource, until) in self.leases.renewals(self.cx.now, lease) {
             self.out.push(Output::Renew { resource, until });

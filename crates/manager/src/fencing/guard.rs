@@ -1,11 +1,14 @@
-//! The last safeguard of all fencing: no bug elsewhere may harm a healthy machine.
+//! The final check that every fencing has to pass, whatever the scheduler asks for.
+//!
+//! It exists so that a bug elsewhere can't switch off a healthy machine. `docs/internals/invariants.md` lists the rules under "Who is
+//! fenced".
 
 use core::fmt;
 
 use ringwright_cib::value::parse_bool;
 use serde::{Deserialize, Serialize};
 
-use super::super::{SharedState, Situation};
+use super::super::{PlanInput, SharedState};
 use crate::NodeId;
 use crate::shared::status::Presence;
 
@@ -15,39 +18,39 @@ pub enum NotFencedReason {
     /// This partition has no quorum.
     NoQuorum,
     /// The node is online, no stop has failed there, and no administrator asked for it.
-    Heard,
+    Online,
     /// Another node has the same name, so that a device could hit the wrong machine.
-    Namesake,
-    /// Another online node is fenced first.
-    OneByOne,
+    DuplicateName,
+    /// Online nodes are fenced one at a time, and another online node comes first.
+    AnotherNodeFirst,
     /// Other nodes are offline, and fencing this one would leave no majority.
     TooFewLeft,
     /// The last attempt failed. The next one follows after a pause, or when something changes.
-    Later,
+    RetryPending,
 }
 
 impl fmt::Display for NotFencedReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NoQuorum => "this partition has no quorum",
-            Self::Heard => "it is online, and no stop has failed there",
-            Self::Namesake => {
+            Self::Online => "it is online, and no stop has failed there",
+            Self::DuplicateName => {
                 "another node has the same name, and the device could switch off the wrong one"
             }
-            Self::OneByOne => "another online node is fenced first",
+            Self::AnotherNodeFirst => "another online node is fenced first",
             Self::TooFewLeft => "other nodes are offline, and fencing it would leave no majority",
-            Self::Later => "the last attempt failed",
+            Self::RetryPending => "the last attempt failed",
         })
     }
 }
 
-/// Returns true if one of a member's agents tried to stop a resource and failed, and nothing has happened to that resource
-/// since. Resources for which enough nodes were fenced are ignored.
-pub(crate) fn is_stuck(shared: &SharedState, node: NodeId) -> bool {
+/// Returns true if an agent on this member failed to stop a resource, and nothing has happened to that resource since. Failed stops no
+/// longer count once too many nodes have been fenced for them.
+pub(crate) fn has_failed_stop(shared: &SharedState, node: NodeId) -> bool {
     let status = shared.nodes.get(&node);
     let member = status.filter(|status| status.presence == Presence::Member);
     let mut histories = member.into_iter().flat_map(|status| &status.resources);
-    histories.any(|(id, history)| shared.is_stuck_by(id, history))
+    histories.any(|(id, history)| shared.stop_justifies_fencing(id, history))
 }
 
 /// The attribute of a node that an administrator wants fenced, as in Pacemaker.
@@ -55,7 +58,7 @@ pub(crate) const TERMINATE: &str = "terminate";
 
 /// Returns true if there is a reason to fence a node that is online.
 pub(crate) fn may_fence_online(shared: &SharedState, node: NodeId) -> bool {
-    is_stuck(shared, node) || is_requested(shared, node)
+    has_failed_stop(shared, node) || is_requested(shared, node)
 }
 
 /// Returns true if an administrator asked to fence a node.
@@ -68,44 +71,46 @@ pub(super) fn is_requested(shared: &SharedState, node: NodeId) -> bool {
     })
 }
 
-/// Decides whether a node may be fenced. This partition must have quorum. An offline node may then always be fenced. An
-/// online node may only be fenced on request, or after one of its agents tried to stop a resource and failed; see also
-/// [`judge_online`].
+/// Decides whether `target` may be fenced. Every fencing passes this check.
 ///
-/// Every fencing passes this check.
-pub(crate) fn judge(
-    situation: &Situation<'_>,
+/// This partition must have quorum. An offline node may then always be fenced. An online node may only be fenced on request, or after one
+/// of its agents failed to stop a resource; see also [`check_online_target`]. `fences_other_online_node` is true if the same plan already
+/// fences an online node.
+pub(crate) fn check_target(
+    situation: &PlanInput<'_>,
     target: NodeId,
-    other_heard: bool,
+    fences_other_online_node: bool,
 ) -> Result<(), NotFencedReason> {
     if !situation.quorate {
         return Err(NotFencedReason::NoQuorum);
     }
-    if situation.shared.has_namesake(target) {
-        return Err(NotFencedReason::Namesake);
+    if situation.shared.shares_name(target) {
+        return Err(NotFencedReason::DuplicateName);
     }
-    if !situation.heard.contains(&target) {
+    if !situation.ring_members.contains(&target) {
         return Ok(());
     }
     if !may_fence_online(situation.shared, target) {
-        return Err(NotFencedReason::Heard);
+        return Err(NotFencedReason::Online);
     }
-    if other_heard {
-        return Err(NotFencedReason::OneByOne);
+    if fences_other_online_node {
+        return Err(NotFencedReason::AnotherNodeFirst);
     }
-    judge_online(situation.shared, situation.heard, target)
+    check_online_target(situation.shared, situation.ring_members, target)
 }
 
-/// Online nodes aren't fenced together, and not if that would leave no majority. A device may report success long before the
-/// machine goes down, so a node that is still online after its fencing counts as being fenced.
-pub(crate) fn judge_online(
+/// Checks the limits on fencing an online node: only one at a time, and not if that would leave no majority.
+///
+/// A device may report success long before the machine goes down, so a node that is still online after its fencing still counts as being
+/// fenced.
+pub(crate) fn check_online_target(
     shared: &SharedState,
-    heard: &[NodeId],
+    ring_members: &[NodeId],
     target: NodeId,
 ) -> Result<(), NotFencedReason> {
     let mut tried = shared.unfenced.keys();
-    if tried.any(|node| *node != target && heard.contains(node)) {
-        Err(NotFencedReason::OneByOne)
+    if tried.any(|node| *node != target && ring_members.contains(node)) {
+        Err(NotFencedReason::AnotherNodeFirst)
     } else if shared.leaves_too_few() {
         Err(NotFencedReason::TooFewLeft)
     } else {

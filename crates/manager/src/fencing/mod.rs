@@ -1,7 +1,9 @@
-//! Fencing: making sure that a node is off. One member asks the devices, and all members process the result.
+//! Fencing (Pacemaker's STONITH): making sure that a node is off before its resources start elsewhere. One member asks the fence devices,
+//! and all members process the result.
 //!
-//! `guard` decides which nodes may be fenced, `request` handles an administrator's wish, `topology` chooses the devices,
-//! `sequence` orders the requests, and `report` processes the results. `watchdog` takes over where no device can fence. `served` and `notes` hold warnings for `status`.
+//! This file chooses that member and drives its fencings. `guard` decides which nodes may be fenced, and `request` handles an
+//! administrator's request to fence a node. `topology` chooses the devices, `sequence` orders the requests to them, and `report` processes
+//! the results. `watchdog` takes over where no device can fence. `served` and `notes` produce warnings for `status`.
 
 mod guard;
 mod notes;
@@ -24,16 +26,16 @@ use ringwright_cib::options::Setting;
 use ringwright_totem::ring::timing::Timing;
 use serde::{Deserialize, Serialize};
 
-use super::Situation;
+use super::PlanInput;
 use super::device::{self, Device, FenceLevels, Plan};
 use super::io::Output;
-use super::local::GRACE;
+use super::local::ANSWER_GRACE;
 use crate::config::{intent, options};
 use crate::lease::Leases;
-use crate::lease::others::Others;
-use crate::lease::terms::Terms;
-use crate::lease::vouch::Vouching;
-use crate::local::Local;
+use crate::lease::acks::LeaseAcks;
+use crate::lease::peers::PeerLeases;
+use crate::lease::policy::OwnLeasePolicy;
+use crate::local::JobQueue;
 use crate::resource::{Action, AttemptId, Execution, ExitCode, FenceOperation, Operation, Outcome};
 use crate::shared::SharedState;
 use crate::shared::status::Presence;
@@ -47,67 +49,78 @@ use state::Fencings;
 use watchdog::Resetting;
 
 pub use guard::NotFencedReason;
-pub(super) use guard::{TERMINATE, is_stuck, judge, may_fence_online};
-pub(super) use notes::Notes;
+pub(super) use guard::{TERMINATE, check_target, has_failed_stop, may_fence_online};
+pub(super) use notes::FencingNotes;
 pub use notes::PastFencing;
 pub(super) use report::FenceReport;
 pub(super) use sequence::NotFenced;
 
-/// Maximum pause between attempts. Pauses start at a second and double.
+/// The longest pause between two attempts to fence a node. The pause starts at one second and doubles.
 const PAUSE_MAX: Duration = Duration::from_mins(1);
-/// Failure of a fencing whose devices report success while the node is still online. The machine may be about to go down.
-const STILL_HEARD: &str = "its devices report success, but it is still online";
-/// A node that sent something from outside the ring within this time is alive and trying to rejoin.
-const CALL_VALID: Duration = Duration::from_secs(1);
-/// Maximum time for a live node to rejoin before it is fenced after all: its resources run nowhere in the meantime.
-const CALLS_MAX: Duration = Duration::from_secs(15);
+/// The failure message for a fencing whose devices report success while the node is still online. The machine may be about to go down.
+const STILL_ONLINE: &str = "its devices report success, but it is still online";
+/// A node outside the ring counts as alive and trying to rejoin if it has sent a message within this time.
+const RECENTLY_HEARD: Duration = Duration::from_secs(1);
+/// How long a node that is trying to rejoin is spared before it is fenced anyway. Its resources run nowhere in the meantime.
+const REJOIN_WAIT_MAX: Duration = Duration::from_secs(15);
 
-/// Returns how long corosync takes to detect a lost node. This ring takes a tenth of that, and most interruptions are over by
-/// then.
-pub(super) fn late(timing: &Timing) -> Duration {
+/// Returns how long corosync takes to detect a lost node: `token` + `consensus`. Fast failure detection takes about a tenth of that, but
+/// fencing waits the full time, because most interruptions are over by then.
+pub(super) fn corosync_detection_time(timing: &Timing) -> Duration {
     timing.token() + timing.consensus()
 }
 
 /// A fencing that this node carries out.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Fence {
-    /// Id by which the other members know it.
+    /// The id under which this fencing is reported to the other members.
     id: AttemptId,
+    /// The transition number and step number that wait for this fencing; `None` after a membership change.
     step: Option<(u32, u32)>,
-    /// True if the node was online when this began.
-    heard: bool,
+    /// True if the target was online when the fencing began.
+    was_online: bool,
+    /// When the target was lost, or when the fencing began if the target was online.
     begun: Instant,
-    /// True if the node's process was started again since an agent was asked to act on it.
+    /// True if the target's process has restarted since a fence agent was asked to act on it.
     restarted: bool,
-    /// When the node was last heard from outside the ring.
-    called: Option<Instant>,
-    /// Devices that were last reported to have switched off a supply.
+    /// When the target last sent a message from outside the ring.
+    last_heard: Option<Instant>,
+    /// The ids of the devices that this node last reported as having switched off one of the target's power supplies.
     reported_off: Vec<String>,
+    /// The requests to the devices, and how far they have got.
     sequence: FenceSequence,
+    /// What the fencing is waiting for.
     state: FenceState,
 }
 
+/// What a fencing is waiting for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum FenceState {
+    /// Waits until this time, for a configured delay or between two attempts.
     Waiting(Instant),
-    /// Waits for proof that the ring was alive after this time. If this process was paused, the node may be back without its
-    /// knowing.
-    Proving(Instant),
-    /// An agent was asked, and has to answer by this time.
+    /// Waits for evidence that the ring was alive after this time. If this process was paused, the target may be back without this node
+    /// knowing it.
+    AwaitingToken(Instant),
+    /// A fence agent was asked with this attempt id, and has to answer by this time.
     Asking(AttemptId, Instant),
-    /// The devices reported success, and the ring has until this time to lose the node.
-    Watching(Instant),
+    /// The devices reported success, and the target has to drop out of the ring by this time.
+    AwaitingDeparture(Instant),
     /// No device has fenced the node, and its watchdog has to.
     Resetting(Resetting),
+    /// The fencing has ended.
     Over {
+        /// Whether the target was fenced.
         result: Result<(), NotFenced>,
+        /// True if the result was sent to the current membership.
         reported: bool,
     },
 }
 
-/// Plans how a node is fenced and by which member: one that can use the devices of the first level, preferably the one where the
-/// first device runs. After each failure, another member takes its turn.
-pub(super) fn plan(situation: &Situation<'_>, cib: &Cib, target: NodeId, name: &str) -> Plan {
+/// Plans how `target`, which is called `name`, is fenced and by which member.
+///
+/// The member must be able to use the devices of the first level, and is preferably the member on which the first device's resource runs.
+/// After each failure, another member takes its turn.
+pub(super) fn plan(situation: &PlanInput<'_>, cib: &Cib, target: NodeId, name: &str) -> Plan {
     let shared = situation.shared;
     let others = situation.members.iter().filter(|node| **node != target);
     let mut members: Vec<NodeId> = others.copied().collect();
@@ -120,9 +133,10 @@ pub(super) fn plan(situation: &Situation<'_>, cib: &Cib, target: NodeId, name: &
         .filter_map(|node| Some((*node, shared.nodes.get(node)?.name.as_str())))
         .collect();
     let mut devices = device::devices(cib, &named, i64::try_from(shared.now).ok());
-    let unrunnable = refusals::unrunnable(&shared.base);
+    let unrunnable = refusals::unrunnable(&shared.config);
     devices.retain(|device| !unrunnable.contains_key(&device.id));
     let levels: FenceLevels = match topology::levels(cib, name) {
+        // Without a fencing topology, each device is a level of its own.
         None => devices
             .into_iter()
             .map(|device| alloc::vec![device])
@@ -141,7 +155,8 @@ pub(super) fn plan(situation: &Situation<'_>, cib: &Cib, target: NodeId, name: &
     let runs = |node: NodeId, levels: &FenceLevels| {
         let first = levels.first().and_then(|level| level.first());
         let status = shared.nodes.get(&node);
-        first.is_some_and(|first| status.is_some_and(|s| s.holdings().any(|id| id == first.id)))
+        first
+            .is_some_and(|first| status.is_some_and(|s| s.possibly_held().any(|id| id == first.id)))
     };
     let able = members.iter().map(|node| (*node, usable(node)));
     let mut able: Vec<_> = able.filter(|(_, levels)| !levels.is_empty()).collect();
@@ -172,14 +187,16 @@ pub(super) fn plan(situation: &Situation<'_>, cib: &Cib, target: NodeId, name: &
     Plan {
         by,
         levels,
-        head_start: head_start(situation, target),
+        extra_delay: extra_delay(situation, target),
     }
 }
 
-/// Returns the target's head start. A node that was never seen may be about to start. If both halves of a cluster could fence
-/// each other, the one with the more important resources is fenced later: `priority-fencing-delay`.
-fn head_start(situation: &Situation<'_>, target: NodeId) -> Duration {
-    let (shared, base) = (situation.shared, &situation.shared.base);
+/// Returns the extra delay before `target` is fenced.
+///
+/// A node that was never seen may be about to start, and gets `dc-deadtime`. If both halves of a split cluster could fence each other, the
+/// node with the more important resources gets `priority-fencing-delay`, so that it wins the race.
+fn extra_delay(situation: &PlanInput<'_>, target: NodeId) -> Duration {
+    let (shared, config) = (situation.shared, &situation.shared.config);
     let seen = shared
         .nodes
         .values()
@@ -190,9 +207,10 @@ fn head_start(situation: &Situation<'_>, target: NodeId) -> Duration {
         .get(&target)
         .is_none_or(|status| status.presence == Presence::Unseen)
     {
-        return base.setting("dc-deadtime").time();
+        return config.setting("dc-deadtime").time();
     }
-    if situation.heard.contains(&target) || situation.members.len() * 2 > all {
+    // An online target or a clear majority means that there is no race between two halves.
+    if situation.ring_members.contains(&target) || situation.members.len() * 2 > all {
         return Duration::ZERO;
     }
     let priorities = shared.nodes.iter().map(|(node, status)| {
@@ -200,7 +218,7 @@ fn head_start(situation: &Situation<'_>, target: NodeId) -> Duration {
             .resources
             .iter()
             .filter(|(_, history)| history.may_hold());
-        let held = held.map(|(id, history)| intent::priority(base, id, history.is_promoted()));
+        let held = held.map(|(id, history)| intent::priority(config, id, history.is_promoted()));
         (*node, held.sum::<i64>())
     });
     let priorities: Vec<_> = priorities.collect();
@@ -212,12 +230,14 @@ fn head_start(situation: &Situation<'_>, target: NodeId) -> Duration {
     if alike || !priorities.iter().any(is_most) {
         return Duration::ZERO;
     }
-    base.setting("priority-fencing-delay").time()
+    config.setting("priority-fencing-delay").time()
 }
 
-/// Answers actions on a device's resource that need no agent. A device runs nowhere, so there is nothing to
-/// find and nothing to stop. Its start and its monitor ask the agent whether the device responds.
-pub(super) fn answer(action: &Action) -> Option<Outcome> {
+/// Returns the outcome of an action on a fence device's resource that needs no agent, or `None` if the agent has to run.
+///
+/// A fence device doesn't run on a node, so a probe finds nothing and a stop has nothing to do. Only its start and its recurring monitor
+/// ask the agent whether the device responds.
+pub(super) fn outcome_without_agent(action: &Action) -> Option<Outcome> {
     let asks = matches!(action.operation, Operation::Start | Operation::Monitor);
     if !action.agent.is_device() || asks && !action.is_probe() {
         return None;
@@ -230,20 +250,22 @@ pub(super) fn answer(action: &Action) -> Option<Outcome> {
 }
 
 impl Plan {
-    /// Returns the maximum time it may take.
+    /// Returns the longest time that carrying out the plan may take.
     pub(super) fn time_limit(&self) -> Duration {
         let timeout = Setting::new("stonith-timeout", None).time();
         let device = |device: &Device| device.time_limit(timeout) * 3 + device.delay("").1;
         let all = self.levels.iter().flatten().map(device);
-        all.sum::<Duration>() + self.head_start + timeout
+        all.sum::<Duration>() + self.extra_delay + timeout
     }
 }
 
 impl Fence {
-    /// Returns true if the node is alive and may soon be back.
-    fn is_awaited(&self, now: Instant) -> bool {
-        let calls = self.called.is_some_and(|called| now < called + CALL_VALID);
-        calls && now < self.begun + CALLS_MAX
+    /// Returns true if the target is alive outside the ring, and still has time to rejoin.
+    fn may_rejoin(&self, now: Instant) -> bool {
+        let calls = self
+            .last_heard
+            .is_some_and(|called| now < called + RECENTLY_HEARD);
+        calls && now < self.begun + REJOIN_WAIT_MAX
     }
 }
 
@@ -255,14 +277,14 @@ pub(crate) struct Fencer<'a> {
     pub(crate) shared: &'a SharedState,
     /// Evidence that this node's ring is alive.
     pub(crate) leases: &'a Leases,
-    /// Tells how long the ring needs to lose a node.
-    pub(crate) terms: &'a Terms,
+    /// Tells how long the ring needs to notice that a node is gone.
+    pub(crate) lease_policy: &'a OwnLeasePolicy,
     /// Tells since when a target has been silent.
-    pub(crate) others: &'a Others,
-    /// Tells whether this ring is a majority.
-    pub(crate) vouching: &'a Vouching,
+    pub(crate) peer_leases: &'a PeerLeases,
+    /// Tells whether this ring has a majority of the votes.
+    pub(crate) lease_acks: &'a LeaseAcks,
     /// Numbers the requests to the executor.
-    pub(crate) local: &'a mut Local,
+    pub(crate) local: &'a mut JobQueue,
     /// The fencings in progress.
     pub(crate) fencing: &'a mut Fencings,
     /// Takes requests to fence agents, and reports to the members.
@@ -270,7 +292,7 @@ pub(crate) struct Fencer<'a> {
 }
 
 impl Fencer<'_> {
-    /// Starts to fence a node.
+    /// Starts to fence `target`, for the step with this transition number and step number.
     pub(crate) fn fence(
         &mut self,
         step: (u32, u32),
@@ -279,7 +301,8 @@ impl Fencer<'_> {
         plan: Plan,
     ) {
         if let Some(fence) = self.fencing.own.get_mut(&target) {
-            // Already in progress: it took longer than the members waited.
+            // The fencing is already in progress, because it has outlasted the step that asked for it. The new step waits for the same
+            // fencing.
             fence.step = Some(step);
             return;
         }
@@ -289,30 +312,33 @@ impl Fencer<'_> {
             .get(&target)
             .map(|status| status.name.clone());
         let name = name.unwrap_or_default();
-        let timeout = self.shared.base.setting("stonith-timeout").period();
-        let heard = self.cx.hears(target);
+        let timeout = self.shared.config.setting("stonith-timeout").period();
+        let heard = self.cx.is_online(target);
         let (begun, late) = if heard {
             (self.cx.now, Duration::ZERO)
         } else {
-            // Neither a failed attempt nor an earlier request shortens the wait.
+            // A lost node has a fixed time to come back, counted from its loss. Neither a failed attempt nor an earlier request shortens
+            // that time.
             let lost = *self.fencing.lost_since.entry(target).or_insert(self.cx.now);
-            // This node may have missed the target earlier than the others, while it was cut off itself.
-            let lost = lost.max(self.others.steady_since());
+            // This node may have lost the target earlier than the others did, while this node was cut off itself.
+            let lost = lost.max(self.peer_leases.majority_since());
             (
                 lost,
-                self.fencing.late.saturating_sub(self.cx.now.since(lost)),
+                self.fencing
+                    .corosync_detection_time
+                    .saturating_sub(self.cx.now.since(lost)),
             )
         };
-        let head_start = plan.head_start.max(late);
+        let head_start = plan.extra_delay.max(late);
         let mut sequence = FenceSequence::new(&name, operation, plan.levels, timeout, head_start);
-        sequence.name_disabled(&device::disabled(&self.shared.base));
+        sequence.name_disabled(&device::disabled(&self.shared.config));
         let fence = Fence {
             id: self.local.next_attempt(),
             step: Some(step),
-            heard,
+            was_online: heard,
             begun,
             restarted: false,
-            called: None,
+            last_heard: None,
             reported_off: Vec::new(),
             sequence,
             state: FenceState::Waiting(self.cx.now),
@@ -321,28 +347,30 @@ impl Fencer<'_> {
         self.continue_fencing(target);
     }
 
-    /// Takes the next step of a fencing. Switching the node off first needs proof that the ring is alive.
+    /// Takes the next step of a fencing. A request that switches the target off first waits for evidence that the ring is alive.
     fn continue_fencing(&mut self, target: NodeId) {
         self.advance_fencing(target, false);
     }
 
+    /// Takes the next step of a fencing. `is_proven` is true if the token has just shown that the ring is alive.
     fn advance_fencing(&mut self, target: NodeId, is_proven: bool) {
-        let (now, heard) = (self.cx.now, self.cx.hears(target));
+        let (now, heard) = (self.cx.now, self.cx.is_online(target));
         let Some(fence) = self.fencing.own.get_mut(&target) else {
             return;
         };
         match fence.sequence.next() {
             Next::Ask(request) if request.operation.stops_target() && !is_proven => {
-                fence.state = FenceState::Proving(now);
+                fence.state = FenceState::AwaitingToken(now);
             }
             Next::Ask(request) => {
                 let attempt = self.local.next_attempt();
-                let deadline = now + fence.sequence.time_limit() + GRACE;
+                let deadline = now + fence.sequence.time_limit() + ANSWER_GRACE;
                 fence.state = FenceState::Asking(attempt, deadline);
                 self.out.push(Output::Fence { attempt, request });
             }
             Next::Wait(least, most) => {
-                // Two nodes that fence each other must wait for different times.
+                // Two nodes that fence each other must wait for different times. The core has no random numbers, so a hash of the node id
+                // and the time is used.
                 let spread =
                     u64::try_from(most.saturating_sub(least).as_nanos()).unwrap_or(u64::MAX);
                 let mixed =
@@ -352,13 +380,13 @@ impl Fencer<'_> {
             }
             Next::Over => {
                 fence.state = match fence.sequence.result() {
-                    // The ring needs this long to notice that the node is gone.
+                    // The target is still on the ring. The ring needs this long to notice that it is gone.
                     Ok(()) if heard && !fence.restarted => {
-                        FenceState::Watching(now + self.terms.outage() * 2)
+                        FenceState::AwaitingDeparture(now + self.lease_policy.outage() * 2)
                     }
-                    Err(devices) if options::watchdog(&self.shared.base).is_some() => {
+                    Err(devices) if options::watchdog_timeout(&self.shared.config).is_some() => {
                         FenceState::Resetting(Resetting {
-                            devices,
+                            device_failure: devices,
                             asked: None,
                         })
                     }
@@ -388,7 +416,7 @@ impl Fencer<'_> {
         fence.sequence.on_answer(outcome);
         let news = reported(&fence.sequence).filter(|why| before.as_ref() != Some(why));
         if let Some(why) = news
-            && self.cx.is_greeted()
+            && self.cx.has_sent_hello()
         {
             self.out.send(&Message::FenceFailed { target, why });
         }
@@ -400,7 +428,7 @@ impl Fencer<'_> {
     pub(crate) fn poll(&mut self) {
         let targets: Vec<_> = self.fencing.own.keys().copied().collect();
         for target in targets {
-            let (now, heard) = (self.cx.now, self.cx.hears(target));
+            let (now, heard) = (self.cx.now, self.cx.is_online(target));
             let may_fence = may_fence_online(self.shared, target);
             let is_well = heard && !may_fence;
             let alive = self.leases.evidence_of(self.cx.ring.id);
@@ -409,13 +437,14 @@ impl Fencer<'_> {
             };
             match fence.state {
                 FenceState::Waiting(until) if until <= now => {
-                    fence.state = FenceState::Proving(now);
+                    fence.state = FenceState::AwaitingToken(now);
                 }
-                FenceState::Proving(_) if !may_fence && fence.is_awaited(now) => {
-                    fence.state = FenceState::Waiting(now + CALL_VALID);
+                FenceState::AwaitingToken(_) if !may_fence && fence.may_rejoin(now) => {
+                    fence.state = FenceState::Waiting(now + RECENTLY_HEARD);
                 }
-                FenceState::Proving(since) if alive.is_some_and(|alive| alive >= since) => {
-                    // Last check before an agent acts on the node.
+                FenceState::AwaitingToken(since) if alive.is_some_and(|alive| alive >= since) => {
+                    // This is the last check before an agent acts on the node: a target that is online again, and has done nothing wrong,
+                    // is spared.
                     if is_well {
                         fence.sequence.spare(false);
                     } else {
@@ -437,16 +466,19 @@ impl Fencer<'_> {
                         .entry(target)
                         .and_modify(|fence| fence.state = state);
                 }
-                FenceState::Watching(_) if !heard || fence.restarted => {
+                FenceState::AwaitingDeparture(_) if !heard || fence.restarted => {
                     fence.state = FenceState::Over {
                         result: Ok(()),
                         reported: false,
                     };
                 }
-                FenceState::Watching(until) if until <= now => {
-                    let why = STILL_HEARD.to_string();
+                FenceState::AwaitingDeparture(until) if until <= now => {
+                    let why = STILL_ONLINE.to_string();
                     fence.state = FenceState::Over {
-                        result: Err(NotFenced { why, nobody: false }),
+                        result: Err(NotFenced {
+                            why,
+                            no_device: false,
+                        }),
                         reported: false,
                     };
                 }
@@ -458,9 +490,10 @@ impl Fencer<'_> {
         self.restore_supplies();
     }
 
-    /// Reports results to the other members, again after each membership change until they have received them.
+    /// Reports the results of ended fencings to the other members. The report is repeated after each membership change, until the ring has
+    /// delivered it.
     fn report_fenced(&mut self) {
-        // Earlier, it isn't known which nodes were restarted.
+        // Before the members have settled, it isn't known which nodes were restarted.
         if !self.cx.is_settled() {
             return;
         }
@@ -470,7 +503,7 @@ impl Fencer<'_> {
             if let FenceState::Over { result, reported } = &mut fence.state
                 && !core::mem::replace(reported, true)
             {
-                // The devices' report is about the process that ran when they were asked.
+                // The devices' report only concerns the process that was running when they were asked.
                 let untrue = match (fence.restarted, members.contains(target)) {
                     (false, true) => Some("it is already back"),
                     (true, false) => Some("it came back, and was lost again"),
@@ -478,7 +511,10 @@ impl Fencer<'_> {
                 };
                 if let Some(why) = untrue.filter(|_| result.is_ok()) {
                     let why = why.to_string();
-                    *result = Err(NotFenced { why, nobody: false });
+                    *result = Err(NotFenced {
+                        why,
+                        no_device: false,
+                    });
                 }
                 let failure = result.as_ref().err();
                 messages.push(Message::Fenced {
@@ -486,7 +522,7 @@ impl Fencer<'_> {
                     target: *target,
                     failure: failure.map(|failure| failure.why.clone()),
                     attempt: fence.id.0,
-                    nobody: failure.is_some_and(|failure| failure.nobody),
+                    no_device: failure.is_some_and(|failure| failure.no_device),
                 });
             }
         }
@@ -495,14 +531,14 @@ impl Fencer<'_> {
         }
     }
 
-    /// Spares nodes that were offline and are back.
+    /// Stops fencing the nodes that were offline and have rejoined the ring.
     pub(crate) fn spare_returned(&mut self) {
         let back = self.fencing.own.iter().filter(|(target, fence)| {
             let is_over = matches!(
                 fence.state,
-                FenceState::Watching(_) | FenceState::Over { .. }
+                FenceState::AwaitingDeparture(_) | FenceState::Over { .. }
             );
-            !fence.heard && !is_over && self.cx.hears(**target)
+            !fence.was_online && !is_over && self.cx.is_online(**target)
         });
         let back: Vec<_> = back.map(|(target, _)| *target).collect();
         for target in back {
@@ -510,7 +546,7 @@ impl Fencer<'_> {
         }
     }
 
-    /// Nodes have joined as new processes. A device that acted on one of them may report that only now.
+    /// Notes that these nodes have joined as new processes. A device that has rebooted one of them may not have reported its success yet.
     pub(crate) fn note_restarted(&mut self, nodes: &[NodeId]) {
         for node in nodes {
             let fence = self.fencing.own.get_mut(node);
@@ -521,19 +557,22 @@ impl Fencer<'_> {
         }
     }
 
-    /// Stops fencing a node, apart from requests in progress.
+    /// Stops fencing a node. A request that is in progress still completes.
     fn spare(&mut self, target: NodeId) {
         if let Some(fence) = self.fencing.own.get_mut(&target) {
             let is_asked = matches!(fence.state, FenceState::Asking(..));
             fence.sequence.spare(is_asked);
-            if matches!(fence.state, FenceState::Waiting(_) | FenceState::Proving(_)) {
+            if matches!(
+                fence.state,
+                FenceState::Waiting(_) | FenceState::AwaitingToken(_)
+            ) {
                 self.continue_fencing(target);
             }
         }
     }
 
-    /// The membership has changed. Fencings that have begun complete, and the other members wait for them; everything else is planned
-    /// again.
+    /// Handles a membership change. Fencings whose devices have begun to act complete, and the other members wait for them. All other
+    /// fencings are dropped, and planned again if they are still needed.
     pub(crate) fn on_members(&mut self) {
         self.spare_returned();
 

@@ -1,11 +1,13 @@
-//! Processes members' reports on fencings, and retries failed ones.
+//! Processes the reports that members send about their fencings, and schedules another attempt after a failure.
+//!
+//! All members run this code on the same ordered messages, so they agree on which nodes are fenced.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::state::Fencings;
-use super::{FenceState, NotFenced, PAUSE_MAX, PastFencing, STILL_HEARD, may_fence_online};
+use super::{FenceState, NotFenced, PAUSE_MAX, PastFencing, STILL_ONLINE, may_fence_online};
 use crate::NodeId;
 use crate::io::{Event, Output};
 use crate::local::pause::backoff;
@@ -16,9 +18,13 @@ use crate::sync::outbox::Effects;
 
 /// A member's report on a fencing that it carried out.
 pub(crate) struct FenceReport {
+    /// The transition number and step number that waited for the fencing, if any.
     pub(crate) step: Option<(u32, u32)>,
+    /// The node that was to be fenced.
     pub(crate) target: NodeId,
+    /// The sender's id for the fencing.
     pub(crate) attempt: u64,
+    /// Whether the target was fenced.
     pub(crate) result: Result<(), NotFenced>,
 }
 
@@ -29,27 +35,27 @@ impl SharedState {
         status.is_some_and(|status| status.presence == Presence::Fenced)
     }
 
-    /// Handles a member's report of supplies that it has switched off.
+    /// Records which of `target`'s power supplies the member `from` has switched off. An empty list means that all are on again.
     pub(crate) fn on_supplies(&mut self, from: NodeId, target: NodeId, off: Vec<String>) {
         if off.is_empty() {
-            self.supplies.remove(&target);
+            self.supplies_off.remove(&target);
         } else {
-            self.supplies.insert(target, (from, off));
+            self.supplies_off.insert(target, (from, off));
         }
     }
 
-    /// A member has stated its promise.
-    pub(crate) fn on_watchdog(&mut self, from: NodeId, promise: Option<Duration>) {
+    /// Records the watchdog reset delay that a member has announced.
+    pub(crate) fn on_watchdog(&mut self, from: NodeId, reset_delay: Option<Duration>) {
         if let Some(status) = self.nodes.get_mut(&from) {
-            status.watchdog = promise;
+            status.watchdog = reset_delay;
         }
     }
 
-    /// An administrator asks to fence a node: it is tried at once, even if the last attempt has just failed.
+    /// Handles an administrator's request to fence a node: the node is tried at once, even if the last attempt has just failed.
     pub(crate) fn on_fence_request(&mut self, name: &str) {
         let target = self.node_of(name);
         if let Some(failed) = target.and_then(|target| self.unfenced.get_mut(&target)) {
-            failed.waits = false;
+            failed.is_backing_off = false;
         }
     }
 }
@@ -60,7 +66,7 @@ pub(crate) struct FenceRecorder<'a> {
     pub(crate) cx: &'a Context,
     /// Records which nodes are fenced, and which could not be.
     pub(crate) shared: &'a mut SharedState,
-    /// This node's status, from which a request to fence it is withdrawn.
+    /// This node's status, from which a request to fence this node may have to be removed.
     pub(crate) own: &'a mut NodeStatus,
     /// The notes on fencings, and the time of the next attempt.
     pub(crate) fencing: &'a mut Fencings,
@@ -75,16 +81,17 @@ impl FenceRecorder<'_> {
         self.out.event(Event::FenceFailed { node: target, why });
     }
 
-    /// Records the result of a fencing. Returns the reason if it has failed, and no operator has confirmed that the node is off.
+    /// Records the result of a fencing. Returns the reason for a failure, unless an operator has confirmed meanwhile that the node is off.
     pub(crate) fn on_result(
         &mut self,
         target: NodeId,
         result: Result<(), NotFenced>,
     ) -> Option<String> {
-        self.shared.supplies.remove(&target);
+        self.shared.supplies_off.remove(&target);
         let attempts = self.fencing.notes.failures.remove(&target);
         match result {
             Err(_) if self.shared.is_fenced(target) => None,
+            // The node was rebooted and has already rejoined, so it is not off.
             Ok(()) if self.cx.members().contains(&target) => {
                 self.withdraw_request(target);
                 self.shared.unfenced.remove(&target);
@@ -98,8 +105,8 @@ impl FenceRecorder<'_> {
             Err(failed) => {
                 self.withdraw_request(target);
                 let why = failed.why.clone();
-                // A failed request is over, unless the machine may still go down.
-                if why == STILL_HEARD || !self.is_well(target) {
+                // A failed request to fence a healthy member isn't retried, unless the machine may still be going down.
+                if why == STILL_ONLINE || !self.is_healthy_member(target) {
                     let pause = self.note_unfenced(target, failed);
                     let at = self.cx.now + pause;
                     self.fencing.retry_at =
@@ -149,7 +156,8 @@ impl FenceRecorder<'_> {
         }
     }
 
-    /// Counts nodes as fenced that were asked to reset themselves, and are back sooner than they had promised.
+    /// Counts restarted nodes as fenced if they had been asked to reset themselves. They are back before their announced reset delay has
+    /// run out.
     pub(crate) fn note_resets(&mut self, restarted: &[NodeId], by: NodeId) {
         for &node in restarted {
             if self
@@ -164,28 +172,29 @@ impl FenceRecorder<'_> {
         }
     }
 
-    /// Allows the next attempts. An online node that no longer has to be fenced doesn't delay others any further.
+    /// Allows the next attempt for each node that couldn't be fenced. An online node that no longer has to be fenced is dropped from the
+    /// list, so that it doesn't block the fencing of others.
     pub(crate) fn retry_fencing(&mut self) {
         let nodes: Vec<_> = self.shared.unfenced.keys().copied().collect();
         for node in nodes {
-            if self.is_well(node) {
+            if self.is_healthy_member(node) {
                 self.shared.unfenced.remove(&node);
             }
         }
         let unfenced = self.shared.unfenced.values_mut();
-        unfenced.for_each(|unfenced| unfenced.waits = false);
+        unfenced.for_each(|unfenced| unfenced.is_backing_off = false);
     }
 
     /// Returns true for a member that there is no reason to fence.
-    fn is_well(&self, node: NodeId) -> bool {
+    fn is_healthy_member(&self, node: NodeId) -> bool {
         self.cx.members().contains(&node) && !may_fence_online(self.shared, node)
     }
 
-    /// Counts a failure. Returns the pause before the next attempt.
+    /// Counts a failed fencing. Returns the pause before the next attempt.
     fn note_unfenced(&mut self, target: NodeId, failed: NotFenced) -> Duration {
-        let base = &self.shared.base;
-        let recheck = base.setting("cluster-recheck-interval").period();
-        let most = base
+        let config = &self.shared.config;
+        let recheck = config.setting("cluster-recheck-interval").period();
+        let most = config
             .setting("stonith-max-attempts")
             .limit()
             .unwrap_or(usize::MAX);
@@ -195,15 +204,16 @@ impl FenceRecorder<'_> {
             .get(&target)
             .map_or(0, |it| it.failures);
         let failures = before.saturating_add(1);
-        let is_done = failed.why == STILL_HEARD;
+        let is_done = failed.why == STILL_ONLINE;
         let unfenced = Unfenced {
             failures,
             why: failed.why,
-            nobody: failed.nobody,
-            waits: true,
+            no_device: failed.no_device,
+            is_backing_off: true,
         };
         self.shared.unfenced.insert(target, unfenced);
-        if failed.nobody || failures as usize >= most {
+        // Quick retries can't help if no device serves the node, or if the attempts are used up.
+        if failed.no_device || failures as usize >= most {
             return recheck;
         }
         // A machine that goes down slowly must not be switched off again while it boots.

@@ -1,4 +1,5 @@
-//! The requests of a single fencing, in order.
+//! The state machine that orders the requests to fence devices within one fencing. It has no clock: the `Fencer` waits and asks as
+//! [`FenceSequence::next`] says.
 //!
 //! ```text
 //! Query ─all of the level serve the node─► Wait ─► Act ─next device─► Wait …
@@ -7,7 +8,7 @@
 //! next level                                  next level     Restore (power back on) ─► Over
 //! ```
 //!
-//! If the last level fails, too, supplies that were switched off are switched on again.
+//! If the last level fails too, power supplies that were switched off are switched on again.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -19,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use super::super::device::{Device, FenceLevels};
 use crate::resource::{Execution, ExitCode, FenceOperation, Fencing, Outcome};
 
-/// The number of attempts of each device, unless `pcmk_reboot_retries` or the like is set.
+/// How often each device is tried, unless a parameter such as `pcmk_reboot_retries` sets another number.
 const TRIES: u32 = 2;
 /// The pause before a device is asked again.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -38,47 +39,62 @@ pub(super) enum Next {
 /// Reason why a node wasn't fenced.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NotFenced {
+    /// The reason, as a message for the operator.
     pub(crate) why: String,
-    /// No device serves the node. A retry is only useful after a change.
-    pub(crate) nobody: bool,
+    /// True if no device can fence the node. Another attempt is then only useful after a change of the configuration.
+    pub(crate) no_device: bool,
 }
 
+/// What the sequence does with the current device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Phase {
+    /// Ask whether the device can fence the target.
     Query,
+    /// Wait for the device's configured delay.
     Wait,
+    /// Tell the device to switch off or reboot the target.
     Act,
+    /// Tell the device to switch a power supply on again.
     Restore,
+    /// Nothing is left to do.
     Over,
 }
 
+/// The progress of one fencing through its levels and devices.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct FenceSequence {
+    /// The name of the node to fence.
     target: String,
+    /// Whether the target is to be rebooted or switched off.
     operation: FenceOperation,
     /// Timeout of a request, unless its device overrides it.
     timeout: Duration,
-    /// The target's head start, added to the delay of the first device that is about to act. Zero once it is over.
-    head_start: Duration,
+    /// An extra delay that is added to the delay of the first device that acts. It is zero once that delay is over.
+    extra_delay: Duration,
+    /// The levels to try, in order.
     levels: FenceLevels,
+    /// The index of the current level.
     level: usize,
+    /// The index of the current device within its level.
     device: usize,
+    /// What is done with the current device next.
     phase: Phase,
-    /// Devices that have switched off one of several supplies, and are to switch it on again.
+    /// Devices that have switched off one of the target's power supplies, and have to switch it on again.
     to_restore: Vec<Device>,
-    /// At least one device serves the node, or failed to answer.
+    /// True if at least one device can fence the target, or has failed to say whether it can.
     served: bool,
-    /// The last failure.
+    /// The message of the last failure; `None` once the target has been fenced.
     failure: Option<String>,
-    /// A device that did not switch its supply on again.
+    /// The message about a device that failed to switch its power supply on again.
     unrestored: Option<String>,
-    /// The node came back, so it isn't fenced any further.
+    /// True if the target has come back, so that no further device acts on it.
     is_back: bool,
-    /// Failed attempts of the current device, and the time they took.
+    /// The number of failed attempts of the current device.
     tries: u32,
+    /// The time that these failed attempts took together.
     spent: Duration,
-    /// The current device has failed, and its next attempt isn't due yet.
-    pauses: bool,
+    /// True while the sequence waits before it tries the current device again.
+    is_pausing: bool,
 }
 
 impl FenceSequence {
@@ -102,7 +118,7 @@ impl FenceSequence {
             target: target.to_string(),
             operation,
             timeout,
-            head_start,
+            extra_delay: head_start,
             levels,
             level: 0,
             device: 0,
@@ -114,11 +130,11 @@ impl FenceSequence {
             is_back: false,
             tries: 0,
             spent: Duration::ZERO,
-            pauses: false,
+            is_pausing: false,
         }
     }
 
-    /// Only switches on supplies that another member's fencing left off.
+    /// Creates a sequence that only switches on the power supplies that another member's fencing has left off.
     pub(super) fn restoring(target: &str, devices: Vec<Device>, timeout: Duration) -> Self {
         let levels = alloc::vec![devices.clone()];
         let mut sequence = Self::new(
@@ -134,7 +150,7 @@ impl FenceSequence {
         sequence
     }
 
-    /// Devices that have switched off a supply and are to switch it on again.
+    /// Returns the ids of the devices that have switched off a power supply and have yet to switch it on again.
     pub(super) fn switched_off(&self) -> Vec<String> {
         self.to_restore
             .iter()
@@ -142,7 +158,7 @@ impl FenceSequence {
             .collect()
     }
 
-    /// Adds the disabled devices to the reason, in case no other one serves the node.
+    /// Appends the ids of disabled devices to the failure message that applies if no other device can fence the target.
     pub(super) fn name_disabled(&mut self, disabled: &[String]) {
         if let Some(failure) = self.failure.as_mut().filter(|_| !disabled.is_empty()) {
             *failure = format!("{failure}; disabled: {}", disabled.join(" "));
@@ -154,8 +170,9 @@ impl FenceSequence {
         self.levels.get(self.level).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns true when rebooting a node with several power supplies. All are switched off, then on again.
-    fn is_split(&self) -> bool {
+    /// Returns true if a node with several power supplies is rebooted. All supplies are then switched off first, and switched on
+    /// afterwards.
+    fn is_off_then_on(&self) -> bool {
         self.operation == FenceOperation::Reboot && self.level_devices().len() > 1
     }
 
@@ -168,20 +185,22 @@ impl FenceSequence {
         }
     }
 
+    /// Returns what has to be done next.
     pub(super) fn next(&self) -> Next {
         let Some(device) = self.current() else {
             return Next::Over;
         };
-        let ask = |operation| Next::Ask(device.ask(operation, &self.target, self.timeout));
+        let ask = |operation| Next::Ask(device.request(operation, &self.target, self.timeout));
         match self.phase {
             Phase::Query => ask(FenceOperation::Serves),
             Phase::Wait => {
                 let (least, most) = device.delay(&self.target);
-                Next::Wait(least + self.head_start, most + self.head_start)
+                Next::Wait(least + self.extra_delay, most + self.extra_delay)
             }
-            Phase::Act | Phase::Restore if self.pauses => Next::Wait(PAUSE, PAUSE),
+            Phase::Act | Phase::Restore if self.is_pausing => Next::Wait(PAUSE, PAUSE),
             Phase::Act => {
-                let mut request = device.ask(self.act(), &self.target, self.timeout);
+                let mut request =
+                    device.request(self.device_operation(), &self.target, self.timeout);
                 // The node may come back between two attempts, so each attempt is a separate request.
                 for name in ["pcmk_reboot_retries", "pcmk_off_retries"] {
                     request.parameters.insert(name.into(), "1".into());
@@ -193,21 +212,21 @@ impl FenceSequence {
         }
     }
 
-    /// Returns the request to each device.
-    fn act(&self) -> FenceOperation {
-        if self.is_split() {
+    /// Returns the operation that each device of the level is asked for.
+    fn device_operation(&self) -> FenceOperation {
+        if self.is_off_then_on() {
             FenceOperation::Off
         } else {
             self.operation
         }
     }
 
-    /// Notes a failed attempt. Returns true if the same device is asked again: like in Pacemaker, twice unless `pcmk_reboot_retries` or
-    /// the like is set, and only if a third of the time is left.
-    fn retries(&mut self, outcome: &Outcome) -> bool {
+    /// Counts a failed attempt. Returns true if the same device is to be asked again. As in Pacemaker, a device is tried twice, unless a
+    /// parameter such as `pcmk_reboot_retries` says otherwise, and only if about a third of its timeout is left.
+    fn should_retry(&mut self, outcome: &Outcome) -> bool {
         self.tries += 1;
         self.spent += outcome.took;
-        let retries = format!("pcmk_{}_retries", self.act());
+        let retries = format!("pcmk_{}_retries", self.device_operation());
         let device = self.current();
         let most = device.and_then(|device| device.parameters.get(&retries)?.parse().ok());
         self.tries < most.unwrap_or(TRIES)
@@ -228,12 +247,12 @@ impl FenceSequence {
         acts || !self.to_restore.is_empty() || self.failure.is_none()
     }
 
-    /// The delay is over.
+    /// Continues after the wait that [`Self::next`] asked for.
     pub(super) fn on_wait_over(&mut self) {
-        self.pauses = false;
+        self.is_pausing = false;
         if self.phase == Phase::Wait {
             self.phase = Phase::Act;
-            self.head_start = Duration::ZERO;
+            self.extra_delay = Duration::ZERO;
         }
     }
 
@@ -242,15 +261,15 @@ impl FenceSequence {
         let ok = outcome.execution == Execution::Done && outcome.code == ExitCode::Ok;
         let name = self.current().map_or("", |device| &device.id);
         match self.phase {
-            // A device for other nodes doesn't explain the failure.
+            // The device only serves other nodes, which is no failure worth reporting.
             Phase::Query if outcome.code == ExitCode::NotConfigured => self.next_level(),
             Phase::Query | Phase::Act if !ok => {
                 self.failure = Some(format!("{name}: {outcome}"));
                 self.served = true;
-                if self.phase == Phase::Query || !self.retries(outcome) {
+                if self.phase == Phase::Query || !self.should_retry(outcome) {
                     self.next_level();
                 } else {
-                    self.pauses = true;
+                    self.is_pausing = true;
                 }
             }
             Phase::Query => {
@@ -265,21 +284,21 @@ impl FenceSequence {
                 if !ok {
                     self.unrestored = Some(format!("{name} did not restore its power: {outcome}"));
                 }
-                if ok || !self.retries(outcome) {
+                if ok || !self.should_retry(outcome) {
                     self.to_restore.remove(0);
                     self.restore();
                 } else {
-                    self.pauses = true;
+                    self.is_pausing = true;
                 }
             }
             Phase::Wait | Phase::Over => {}
         }
     }
 
-    /// The current device has succeeded.
+    /// Continues after the current device has succeeded.
     fn on_success(&mut self) {
         (self.tries, self.spent) = (0, Duration::ZERO);
-        if self.act() == FenceOperation::Off {
+        if self.device_operation() == FenceOperation::Off {
             self.to_restore.extend(self.current().cloned());
         }
         self.device += 1;
@@ -293,19 +312,20 @@ impl FenceSequence {
         }
         self.failure = None;
         if self.operation == FenceOperation::Off {
-            // The target's power supplies stay off.
+            // The target was to be switched off, so its power supplies stay off.
             self.to_restore.clear();
         }
         self.restore();
     }
 
-    /// Switches the next supply on again. Devices whose reboot action is to stay off are skipped, unless the node wasn't fenced.
+    /// Moves on to switching the next power supply on again, or ends the sequence. After a successful fencing, devices that are configured
+    /// to leave the node off are skipped.
     fn restore(&mut self) {
         if self.failure.is_none() {
             self.to_restore.retain(|device| !device.stays_off());
         }
         (self.tries, self.spent) = (0, Duration::ZERO);
-        self.pauses = false;
+        self.is_pausing = false;
         self.phase = if self.to_restore.is_empty() {
             Phase::Over
         } else {
@@ -313,6 +333,7 @@ impl FenceSequence {
         };
     }
 
+    /// Gives up the current level and tries the next level, if there is one.
     fn next_level(&mut self) {
         self.level += 1;
         self.device = 0;
@@ -324,18 +345,18 @@ impl FenceSequence {
         }
     }
 
-    /// The node is online again. A request in progress completes; no other is started.
+    /// Stops fencing because the target is online again. A request that is in progress (`is_asked`) completes, but no other is started.
     pub(super) fn spare(&mut self, is_asked: bool) {
         self.is_back = true;
         if self.phase == Phase::Restore {
-            // Restoring its power is right. Retry a failed device at once.
-            self.pauses = false;
+            // Power is still to be restored. A device that has failed to do that is retried at once.
+            self.is_pausing = false;
         } else if !is_asked || self.phase == Phase::Query {
             self.restore_power();
         }
     }
 
-    /// Restores the power of supplies that were switched off.
+    /// Ends the fencing as failed, and switches on the power supplies that were switched off.
     fn restore_power(&mut self) {
         self.failure = Some("the node came back".to_string());
         self.restore();
@@ -357,7 +378,7 @@ impl FenceSequence {
             None => Ok(()),
             Some(why) => Err(NotFenced {
                 why: why.clone(),
-                nobody: !self.served,
+                no_device: !self.served,
             }),
         }
     }
@@ -382,8 +403,8 @@ mod tests {
         }
     }
 
-    /// Runs a fencing to its end. `fails` lists requests that fail, such as `p2 off`. Returns the requests, without those that
-    /// check whether a device serves the node.
+    /// Runs a fencing operation to its end. `fails` lists the requests that fail, such as `p2 off`. Returns all requests except the checks
+    /// of whether a device can fence the node.
     fn play(levels: FenceLevels, fails: &[&str]) -> (Vec<String>, Result<(), NotFenced>) {
         let minute = Duration::from_mins(1);
         let mut sequence =
@@ -480,17 +501,17 @@ mod tests {
                 FenceSequence::new("n3", FenceOperation::Off, levels, minute, Duration::ZERO);
             sequence.on_answer(&Outcome::done(answer));
             assert_eq!(sequence.next(), Next::Over);
-            assert_eq!(sequence.result().unwrap_err().nobody, is_nobody);
+            assert_eq!(sequence.result().unwrap_err().no_device, is_nobody);
         }
         let (_, result) = play(vec![vec![device("p1", &[])]], &["p1 reboot"]);
         assert_eq!(
             result,
             Err(NotFenced {
                 why: "p1: error".into(),
-                nobody: false
+                no_device: false
             })
         );
-        assert!(play(vec![], &[]).1.unwrap_err().nobody);
+        assert!(play(vec![], &[]).1.unwrap_err().no_device);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Nodes that no fence device can fence.
+//! Finds the nodes that no configured fence device can fence, so that `status` can warn before such a node is lost.
 
 use alloc::format;
 use alloc::string::String;
@@ -20,7 +20,7 @@ fn listed(device: &Device) -> Option<Vec<&str>> {
         return None;
     }
     let names = list.unwrap_or_default().split([' ', ',', ';', '\t', '\n']);
-    // A comma is part of the device's name for a node.
+    // In `pcmk_host_map`, a comma doesn't separate entries: it is part of the device's name for a node, such as a list of ports.
     let pairs = map.unwrap_or_default().split([' ', ';', '\t', '\n']);
     let mapped = pairs.map(|pair| pair.split([':', '=']).next().unwrap_or(pair));
     let names = names.chain(mapped).filter(|name| !name.is_empty());
@@ -50,10 +50,10 @@ pub(crate) fn unserved_nodes(shared: &SharedState, cib: &Cib) -> Vec<String> {
     let named: Vec<_> = nodes().collect();
     let now = i64::try_from(shared.now).ok();
     let devices = device::devices(cib, &named, now);
-    let disabled = device::disabled(&shared.base);
+    let disabled = device::disabled(&shared.config);
     let mut warnings = Vec::new();
-    // The absence of all devices has its own warning, and so has that of a watchdog.
-    if devices.is_empty() || options::watchdog(&shared.base).is_some() {
+    // A cluster without any device gets a different warning, and so does a node without a watchdog where watchdogs fence.
+    if devices.is_empty() || options::watchdog_timeout(&shared.config).is_some() {
         return warnings;
     }
     for (_, name) in nodes().filter(|(_, name)| !name.is_empty()) {

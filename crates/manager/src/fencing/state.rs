@@ -1,4 +1,4 @@
-//! This member's own record of fencings, beyond the shared state.
+//! The fencing state that is local to this member and isn't replicated: its own fencings in progress, timers, and notes for `status`.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -8,31 +8,33 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fence, FenceState, NotFencedReason, Notes};
+use super::{Fence, FenceState, FencingNotes, NotFencedReason};
 use crate::shared::SharedState;
 use crate::sync::context::Context;
 use crate::sync::message::InFlight;
 use crate::{Instant, NodeId};
 
+/// This member's local state for fencing.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Fencings {
-    /// This member's own, by target.
+    /// The fencings that this member carries out, by target.
     pub(crate) own: BTreeMap<NodeId, Fence>,
-    /// Time that corosync takes to declare a lost node failed. A node that is back by then isn't fenced.
-    pub(crate) late: Duration,
+    /// How long corosync takes to declare a node lost. A node that is back within this time isn't fenced.
+    pub(crate) corosync_detection_time: Duration,
     /// Since when each node has been off the ring.
     pub(crate) lost_since: BTreeMap<NodeId, Instant>,
-    pub(crate) notes: Notes,
+    /// The history and the warnings that `status` shows.
+    pub(crate) notes: FencingNotes,
     /// Time of the next attempt to fence nodes that couldn't be fenced.
     pub(crate) retry_at: Option<Instant>,
-    /// Nodes that placement wanted to fence, but that were spared.
+    /// The nodes that the scheduler wanted to fence in the last plan, but that the final check refused, with the reason.
     pub(crate) spared: BTreeMap<NodeId, NotFencedReason>,
 }
 
 impl Fencings {
     pub(crate) fn new(late: Duration) -> Self {
         Self {
-            late,
+            corosync_detection_time: late,
             ..Self::default()
         }
     }
@@ -40,7 +42,7 @@ impl Fencings {
     /// Updates when the targets of fencings were last heard from outside the ring.
     pub(crate) fn note_last_heard(&mut self, last: impl Fn(NodeId) -> Option<Instant>) {
         for (target, fence) in &mut self.own {
-            fence.called = last(*target);
+            fence.last_heard = last(*target);
         }
     }
 
@@ -60,13 +62,13 @@ impl Fencings {
     ) -> impl Iterator<Item = (NodeId, String)> {
         let failed = shared.unfenced.iter();
         let tried_again = failed
-            .filter(|(node, _)| !self.spared.contains_key(node) && !cx.hears(**node))
+            .filter(|(node, _)| !self.spared.contains_key(node) && !cx.is_online(**node))
             .map(|(node, failed)| (*node, format!("{}; retrying", failed.why)));
         let not_tried = self.spared.iter().map(|(node, reason)| {
             let failed = shared
                 .unfenced
                 .get(node)
-                .filter(|_| *reason == NotFencedReason::Later);
+                .filter(|_| *reason == NotFencedReason::RetryPending);
             let why = failed.map_or_else(|| reason.to_string(), |failed| failed.why.clone());
             (*node, why)
         });
@@ -84,9 +86,11 @@ impl Fencings {
         let times = self.own.values().filter_map(|fence| match fence.state {
             FenceState::Waiting(until)
             | FenceState::Asking(_, until)
-            | FenceState::Watching(until) => Some(until),
-            // Each visit of the token looks at these.
-            FenceState::Proving(_) | FenceState::Resetting(_) | FenceState::Over { .. } => None,
+            | FenceState::AwaitingDeparture(until) => Some(until),
+            // These states need no timer, because they are checked at each visit of the token.
+            FenceState::AwaitingToken(_) | FenceState::Resetting(_) | FenceState::Over { .. } => {
+                None
+            }
         });
         times.min()
     }

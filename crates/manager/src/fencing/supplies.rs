@@ -1,5 +1,7 @@
-//! Power supplies that a fencing has switched off and not on again. If its fencer is lost and the node is back, another member
-//! restores them: a machine on one supply is one failure from being off.
+//! Tracks power supplies that a fencing has switched off and has not yet switched on again.
+//!
+//! A node with redundant power supplies is rebooted by switching all of them off and then on. If the fencing member is lost halfway and the
+//! target is still running, another member restores the supplies. Otherwise the target would be left without redundancy.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -12,7 +14,7 @@ use crate::sync::message::Message;
 impl Fencer<'_> {
     /// Reports which supplies this node's fencings have switched off.
     pub(super) fn report_supplies(&mut self) {
-        if !self.cx.is_greeted() {
+        if !self.cx.has_sent_hello() {
             return;
         }
         let mut messages = Vec::new();
@@ -29,13 +31,14 @@ impl Fencer<'_> {
         }
     }
 
-    /// Restores supplies that a departed member left off, if the node is back. Otherwise the node is fenced again anyway.
+    /// Switches on the supplies that a departed member has left off, if their node is a member. A node that isn't a member is fenced again
+    /// anyway.
     pub(super) fn restore_supplies(&mut self) {
-        if self.shared.supplies.is_empty() || !self.cx.is_settled() {
+        if self.shared.supplies_off.is_empty() || !self.cx.is_settled() {
             return;
         }
         let members = self.cx.members().to_vec();
-        let left = self.shared.supplies.iter().filter(|(target, (by, _))| {
+        let left = self.shared.supplies_off.iter().filter(|(target, (by, _))| {
             let is_begun = self.fencing.own.contains_key(target);
             members.contains(target) && !is_begun && (*by == self.cx.me || !members.contains(by))
         });
@@ -45,20 +48,21 @@ impl Fencer<'_> {
         for (target, off) in left {
             let devices = self.devices_for(&members, &off);
             let can = |node: &&NodeId| devices.iter().all(|device| device.users.contains(node));
+            // The first member that can use all the devices does it.
             if !devices.is_empty() && members.iter().find(can) == Some(&self.cx.me) {
                 let name = self
                     .shared
                     .nodes
                     .get(&target)
                     .map(|status| status.name.clone());
-                let timeout = self.shared.base.setting("stonith-timeout").period();
+                let timeout = self.shared.config.setting("stonith-timeout").period();
                 let fence = Fence {
                     id: self.local.next_attempt(),
                     step: None,
-                    heard: true,
+                    was_online: true,
                     begun: self.cx.now,
                     restarted: false,
-                    called: None,
+                    last_heard: None,
                     reported_off: off,
                     sequence: FenceSequence::restoring(&name.unwrap_or_default(), devices, timeout),
                     state: FenceState::Waiting(self.cx.now),
@@ -69,6 +73,7 @@ impl Fencer<'_> {
         }
     }
 
+    /// Returns the devices with these ids, and which of `members` may use each.
     fn devices_for(&self, members: &[NodeId], ids: &[String]) -> Vec<Device> {
         let nodes = &self.shared.nodes;
         let named = members.iter();

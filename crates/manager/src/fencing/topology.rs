@@ -1,4 +1,4 @@
-//! Fencing levels: which devices fence a node together, and what to try next.
+//! Reads Pacemaker's `fencing-topology`, which says which devices fence a node together (a level), and which level to try next.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -7,8 +7,11 @@ use alloc::vec::Vec;
 use ringwright_cib::{Attrs, Cib};
 use ringwright_placement::matches_pattern;
 
-/// Returns a node's levels in order, each with its index and the ids of its devices; `None` if none is configured for it. Levels that name
-/// the node take precedence over those that describe it by a pattern or an attribute. Of these, the first match applies.
+/// Returns the levels for the node called `target`, by their index, each with the ids of its devices. Returns `None` if no level is
+/// configured for the node.
+///
+/// Levels that name the node take precedence over levels that match it by a pattern or an attribute. Among the latter, only the first
+/// matching pattern or attribute applies.
 pub(super) fn levels(cib: &Cib, target: &str) -> Option<BTreeMap<u32, Vec<String>>> {
     let all = &cib.fencing_topology;
     let names = |level: &Attrs| {
@@ -45,7 +48,7 @@ pub(super) fn levels(cib: &Cib, target: &str) -> Option<BTreeMap<u32, Vec<String
     let mut levels: BTreeMap<u32, Vec<String>> = BTreeMap::new();
     for level in meant {
         let index = level.get("index").and_then(|index| index.parse().ok());
-        // Pacemaker allows 1 to 9.
+        // Pacemaker only allows the indexes 1 to 9.
         if let Some(index) = index.filter(|index| (1..10).contains(index)) {
             let devices = level.get("devices").unwrap_or("").split(',');
             let devices = devices.map(str::trim).filter(|id| !id.is_empty());

@@ -1,7 +1,7 @@
-//! Prepares the input for placement: the shared configuration and state, without unsupported settings.
+//! Prepares the scheduler's input from the shared configuration and status.
 //!
-//! Placement decides like Pacemaker. Anything that would make it fence a healthy online node, or refuse the whole
-//! configuration because of one resource, is removed here.
+//! The scheduler decides like Pacemaker. This module removes everything that would make it fence a healthy online node, or refuse the whole
+//! configuration because of one unsupported resource.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -9,23 +9,23 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 
 use ringwright_cib::options::{old_name, unsupported};
-use ringwright_cib::primitive::{agent, base_id, is_managed_in_vain, meta, primitives};
+use ringwright_cib::primitive::{agent, base_id, is_inside_unmanaged_parent, meta, primitives};
 use ringwright_cib::{
     Attrs, Cib, HistoryEntry, NodeState, NvSet, Operation, Primitive, Resource, Text,
 };
 
-use crate::config::intent::expires;
-use crate::config::options::{fences, has_fencer, has_leases, watchdog};
+use crate::config::intent::is_configured_with_lease;
+use crate::config::options::{can_fence, has_leases, is_fencing_enabled, watchdog_timeout};
 use crate::config::stored_cib::StoredCib;
 use crate::resource::Agent;
 use crate::shared::status::Presence;
 use crate::{History, NodeId, NodeStatus, SharedState};
 
-/// A parameter of addresses that hosts send from, which their agent never sees. A running address only gains or loses its lease by a
-/// restart, and a changed parameter causes one.
-pub(crate) const SOURCE: &str = "ringwright-source";
+/// A parameter that is added to the resources of source addresses, and that their agent never sees. A running address only gains or loses
+/// its lease by a restart, and adding or removing a parameter makes the scheduler plan that restart.
+pub(crate) const SOURCE_MARKER: &str = "ringwright-source";
 
-/// Creates a set with a single pair that takes precedence over all others.
+/// Creates a set with a single name-value pair that takes precedence over all other sets.
 pub(crate) fn single_pair(id: &str, name: &str, value: &str) -> NvSet {
     let mut set = NvSet::default();
     set.attrs.set("id", id);
@@ -38,7 +38,7 @@ pub(crate) fn single_pair(id: &str, name: &str, value: &str) -> NvSet {
     set
 }
 
-/// Removes pairs.
+/// Removes the pairs for whose name and value `which` returns true.
 pub(crate) fn drop_pairs(sets: &mut [NvSet], which: impl Fn(&str, &str) -> bool) {
     for set in sets {
         set.pairs.retain(|pair| {
@@ -48,18 +48,18 @@ pub(crate) fn drop_pairs(sets: &mut [NvSet], which: impl Fn(&str, &str) -> bool)
     }
 }
 
-/// Returns the CIB as passed to placement. `heard` are the nodes on the ring.
+/// Returns the CIB to pass to the scheduler. `ring_members` are all nodes on the ring, with or without a manager.
 pub(crate) fn placement_input(
     shared: &SharedState,
     mut cib: Cib,
-    heard: &[NodeId],
+    ring_members: &[NodeId],
     unrunnable: &BTreeMap<String, String>,
 ) -> Cib {
-    let base = &shared.base;
-    set_options(base, &mut cib);
+    let config = &shared.config;
+    set_options(config, &mut cib);
     let blocked = stops_without_fencing(shared);
-    let leased = if has_leases(base) && fences(base) {
-        leased(base)
+    let leased = if has_leases(config) && is_fencing_enabled(config) {
+        leased(config)
     } else {
         BTreeMap::new()
     };
@@ -74,21 +74,27 @@ pub(crate) fn placement_input(
         for state in &mut cib.status.nodes {
             state.history.retain(|history| {
                 let id = base_id(&history.id);
-                !blocked.contains(id) || base.agent_of(id).is_some()
+                !blocked.contains(id) || config.agent_of(id).is_some()
             });
         }
     }
-    unmanage_members(base.document(), &mut cib);
+    unmanage_members(config.document(), &mut cib);
     for_each_primitive(&mut cib, &mut |primitive| {
         defer_fencing(primitive);
         let id = primitive.attrs.id().to_string();
         if blocked.contains(&id) {
             block_stop(primitive);
         }
-        if base.dependents().has_source(base.document(), primitive) {
-            let set = format!("{SOURCE}-{id}");
-            primitive.params.push(single_pair(&set, SOURCE, "true"));
+        if config
+            .resource_kinds()
+            .is_source_address(config.document(), primitive)
+        {
+            let set = format!("{SOURCE_MARKER}-{id}");
+            primitive
+                .params
+                .push(single_pair(&set, SOURCE_MARKER, "true"));
         }
+        // A leased resource needn't wait for fencing, because its lease ends it on a lost node.
         if leased.contains_key(&id) {
             primitive
                 .meta
@@ -96,13 +102,13 @@ pub(crate) fn placement_input(
         }
     });
     add_unknown_nodes(&mut cib);
-    let fences_unseen = startup_fencing(base);
+    let fences_unseen = startup_fencing(config);
     for state in &mut cib.status.nodes {
         let id = state.attrs.id().parse().ok().map(NodeId);
         let presence = id.and_then(|id| Some(shared.nodes.get(&id)?.presence));
-        let is_heard = id.is_some_and(|id| heard.contains(&id));
+        let is_heard = id.is_some_and(|id| ring_members.contains(&id));
         if presence == Some(Presence::Unseen) && !is_heard && fences_unseen {
-            // It may be running anything, so it has to be fenced.
+            // A node that was never seen may be running anything, so it has to be fenced.
             state.attrs.set("expected", "member");
         } else if presence != Some(Presence::Lost) {
             continue;
@@ -113,14 +119,14 @@ pub(crate) fn placement_input(
 }
 
 /// Removes unsupported options, and disables fencing if there is no fence device.
-fn set_options(base: &StoredCib, cib: &mut Cib) {
+fn set_options(config: &StoredCib, cib: &mut Cib) {
     cib.attrs.remove("have-watchdog");
-    if watchdog(base).is_some() {
+    if watchdog_timeout(config).is_some() {
         cib.attrs.set("have-watchdog", "true");
     }
-    let unfenced = fences(base) && !has_fencer(base);
+    let unfenced = is_fencing_enabled(config) && !can_fence(config);
     // The scheduler decides like Pacemaker 2.1.5, which only knows the old names.
-    let renamed: BTreeSet<_> = base
+    let renamed: BTreeSet<_> = config
         .document()
         .crm_config
         .iter()
@@ -143,6 +149,7 @@ fn set_options(base: &StoredCib, cib: &mut Cib) {
     }
 }
 
+/// Calls `edit` for each primitive, including those in groups and clones.
 pub(crate) fn for_each_primitive(cib: &mut Cib, edit: &mut dyn FnMut(&mut Primitive)) {
     fn walk(resource: &mut Resource, edit: &mut dyn FnMut(&mut Primitive)) {
         match resource {
@@ -157,8 +164,8 @@ pub(crate) fn for_each_primitive(cib: &mut Cib, edit: &mut dyn FnMut(&mut Primit
     }
 }
 
-/// Makes a resource unmanaged if it can't be run. Bundles and remote nodes, which placement would turn into more
-/// than one resource, become plain ones.
+/// Marks a resource as unmanaged if it can't be run. Bundles and remote nodes, which the scheduler would expand into several resources, are
+/// replaced by plain primitives.
 fn leave_unmanaged(resource: &mut Resource, unrunnable: &BTreeMap<String, String>) {
     let unmanage = |primitive: &mut Primitive| {
         if !unrunnable.contains_key(primitive.attrs.id()) {
@@ -196,10 +203,11 @@ fn leave_unmanaged(resource: &mut Resource, unrunnable: &BTreeMap<String, String
     }
 }
 
-/// Makes all members of unmanaged groups and clones unmanaged. Placement would plan their actions without the orders of the group or clone.
+/// Marks all members of unmanaged groups and clones as unmanaged. The scheduler would otherwise plan their actions without the ordering
+/// that the group or clone implies.
 fn unmanage_members(document: &Cib, cib: &mut Cib) {
     let mut members = primitives(document);
-    members.retain(|(_, sets)| is_managed_in_vain(document, sets));
+    members.retain(|(_, sets)| is_inside_unmanaged_parent(document, sets));
     for_each_primitive(cib, &mut |primitive| {
         let id = primitive.attrs.id();
         if members.iter().any(|(member, _)| member.attrs.id() == id) {
@@ -210,7 +218,8 @@ fn unmanage_members(document: &Cib, cib: &mut Cib) {
     });
 }
 
-/// Lets an online node stop a resource before the node is fenced.
+/// Removes `on-fail=fence` from all operations except `stop`, so that an online node first tries to stop the resource, and is only fenced
+/// if that fails.
 fn defer_fencing(primitive: &mut Primitive) {
     for op in &mut primitive.operations {
         if op.attrs.get("name") == Some("stop") {
@@ -225,19 +234,20 @@ fn defer_fencing(primitive: &mut Primitive) {
     }
 }
 
-/// Returns the resources that a member couldn't stop, and for which it isn't fenced. Its other resources keep running.
+/// Returns the resources that a member couldn't stop, but for which the member isn't fenced. The member's other resources keep running.
 fn stops_without_fencing(shared: &SharedState) -> BTreeSet<String> {
     let members = shared.nodes.values();
     let members = members.filter(|node| node.presence == Presence::Member);
     let histories = members.flat_map(|node| &node.resources);
     let spares_all = shared.leaves_too_few();
     let stuck = histories.filter(|(id, history)| {
-        history.failed_stop().is_some() && (spares_all || !shared.is_stuck_by(id, history))
+        history.failed_stop().is_some()
+            && (spares_all || !shared.stop_justifies_fencing(id, history))
     });
     stuck.map(|(id, _)| base_id(id).to_string()).collect()
 }
 
-/// Makes a failed stop leave the resource and its node as they are.
+/// Sets `on-fail=block` on the stop operation, so that a failed stop leaves the resource and its node as they are.
 fn block_stop(primitive: &mut Primitive) {
     let ops = &mut primitive.operations;
     let stop = ops
@@ -251,21 +261,21 @@ fn block_stop(primitive: &mut Primitive) {
 }
 
 /// Returns the resources that a lost node holds only until its leases expire, with their agents. They needn't wait for fencing.
-fn leased(base: &StoredCib) -> BTreeMap<String, Agent> {
-    let cib = base.document();
+fn leased(config: &StoredCib) -> BTreeMap<String, Agent> {
+    let cib = config.document();
     let all = primitives(cib).into_iter();
     let leased = all.filter_map(|(primitive, meta_sets)| {
         let agent = agent(cib, primitive)
             .ok()
             .filter(|agent| !agent.is_device())?;
         let free = meta(&meta_sets, "requires").is_none();
-        let is_leased = free && expires(base, primitive.attrs.id());
+        let is_leased = free && is_configured_with_lease(config, primitive.attrs.id());
         is_leased.then(|| (primitive.attrs.id().to_string(), agent))
     });
     leased.collect()
 }
 
-/// Marks leased resources as stopped on an offline node. It has released them, or will have before another node starts
+/// Marks the leased resources as stopped on an offline node. The node has released them, or will have done so before another node starts
 /// them.
 fn mark_released(state: &mut NodeState, leased: &BTreeMap<String, Agent>) {
     state
@@ -282,12 +292,12 @@ fn mark_released(state: &mut NodeState, leased: &BTreeMap<String, Agent>) {
 }
 
 /// Returns true if nodes that were never seen should be fenced.
-fn startup_fencing(base: &StoredCib) -> bool {
-    fences(base) && has_fencer(base) && base.setting("startup-fencing").is_on()
+fn startup_fencing(config: &StoredCib) -> bool {
+    is_fencing_enabled(config) && can_fence(config) && config.setting("startup-fencing").is_on()
 }
 
-/// Adds nodes that are configured but unknown. They only vote, or belong to another cluster: they run nothing and are
-/// healthy.
+/// Adds a status for nodes that are in the configuration but unknown to the members. Such nodes only vote, or belong to another cluster, so
+/// they count as cleanly stopped.
 fn add_unknown_nodes(cib: &mut Cib) {
     for node in &cib.nodes {
         let id = node.attrs.id();

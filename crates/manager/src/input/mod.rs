@@ -1,4 +1,7 @@
-//! The scheduler's input. It decides as Pacemaker does, so whatever would harm a healthy node is removed first.
+//! Builds the CIB that is passed to the scheduler (the crate `ringwright-placement`).
+//!
+//! The scheduler decides exactly as Pacemaker does. So where the manager wants another result, such as not fencing a healthy node, it edits
+//! the scheduler's input here.
 
 pub(crate) mod cib;
 pub(crate) mod unplugged;

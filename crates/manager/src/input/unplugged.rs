@@ -1,7 +1,8 @@
 //! Moves floating addresses away from interfaces that are down or unplugged.
 //!
-//! Each node lists its broken interfaces in an attribute. Placement keeps an address off these nodes unless a resource would stop for it:
-//! an address without a carrier is better than none, and programs that depend on it may still serve local clients.
+//! Each node lists its broken interfaces in a node attribute. This module bans an address from those nodes, unless the ban would stop a
+//! resource: an address on a broken interface is better than no address, because the programs that depend on it may still serve local
+//! clients.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -13,14 +14,14 @@ use ringwright_cib::primitive::{base_id, primitives, value};
 use ringwright_cib::{Cib, Constraint, INFINITY, Location, Primitive};
 use ringwright_placement::{Options, Placement, Role, Verb, place};
 
-use crate::config::owners::floating;
+use crate::config::addresses::floating_addresses;
 use crate::shared::SharedState;
 use crate::shared::status::{NodeStatus, Presence};
 
 /// The node attribute with the names and networks of interfaces that are down or unplugged: `eth1 10.0.0.2/24`.
 pub const UNPLUGGED: &str = "unplugged-interfaces";
 
-/// The beginning of the ids of constraints that keep addresses off such interfaces.
+/// The prefix of the ids of the constraints that keep addresses off such interfaces.
 pub const UNPLUGGED_BAN: &str = "ringwright-unplugged-";
 
 /// Returns true if an address belongs on a broken interface of a node.
@@ -28,7 +29,7 @@ fn is_unplugged(status: &NodeStatus, cib: &Cib, primitive: &Primitive) -> bool {
     let Some(broken) = status.attributes.get(UNPLUGGED) else {
         return false;
     };
-    let addresses = floating(cib, primitive);
+    let addresses = floating_addresses(cib, primitive);
     let given = value(&primitive.params, "nic");
     let given = given.map(|nic| nic.split(':').next().unwrap_or(nic));
     let mut words = broken.split(' ');
@@ -43,6 +44,7 @@ fn is_unplugged(status: &NodeStatus, cib: &Cib, primitive: &Primitive) -> bool {
     })
 }
 
+/// Returns true if `ip` is in the network of `host` with this prefix length.
 fn is_within(ip: IpAddr, (host, prefix): (IpAddr, u32)) -> bool {
     let differing = match (ip, host) {
         (IpAddr::V4(ip), IpAddr::V4(host)) => (ip.to_bits() ^ host.to_bits()).leading_zeros(),
@@ -52,7 +54,7 @@ fn is_within(ip: IpAddr, (host, prefix): (IpAddr, u32)) -> bool {
     differing >= prefix
 }
 
-/// Returns pairs of an address and a member whose interface for it is broken.
+/// Returns each pair of an address resource's id and the name of a member whose interface for that address is broken.
 fn unplugged<'a>(shared: &'a SharedState, cib: &'a Cib) -> Vec<(&'a str, &'a str)> {
     let members = shared.nodes.values();
     let members = members.filter(|status| status.presence == Presence::Member);
@@ -71,19 +73,21 @@ fn unplugged<'a>(shared: &'a SharedState, cib: &'a Cib) -> Vec<(&'a str, &'a str
     pairs.collect()
 }
 
-/// Returns the configuration with addresses banned from nodes that can't serve them, and its placement. An address isn't banned if a
-/// resource would have to stop for it. `None` if none is.
-pub(crate) fn place_without(
+/// Bans addresses from the nodes whose interface is broken, and returns the resulting CIB and placement. An address isn't banned if that
+/// would stop a resource. Returns `None` if no address is banned.
+pub(crate) fn place_with_bans(
     shared: &SharedState,
     cib: &Cib,
     placed: &Placement,
     options: &Options,
 ) -> Option<(Cib, Placement)> {
     let mut bans = unplugged(shared, cib);
-    // `IPsrcaddr` can't stop without a carrier, which would get the node fenced.
+    // A source address stays where it is: the agent `IPsrcaddr` fails to stop without a carrier, which would get the node fenced.
     let is_source = |id: &str| {
         let mut all = primitives(cib).into_iter();
-        all.any(|(it, _)| it.attrs.id() == id && shared.base.dependents().has_source(cib, it))
+        all.any(|(it, _)| {
+            it.attrs.id() == id && shared.config.resource_kinds().is_source_address(cib, it)
+        })
     };
     bans.retain(|&(id, node)| {
         let mut now = placed.now.iter();
@@ -93,10 +97,11 @@ pub(crate) fn place_without(
         let mut changed = cib.clone();
         changed.constraints.extend(bans.iter().map(ban));
         let other = place(&changed, options).ok()?;
-        let lost = lost(placed, &other);
+        let lost = resources_with_fewer_instances(placed, &other);
         if lost.is_empty() {
             return Some((changed, other));
         }
+        // Drop the bans on the addresses that would stop, and try again with the rest.
         let before = bans.len();
         bans.retain(|(id, _)| !lost.contains(id));
         if bans.len() == before {
@@ -106,6 +111,7 @@ pub(crate) fn place_without(
     None
 }
 
+/// Returns a location constraint that bans the resource `id` from `node`.
 pub(crate) fn ban((id, node): &(&str, &str)) -> Constraint {
     let mut ban = Location::new(id, node, -INFINITY);
     ban.attrs.set("id", &format!("{UNPLUGGED_BAN}{id}-{node}"));
@@ -140,8 +146,8 @@ fn running(placed: &Placement) -> BTreeMap<(&str, bool), usize> {
     counts
 }
 
-/// Returns the resources of which fewer instances run after the other placement.
-fn lost<'a>(one: &'a Placement, other: &Placement) -> BTreeSet<&'a str> {
+/// Returns the resources that have fewer running instances in the placement `other` than in `one`.
+fn resources_with_fewer_instances<'a>(one: &'a Placement, other: &Placement) -> BTreeSet<&'a str> {
     let others = running(other);
     let is_less = |(what, count): &(&(&str, bool), &usize)| others.get(*what) < Some(*count);
     let ones = running(one);
@@ -161,14 +167,14 @@ pub(crate) fn with_bans(shared: &SharedState, cib: Cib) -> Cib {
         ..Options::default()
     };
     let placed = place(&cib, &options).ok();
-    let banned = placed.and_then(|placed| place_without(shared, &cib, &placed, &options));
+    let banned = placed.and_then(|placed| place_with_bans(shared, &cib, &placed, &options));
     banned.map_or(cib, |(banned, _)| banned)
 }
 
-/// Warnings of addresses that a node can't serve.
+/// Returns a warning for each node that can't serve an address because its interface is broken.
 pub(crate) fn warnings(shared: &SharedState) -> Vec<String> {
     let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (id, node) in unplugged(shared, shared.base.document()) {
+    for (id, node) in unplugged(shared, shared.config.document()) {
         nodes.entry(node).or_default().push(id);
     }
     let warning = |(node, addresses): (&str, Vec<&str>)| {

@@ -1,17 +1,21 @@
-//! Leases on addresses. This module tracks the leases that this node holds, and its evidence for them. `others` knows how long to
-//! wait for the leases of other nodes, and `gate` decides when a start may begin.
+//! Leases on resources, which keep two nodes from holding the same address without any fencing.
 //!
-//! The arithmetic is in `docs/internals/invariants.md`.
+//! A node may hold a leased resource only for a fixed time after its last *evidence of quorum*, which is normally a visit of the token on a
+//! quorate ring. Other nodes wait for that time before they take over. This file tracks the leases that this node holds, and its evidence.
+//! `peers` works out how long to wait for other nodes' leases, `policy` announces the length of this node's leases, and `plan::gate`
+//! decides when a start may begin.
+//!
+//! The chapter `docs/internals/leases.md` explains the whole scheme.
 
-pub(crate) mod contest;
+pub(crate) mod acks;
+pub(crate) mod network_check;
 pub(crate) mod option;
-pub(crate) mod others;
+pub(crate) mod peers;
+pub(crate) mod policy;
+pub(crate) mod revocation;
 pub(crate) mod superseded;
-pub(crate) mod terms;
-pub(crate) mod tickets;
 pub(crate) mod timers;
 pub(crate) mod unleased;
-pub(crate) mod vouch;
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -19,7 +23,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_totem::ring::Visits;
-use ringwright_totem::tuning::{GRAIN, REPEATS};
+use ringwright_totem::tuning::{REPEATS, TIMER_ERROR_MAX};
 use serde::{Deserialize, Serialize};
 
 use crate::{Instant, RingId};
@@ -28,83 +32,89 @@ use crate::{Instant, RingId};
 /// this is 1.01 / 0.99 of the lease, rounded up, plus a small margin.
 #[must_use]
 pub fn wait_of(lease: Duration) -> Duration {
-    lease + lease * 21 / 1000 + GRAIN
+    lease + lease * 21 / 1000 + TIMER_ERROR_MAX
 }
 
+/// This node's lease on one resource.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-struct Held {
-    /// `None` before the first renewal of a resource that was found here.
+struct HeldLease {
+    /// The end of the lease that the executor has confirmed. It is `None` for a resource that a probe has found here, until its first
+    /// renewal.
     until: Option<Instant>,
-    /// The latest end that the executor may have set, confirmed or not.
-    asked: Option<Instant>,
-    /// A renewal is in progress.
+    /// The latest end that was requested from the executor, whether or not the executor has confirmed it.
+    requested_until: Option<Instant>,
+    /// True while a renewal is waiting for the executor's answer.
     renewing: bool,
-    /// The resource is being started, which may take longer than its first lease. Only the executor knows whether it is here.
+    /// True while the resource is being started, which may take longer than its first lease. Only the executor knows whether the resource
+    /// is here yet.
     starting: bool,
 }
 
-impl Held {
-    /// Returns true if the end should be moved to `until`, by a lease of this length.
+impl HeldLease {
+    /// Returns true if the end of the lease should be moved to `until`. `lease` is the current length of leases.
     fn is_due(&self, now: Instant, until: Instant, lease: Duration) -> bool {
-        // Compare with the end that the executor has confirmed, since it may not have carried out a request.
+        // Compare with the end that the executor has confirmed, because the executor may not have carried out the last request.
         let lengthens = self
             .until
             .is_none_or(|old| until > old + lease / (2 * REPEATS));
-        let shortens = !self.starting && self.asked > Some(until) && until > now + lease / 2;
+        // After the length of leases was reduced, the end moves back, but not so far that the lease would be about to expire.
+        let shortens =
+            !self.starting && self.requested_until > Some(until) && until > now + lease / 2;
         !self.renewing && (lengthens && until > now || shortens)
     }
 }
 
-/// This node's leases, and its evidence for them.
+/// The leases that this node holds, and the evidence of quorum that they rest on.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Leases {
-    /// Evidence that only renews: the last time at which a majority was with this node, by vouchers or on a ring whose quorum isn't
-    /// known yet.
-    vouched: Option<Instant>,
+    /// The last time at which a majority was known to be with this node, by their acknowledgements or by a token on a ring whose quorum
+    /// isn't known yet. This evidence can renew a lease, but can't start a new lease.
+    majority_seen_at: Option<Instant>,
     /// The installed ring.
     ring: Option<RingId>,
-    /// True if that ring may act.
+    /// True if the installed ring is quorate, or if the cluster ignores quorum.
     quorate: bool,
-    /// True if that ring has more than half of all votes, which excludes another quorate ring.
+    /// True if the installed ring has more than half of all votes, but votequorum hasn't reported on it yet.
     is_majority: bool,
     /// The ring of the last token, and when the token was accepted.
-    last: Option<(RingId, Instant)>,
-    /// The last evidence from a token, and the ring it came from.
+    last_token: Option<(RingId, Instant)>,
+    /// The last evidence of quorum from a token: the ring, and the time of the token's previous visit.
     evidence: Option<(RingId, Instant)>,
     /// The resources that are held on a lease or are being started.
-    held: BTreeMap<String, Held>,
-    /// Resources that no longer count as held but may still be there, with the latest end of their leases. The end is `None` for a
+    held: BTreeMap<String, HeldLease>,
+    /// Resources that no longer count as held but may still be on this host, with the latest end of their leases. The end is `None` for a
     /// lease of an earlier process.
     released: BTreeMap<String, Option<Instant>>,
     /// The time by which the leases of an earlier process have ended.
     pub(crate) leftovers_end: Instant,
-    /// The last renewal and its length; `None` if a new resource needs one at once.
+    /// When leases were last renewed, and with which length. It is `None` if a new resource needs a renewal at once.
     renewed_at: Option<(Instant, Duration)>,
 }
 
 impl Leases {
     /// Processes the token's last visits. Call this after every input to the ring. Returns true if they may extend a lease.
     pub(crate) fn on_visits(&mut self, visits: Visits) -> bool {
-        let before = (self.last, self.evidence);
-        self.last = Some((visits.ring_id, visits.accepted));
+        let before = (self.last_token, self.evidence);
+        self.last_token = Some((visits.ring_id, visits.accepted));
+        // The evidence is dated at the token's previous visit: between the two visits, every member has had the token.
         match visits
             .previous
             .filter(|_| self.ring == Some(visits.ring_id))
         {
             Some(at) if self.quorate => self.evidence = Some((visits.ring_id, at)),
-            Some(at) if self.is_majority => self.on_vouched(at),
+            Some(at) if self.is_majority => self.on_majority_seen(at),
             _ => {}
         }
-        before != (self.last, self.evidence)
+        before != (self.last_token, self.evidence)
     }
 
-    /// A ring was installed.
+    /// Handles the installation of a ring, whose quorum isn't known yet.
     pub(crate) fn on_ring(&mut self, ring: RingId) {
         self.ring = Some(ring);
         (self.quorate, self.is_majority) = (false, false);
     }
 
-    /// The installed ring has more than half of all votes. Its tokens renew leases while its services are synchronised.
+    /// Notes that the installed ring has more than half of all votes. Its tokens can then renew leases before votequorum has reported.
     pub(crate) fn on_majority(&mut self) {
         self.is_majority = true;
     }
@@ -114,9 +124,9 @@ impl Leases {
         (self.quorate, self.is_majority) = (quorate, false);
     }
 
-    /// Members with more than half of all votes vouched for this node, as requested at `at`.
-    pub(crate) fn on_vouched(&mut self, at: Instant) {
-        self.vouched = self.vouched.max(Some(at));
+    /// Notes that members with more than half of all votes have acknowledged a renewal request that this node sent at `at`.
+    pub(crate) fn on_majority_seen(&mut self, at: Instant) {
+        self.majority_seen_at = self.majority_seen_at.max(Some(at));
     }
 
     /// Returns the time of the last evidence from a token of a quorate ring.
@@ -124,23 +134,25 @@ impl Leases {
         self.evidence.map(|(_, at)| at)
     }
 
-    /// Returns how long a resource may be held, given the last evidence.
+    /// Returns until when a resource may be held, given the last evidence and leases of this length. Returns `None` without any evidence.
     pub(crate) fn until(&self, lease: Duration) -> Option<Instant> {
-        self.token_evidence().max(self.vouched).map(|at| at + lease)
+        self.token_evidence()
+            .max(self.majority_seen_at)
+            .map(|at| at + lease)
     }
 
     /// Returns the last known time at which all members took part in this ring.
     pub(crate) fn evidence_of(&self, ring: RingId) -> Option<Instant> {
-        let on_it = self.last.is_some_and(|(last, _)| last == ring);
+        let on_it = self.last_token.is_some_and(|(last, _)| last == ring);
         let evidence = self.evidence.filter(|(of, _)| *of == ring && on_it);
         evidence.map(|(_, at)| at)
     }
 
-    /// The executor was asked to start a resource. Its lease is renewed from now on.
+    /// Notes that the executor was asked to start a resource with a lease that ends at `until`. The lease is renewed from now on.
     pub(crate) fn begin(&mut self, resource: &str, until: Instant) {
-        let held = Held {
+        let held = HeldLease {
             until: Some(until),
-            asked: Some(until),
+            requested_until: Some(until),
             renewing: false,
             starting: true,
         };
@@ -148,23 +160,24 @@ impl Leases {
         self.renewed_at = None;
     }
 
-    /// A resource is held from now on. `until` is `None` if it was found here.
+    /// Notes that a resource is held from now on. `until` is `None` if a probe has found the resource here.
     pub(crate) fn hold(&mut self, resource: &str, until: Option<Instant>) {
-        let held = self.held.entry(resource.to_string()).or_insert(Held {
+        let held = self.held.entry(resource.to_string()).or_insert(HeldLease {
             until,
-            asked: until,
+            requested_until: until,
             renewing: false,
             starting: false,
         });
         held.starting = false;
         held.until = held.until.max(until);
-        held.asked = held.asked.max(until);
+        held.requested_until = held.requested_until.max(until);
         self.renewed_at = None;
     }
 
     /// Returns true if no lease ends later than `length` after the last evidence.
     pub(crate) fn end_within(&self, length: Duration) -> bool {
-        let is_within = |held: &Held| held.until.is_some() && held.asked <= self.until(length);
+        let is_within =
+            |held: &HeldLease| held.until.is_some() && held.requested_until <= self.until(length);
         let has_ended =
             |end: &Option<Instant>| Some(end.unwrap_or(self.leftovers_end)) <= self.until(length);
         self.held.values().all(is_within) && self.released.values().all(has_ended)
@@ -185,21 +198,21 @@ impl Leases {
         self.held.get(resource).is_some_and(|held| !held.starting)
     }
 
-    /// Returns true if the resource was found here and hasn't been renewed yet.
+    /// Returns true if a probe has found the resource here, and its lease hasn't been renewed by this process yet.
     pub(crate) fn is_found(&self, resource: &str) -> bool {
         self.held
             .get(resource)
             .is_some_and(|held| held.until.is_none())
     }
 
-    /// A resource is no longer held.
+    /// Stops renewing a resource's lease. The resource may remain on the host until the lease ends.
     pub(crate) fn release(&mut self, resource: &str) {
         if let Some(held) = self.held.remove(resource) {
             let (evidence, leftovers_end) = (self.until(Duration::ZERO), self.leftovers_end);
             let latest = |end: &Option<Instant>| end.unwrap_or(leftovers_end);
             self.released.retain(|_, end| Some(latest(end)) > evidence);
-            // What was found here has the lease of an earlier process.
-            let end = held.until.and(held.asked);
+            // A resource that a probe has found here still has the lease of an earlier process.
+            let end = held.until.and(held.requested_until);
             let kept = self.released.entry(resource.to_string()).or_insert(end);
             *kept = core::cmp::max_by_key(end, *kept, latest);
         }
@@ -211,7 +224,7 @@ impl Leases {
         !self.held.contains_key(resource) && now >= end.unwrap_or(self.leftovers_end)
     }
 
-    /// The executor has found or made sure that a resource isn't here.
+    /// Forgets a resource, because the executor has confirmed that it isn't on this host.
     pub(crate) fn on_gone(&mut self, resource: &str) {
         self.held.remove(resource);
         self.released.remove(resource);
@@ -225,7 +238,8 @@ impl Leases {
         let mut renewals = Vec::new();
         for (resource, held) in &mut self.held {
             if held.is_due(now, until, lease) {
-                (held.renewing, held.asked) = (true, held.asked.max(Some(until)));
+                (held.renewing, held.requested_until) =
+                    (true, held.requested_until.max(Some(until)));
                 renewals.push((resource.clone(), until));
             }
         }
@@ -241,14 +255,14 @@ impl Leases {
         last.map_or(Instant::ZERO, |(at, _)| at + lease / REPEATS)
     }
 
-    /// A renewal ended. `until` is `None` if it failed.
+    /// Records the executor's answer to a renewal. `until` is `None` if the renewal failed.
     pub(crate) fn renewed(&mut self, resource: &str, until: Option<Instant>) {
         if let Some(held) = self.held.get_mut(resource) {
             held.renewing = false;
             match until {
-                // The start may still set its own end.
+                // While a start is running, the start may still overwrite the end, so only the later of the two ends is certain.
                 Some(_) if !held.starting => {
-                    (held.until, held.asked) = (until, until);
+                    (held.until, held.requested_until) = (until, until);
                     self.released.remove(resource);
                 }
                 _ => held.until = held.until.max(until),
@@ -257,8 +271,9 @@ impl Leases {
     }
 
     /// Removes and returns the resources whose lease has expired.
-    pub(crate) fn lapsed(&mut self, now: Instant) -> Vec<String> {
-        let is_over = |held: &Held| !held.starting && held.until.is_some_and(|until| until <= now);
+    pub(crate) fn take_expired(&mut self, now: Instant) -> Vec<String> {
+        let is_over =
+            |held: &HeldLease| !held.starting && held.until.is_some_and(|until| until <= now);
         let over = self.held.iter().filter(|(_, held)| is_over(held));
         let over: Vec<_> = over.map(|(resource, _)| resource.clone()).collect();
         for resource in &over {
@@ -274,7 +289,7 @@ impl Leases {
         let renewal = lease.filter(|_| !self.held.is_empty()).and_then(|lease| {
             // Without newer evidence there is nothing to renew.
             let until = self.until(lease)?;
-            let is_due = |held: &Held| held.is_due(now, until, lease);
+            let is_due = |held: &HeldLease| held.is_due(now, until, lease);
             self.held.values().any(is_due).then(|| self.renew_at(lease))
         });
         [ends, renewal].into_iter().flatten().min()
@@ -309,7 +324,7 @@ mod tests {
             ring_id: ring(seq),
             accepted: at(accepted),
             previous: previous.map(at),
-            spread: None,
+            all_received_before: None,
         }
     }
 
@@ -354,9 +369,9 @@ mod tests {
             vec![],
             "one is in progress"
         );
-        assert_eq!(leases.lapsed(at(5899)), Vec::<String>::new());
+        assert_eq!(leases.take_expired(at(5899)), Vec::<String>::new());
         assert_eq!(
-            leases.lapsed(at(5900)),
+            leases.take_expired(at(5900)),
             ["ClusterIP"],
             "no renewal was confirmed"
         );
@@ -371,10 +386,10 @@ mod tests {
         assert_eq!(renewals, vec![("ClusterIP".to_string(), at(7000))]);
         leases.renewed("ClusterIP", Some(at(7000)));
         assert!(!leases.is_held("ClusterIP"));
-        assert_eq!(leases.lapsed(at(9000)), Vec::<String>::new());
+        assert_eq!(leases.take_expired(at(9000)), Vec::<String>::new());
         leases.hold("ClusterIP", Some(at(5900)));
         assert_eq!(leases.held().next(), Some(("ClusterIP", Some(at(7000)))));
-        assert_eq!(leases.lapsed(at(7000)), ["ClusterIP"]);
+        assert_eq!(leases.take_expired(at(7000)), ["ClusterIP"]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The length that the option `ringwright-lease` gives to leases.
+//! Reads the cluster option `ringwright-lease`, which turns leases off or sets their length, and warns if that length is too short.
 
 use alloc::format;
 use alloc::string::String;
@@ -10,27 +10,28 @@ use super::timers::LEASE_MIN;
 use crate::config::options::has_leases;
 use crate::config::stored_cib::StoredCib;
 
-/// Returns the longest lease for addresses; `None` if they are held until they are stopped. `default` and `min` are the members' `lease` and
-/// `lease_min`.
-pub(crate) fn lease(base: &StoredCib, default: Duration, min: Duration) -> Option<Duration> {
-    let configured = configured_lease(base);
+/// Returns the longest lease for addresses; `None` if leases are off. `default` applies if the option sets no length, and `min` is the
+/// shortest length that all members can keep.
+pub(crate) fn lease(config: &StoredCib, default: Duration, min: Duration) -> Option<Duration> {
+    let configured = configured_lease(config);
     let configured = configured.map(|lease| lease.max(LEASE_MIN.min(min)));
-    has_leases(base).then(|| configured.unwrap_or(default))
+    has_leases(config).then(|| configured.unwrap_or(default))
 }
 
 /// Returns the length that the option sets; `None` if leases are off, or the members choose it.
-pub(crate) fn configured_lease(base: &StoredCib) -> Option<Duration> {
-    base.frequent().lease
+pub(crate) fn configured_lease(config: &StoredCib) -> Option<Duration> {
+    config.frequent().lease
 }
 
-/// Describes a configured lease that is too short: for the members' kernels, or for a patient ring that sits out `pause`. `lease` is in force.
+/// Returns a warning if the configured lease is too short: either for the members' kernels, or for a patient ring, which waits `pause` for
+/// a silent node. `lease` is the length in force.
 pub(crate) fn short_lease(
-    base: &StoredCib,
+    config: &StoredCib,
     lease: Option<Duration>,
     pause: Option<Duration>,
 ) -> Option<String> {
-    let (configured, lease) = (configured_lease(base)?, lease?);
-    let (text, seconds) = (base.option(LEASE)?, lease.as_secs_f32());
+    let (configured, lease) = (configured_lease(config)?, lease?);
+    let (text, seconds) = (config.option(LEASE)?, lease.as_secs_f32());
     if configured < lease {
         return Some(format!(
             "{LEASE}={text}: leases last {seconds:.2} s, the safe minimum here"
@@ -46,12 +47,12 @@ pub(crate) fn short_lease(
 mod tests {
     use super::*;
     use crate::support::refusals::refusals;
-    use crate::support::refusals::tests::{ADDRESS, base};
+    use crate::support::refusals::tests::{ADDRESS, config};
     use ringwright_cib::value::TIME_MAX;
 
     #[test]
     fn lease_is_a_duration_or_a_bool() {
-        let with = |value: &str| base(&[("ringwright-lease", value)], ADDRESS);
+        let with = |value: &str| config(&[("ringwright-lease", value)], ADDRESS);
         let in_force =
             |value: &str| lease(&with(value), Duration::from_secs(8), Duration::from_secs(4));
         let of = |value| in_force(value).map(|lease| lease.as_secs());
@@ -71,7 +72,7 @@ mod tests {
         assert_eq!(of("18446744073709551615s"), Some(TIME_MAX.as_secs()));
         assert!(crate::wait_of(TIME_MAX) > TIME_MAX);
         assert_eq!(
-            refusals(&base(&[("ringwright-lease", "soon")], "")),
+            refusals(&config(&[("ringwright-lease", "soon")], "")),
             ["ringwright-lease=soon: it takes a time such as 5s, 10min at most, true, false"]
         );
     }

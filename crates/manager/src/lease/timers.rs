@@ -1,39 +1,47 @@
-//! The lengths of leases that follow from the ring's timers.
+//! Computes the default lengths of leases from the ring's timers.
+//!
+//! A lease must outlast every pause after which its holder is still a member. Otherwise a healthy node would lose its address. Apart from
+//! that, it should be short, because a failover waits for it.
 
 use core::time::Duration;
 
 use ringwright_totem::ring::Conditions;
 use ringwright_totem::ring::timing::Timing;
 use ringwright_totem::tuning::{
-    CHANGE_ROTATIONS, GRAIN, LEASE_EXTENSION_MAX, MARGIN, REPEATS, VOUCH_REQUESTS,
+    ACK_REQUESTS_MAX, CHANGE_ROTATIONS, LEASE_EXTENSION_MAX, MARGIN, REPEATS, TIMER_ERROR_MAX,
 };
 use serde::{Deserialize, Serialize};
 
-/// Minimum configurable lease where kernels count lifetimes in whole seconds. A single late renewal must not lose
-/// the resource. If all members end leases exactly, their default lease may be shorter.
+/// The shortest lease that can be configured if a member's kernel counts address lifetimes in whole seconds. With this length, a single
+/// late renewal doesn't lose the resource. If all members end leases precisely, their default lease may be shorter.
 pub const LEASE_MIN: Duration = Duration::from_secs(3);
 
-/// The lengths that follow from the timers.
+/// The default lengths of a lease, for each kind of ring.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Lengths {
-    /// In a fast ring whose members vouch for each other, a lease only covers the time without a ring: suspects' time to answer and
-    /// three lost JOINs. `None` if a dead host isn't noticed early, or the lease wouldn't be shorter.
-    brief: Option<Duration>,
-    /// In another fast ring, a holder keeps its resources while the ring declares another node failed, even if three JOINs are lost.
+pub(crate) struct LeaseDurations {
+    /// The length in a fast ring whose members acknowledge each other's renewals. It only covers the time without a ring: a suspected
+    /// node's time to answer, and three lost JOIN messages. It is `None` if a dead host isn't detected early, or if this length wouldn't be
+    /// shorter than `fast`.
+    with_acks: Option<Duration>,
+    /// The length in any other fast ring. A holder keeps its resources while the ring drops another node, even if three JOIN messages are
+    /// lost.
     pub(crate) fast: Duration,
-    /// In a patient ring, a holder keeps them as long as it keeps its place; with a corosync member, whose token rests longer.
+    /// The length in a patient ring. A holder keeps its resources for as long as it would stay a member.
     patient: Duration,
+    /// The length in a ring with a corosync member, which holds an idle token for longer.
     with_corosync: Duration,
-    /// No default lease is longer.
+    /// The upper limit for all default lengths.
     pub(crate) limit: Duration,
 }
 
-impl Lengths {
-    /// Evidence is dated one token visit before the last, and renewed some time after it arrived. A kernel that isn't `exact`
-    /// removes an address up to two seconds early: it counts whole seconds, and may be one late.
+impl LeaseDurations {
+    /// Computes the lengths. They allow for evidence being dated one token visit back, and for the time until it is used for a renewal.
+    ///
+    /// `exact` is false if the kernel may remove an address up to two seconds early, because it counts lifetimes in whole seconds and its
+    /// timer may be a second late.
     pub(crate) fn new(timing: &Timing, exact: bool) -> Self {
         let detection = timing.detection();
-        let forming = timing.join() * 3 + GRAIN;
+        let forming = timing.join() * 3 + TIMER_ERROR_MAX;
         let for_kernel = |lease: Duration| {
             if exact {
                 return lease;
@@ -43,27 +51,31 @@ impl Lengths {
             Duration::from_secs(lease.as_secs() + started).max(LEASE_MIN)
         };
         let kept = timing.outage() + forming;
-        let fast = for_kernel(kept + timing.rest().max(kept / (REPEATS - 1)));
+        let fast = for_kernel(kept + timing.hold_time().max(kept / (REPEATS - 1)));
         let kept = timing.token() + timing.consensus() + forming;
         let patient = |rest| kept + kept / (REPEATS - 1) + rest;
         let limit = for_kernel(patient(timing.hold()) + LEASE_EXTENSION_MAX);
-        // An idle ring's evidence, up to two rests old, must not be older than half of a lease.
+        // On an idle ring, the evidence is up to two token hold times old. It must not be older than half of a lease.
         let kept = detection.suspect_timeout + forming;
-        let brief = (kept + kept / (VOUCH_REQUESTS - 1)).max(timing.rest() * 9 / 2);
+        let brief = (kept + kept / (ACK_REQUESTS_MAX - 1)).max(timing.hold_time() * 9 / 2);
         let is_early = !detection.unreachable.is_zero() && !detection.suspect_timeout.is_zero();
         Self {
-            brief: (exact && is_early && brief < fast).then_some(brief),
+            with_acks: (exact && is_early && brief < fast).then_some(brief),
             fast: fast.min(limit),
-            patient: for_kernel(patient(timing.rest())),
+            patient: for_kernel(patient(timing.hold_time())),
             with_corosync: for_kernel(patient(timing.hold())),
             limit,
         }
     }
 
-    /// Returns the length for a ring in these conditions. It grows in steps, so that it rarely has to be announced.
-    pub(crate) fn needed(&self, conditions: Conditions, is_vouched: bool) -> Duration {
-        let brief = self.brief.filter(|_| is_vouched && !conditions.is_patient);
-        // A lease has to outlast the age of its evidence and a request for vouchers, or without vouchers, a change of the ring.
+    /// Returns the length for a ring in these conditions. On a slow network it grows in large steps, so that a new length rarely has to be
+    /// announced.
+    pub(crate) fn needed(&self, conditions: Conditions, can_get_acks: bool) -> Duration {
+        let brief = self
+            .with_acks
+            .filter(|_| can_get_acks && !conditions.is_patient);
+        // With acknowledgements, a lease has to outlast the age of its evidence and one request. Without them, it has to outlast a change
+        // of the ring.
         let (length, delays) = match brief {
             Some(brief) => (brief, MARGIN),
             None if conditions.has_corosync => (self.with_corosync, CHANGE_ROTATIONS),
@@ -71,10 +83,11 @@ impl Lengths {
             None => (self.fast, CHANGE_ROTATIONS),
         };
         let slow = conditions.delay * delays;
-        let steps = u32::try_from(slow.as_nanos() / (GRAIN * 4).as_nanos()).unwrap_or(u32::MAX);
+        let steps =
+            u32::try_from(slow.as_nanos() / (TIMER_ERROR_MAX * 4).as_nanos()).unwrap_or(u32::MAX);
         let more = match steps {
             0 => Duration::ZERO,
-            _ => GRAIN * 4 * (2 << steps.ilog2().min(16)),
+            _ => TIMER_ERROR_MAX * 4 * (2 << steps.ilog2().min(16)),
         };
         (length + more).min(self.limit)
     }
@@ -88,14 +101,14 @@ mod tests {
 
     #[test]
     fn lengths_follow_the_mode_and_the_delay() {
-        let lengths = Lengths::new(&Timing::new(3), true);
-        let millis = |is_patient, has_corosync, is_vouched, delay| {
+        let lengths = LeaseDurations::new(&Timing::new(3), true);
+        let millis = |is_patient, has_corosync, can_get_acks, delay| {
             let conditions = Conditions {
                 is_patient,
                 has_corosync,
                 delay: Duration::from_millis(delay),
             };
-            lengths.needed(conditions, is_vouched).as_millis()
+            lengths.needed(conditions, can_get_acks).as_millis()
         };
         assert_eq!(millis(false, false, true, 1), 457);
         assert_eq!(millis(false, false, true, 225), 2057);
@@ -112,10 +125,10 @@ mod tests {
             ..TimingKeys::default()
         };
         let timing = Timing::resolve(&keys, 2).unwrap();
-        let [exact, by_seconds] = [true, false].map(|exact| Lengths::new(&timing, exact));
-        assert!(exact.fast > timing.outage() + timing.rest());
-        assert!(exact.patient > timing.token() + timing.consensus() + timing.rest());
+        let [exact, by_seconds] = [true, false].map(|exact| LeaseDurations::new(&timing, exact));
+        assert!(exact.fast > timing.outage() + timing.hold_time());
+        assert!(exact.patient > timing.token() + timing.consensus() + timing.hold_time());
         assert!(by_seconds.fast >= exact.fast + Duration::from_secs(2));
-        assert_eq!(by_seconds.brief, None);
+        assert_eq!(by_seconds.with_acks, None);
     }
 }

@@ -1,7 +1,7 @@
-//! Addresses that are held without a lease: because an option says so, or because they are in maintenance.
+//! Addresses that are held without a lease, because an option says so or because they are in maintenance.
 //!
-//! When an option changes, the holder starts a running address again in place, with a lease or without. Other members don't go by the
-//! option, which a lost node may never have applied. They go by what each node has stated in its terms.
+//! When such an option changes, the holder starts the running address again in place, with or without a lease. Other members don't rely on
+//! the option, because a lost node may never have applied it. They rely on the lease policy that each node has announced.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -10,8 +10,8 @@ use alloc::vec::Vec;
 
 use ringwright_cib::primitive::base_id;
 
-use super::terms::{Terms, TermsHandler};
-use crate::config::intent::{expires, is_unmanaged};
+use super::policy::{LeasePolicyHandler, OwnLeasePolicy};
+use crate::config::intent::{is_configured_with_lease, is_unmanaged};
 use crate::shared::SharedState;
 use crate::shared::status::{NodeStatus, Presence};
 use crate::sync::context::Context;
@@ -19,9 +19,9 @@ use crate::sync::message::Hello;
 use crate::{History, NodeId};
 
 impl SharedState {
-    /// Returns why no member may start a resource that should have a lease: an absent node may still hold it without one.
+    /// Returns why no member may start a leased resource, if an absent node may still hold it without a lease.
     pub(crate) fn why_kept_elsewhere(&self, resource: &str) -> Option<String> {
-        if !expires(&self.base, resource) {
+        if !is_configured_with_lease(&self.config, resource) {
             return None;
         }
         // A resource that has never run may be a deleted resource's address under a new name.
@@ -31,7 +31,7 @@ impl SharedState {
             .filter_map(|it| it.resources.get(resource));
         let is_new = histories.all(History::has_only_monitors);
         let may_be_same =
-            |id: &&String| *id == resource || is_new && self.base.primitive(id).is_none();
+            |id: &&String| *id == resource || is_new && self.config.primitive(id).is_none();
         let mut absent = self
             .nodes
             .values()
@@ -52,7 +52,7 @@ impl SharedState {
             .filter(|it| it.presence == Presence::Member);
         members.flat_map(move |node| {
             let is_abandoned = move |id: &&String| {
-                self.base.primitive(id).is_none() && !node.resources.contains_key(*id)
+                self.config.primitive(id).is_none() && !node.resources.contains_key(*id)
             };
             node.unleased.iter().filter(is_abandoned).map(|id| {
                 format!(
@@ -63,16 +63,16 @@ impl SharedState {
         })
     }
 
-    /// Returns true if the configuration wants a resource to be held on a lease. In maintenance, an address has to stay where it is
-    /// even if daemons or the network are stopped.
+    /// Returns true if the configuration wants a resource to be held on a lease now. In maintenance it doesn't, because an address then has
+    /// to stay where it is even if the daemons or the network are stopped.
     pub(crate) fn needs_lease(&self, resource: &str) -> bool {
-        let base = &self.base;
-        expires(base, resource) && !is_unmanaged(base, resource)
+        let config = &self.config;
+        is_configured_with_lease(config, resource) && !is_unmanaged(config, resource)
     }
 }
 
-impl Terms {
-    /// Returns what a member may hold without a lease, as the members settle.
+impl OwnLeasePolicy {
+    /// Returns the resources that the member `node` may hold without a lease. This is called as the members settle.
     pub(crate) fn unleased_of(
         &mut self,
         cx: &Context,
@@ -81,7 +81,8 @@ impl Terms {
         node: NodeId,
         hello: &Hello,
     ) -> BTreeSet<String> {
-        // A new process doesn't know what its predecessor has left, except what it has found stopped.
+        // A new process doesn't know what its predecessor has left. So the old list still counts, except for what the new process has found
+        // stopped.
         let before = shared
             .nodes
             .get(&node)
@@ -101,53 +102,57 @@ impl Terms {
     }
 }
 
-impl TermsHandler<'_> {
+impl LeasePolicyHandler<'_> {
     /// Forgets starts without a lease that were dropped before they began.
     pub(super) fn forget_dropped_starts(&mut self) {
-        self.terms.unleased.retain(|id| {
-            self.own.resources.get(id).is_none_or(History::may_hold) || self.local.is_at_work_on(id)
+        self.lease_policy.unleased.retain(|id| {
+            self.own.resources.get(id).is_none_or(History::may_hold) || self.local.has_job_for(id)
         });
     }
 
     /// Returns the running resources that have a lease and shouldn't, or the other way round. They have to be started again in place.
     pub(crate) fn review_lease_options(&mut self) -> Vec<String> {
-        // A transition's starts are noted before they are queued.
+        // During a transition, starts are noted here before they are queued, so they must not be forgotten yet.
         if !self.in_transition {
             self.forget_dropped_starts();
         }
-        let base = &self.shared.base;
+        let config = &self.shared.config;
         let held = self.leases.held().map(|(id, _)| id);
         // A deleted resource keeps its lease until it is stopped.
         let to_keep =
-            held.filter(|id| !self.shared.needs_lease(id) && base.primitive(id).is_some());
+            held.filter(|id| !self.shared.needs_lease(id) && config.primitive(id).is_some());
         let to_keep: Vec<_> = to_keep.map(ToString::to_string).collect();
-        self.terms.unleased.extend(to_keep.iter().cloned());
-        // The lease is renewed until all members know that the address will outlast it.
+        self.lease_policy.unleased.extend(to_keep.iter().cloned());
+        // The lease is still renewed until all members know that the address will stay without it.
         let to_keep = to_keep
             .into_iter()
-            .filter(|id| self.terms.may_keep.contains(id));
+            .filter(|id| self.lease_policy.allowed_unleased.contains(id));
         let to_lease = self
-            .terms
+            .lease_policy
             .unleased
             .iter()
             .filter(|id| self.shared.needs_lease(id));
         let runs = |id: &String| {
             let history = self.own.resources.get(id);
-            history.is_some_and(|history| history.held().is_some()) && !self.local.is_at_work_on(id)
+            history.is_some_and(|history| history.digest_if_running().is_some())
+                && !self.local.has_job_for(id)
         };
         to_keep.chain(to_lease.cloned()).filter(runs).collect()
     }
 
-    /// Notes running services that a new configuration puts on a lease. Only addresses are noted when they start without a lease.
+    /// Notes the running services that a new configuration puts on a lease. They weren't noted at their start, because only addresses are
+    /// noted when they start without a lease.
     pub(crate) fn note_new_leases(&mut self) {
-        let leased = &self.shared.base.dependents().leased;
+        let leased = &self.shared.config.resource_kinds().leased;
         let runs_without_lease = |(id, history): &(&String, &History)| {
             leased.contains(base_id(id))
                 && !history.agent.is_address()
-                && history.held().is_some()
+                && history.digest_if_running().is_some()
                 && !self.leases.is_held(id)
         };
         let found = self.own.resources.iter().filter(runs_without_lease);
-        self.terms.unleased.extend(found.map(|(id, _)| id.clone()));
+        self.lease_policy
+            .unleased
+            .extend(found.map(|(id, _)| id.clone()));
     }
 }

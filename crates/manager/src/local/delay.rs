@@ -1,4 +1,5 @@
-//! The options `start-delay` and `interval-origin` of operations.
+//! Implements the options `start-delay` and `interval-origin`, which postpone the first run of an operation. The job queue holds such an
+//! action back until it is due.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -6,7 +7,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::GRACE;
+use super::ANSWER_GRACE;
 use crate::Instant;
 use crate::resource::{Action, Operation};
 
@@ -22,14 +23,14 @@ pub(crate) fn delay(action: &Action, unix: u64) -> Duration {
     Duration::from_millis(millis.and_then(|it| it.try_into().ok()).unwrap_or(0))
 }
 
-/// The times at which delayed actions are due. They outlast a new plan, which would otherwise begin the delay again.
+/// When each delayed action is due, by resource and operation. These times survive a new plan, which would otherwise start the delay again.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Delays(BTreeMap<(String, Operation), Instant>);
 
 impl Delays {
-    /// An action with this delay was planned.
+    /// Notes that an action with this delay was planned. An earlier due time for the same action is kept.
     pub(super) fn begin(&mut self, now: Instant, action: &Action, delay: Duration) {
-        self.0.retain(|_, due| now < *due + GRACE);
+        self.0.retain(|_, due| now < *due + ANSWER_GRACE);
         let key = (action.resource.clone(), action.operation);
         if delay.is_zero() {
             self.0.remove(&key);
@@ -45,7 +46,7 @@ impl Delays {
             .copied()
     }
 
-    /// An action runs, so the next one of its kind waits again.
+    /// Notes that an action has started, so that the next action of its kind is delayed again.
     pub(super) fn end(&mut self, action: &Action) {
         self.0.remove(&(action.resource.clone(), action.operation));
     }

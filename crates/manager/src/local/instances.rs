@@ -1,4 +1,5 @@
-//! Agents and parameters with which running resources were started.
+//! Remembers the agent and the parameters that each running resource was started with, so that the job queue can stop it with the same
+//! values.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -7,15 +8,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::resource::{Action, Agent, Operation, Outcome};
 
-/// Agents and parameters of running resources. After a change of the configuration, a stop needs the old ones:
-/// the old pid file, the old address. Pacemaker does the same.
+/// The agents and parameters of running resources. After a change of the configuration, a stop needs the old values, such as the old pid
+/// file or the old address. Pacemaker does the same.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Instances {
+pub(crate) struct StartedParameters {
+    /// The agent and the parameters of each running resource, by its id.
     started: BTreeMap<String, (Agent, BTreeMap<String, String>)>,
 }
 
-impl Instances {
-    /// An action has ended.
+impl StartedParameters {
+    /// Records the parameters of a resource that an action has found running, or forgets them after a stop.
     pub(crate) fn on_done(&mut self, action: &Action, outcome: &Outcome) {
         match action.operation {
             Operation::Start
@@ -35,8 +37,8 @@ impl Instances {
         }
     }
 
-    /// Gives a stop the agent and parameters of the start.
-    pub(crate) fn find(&self, action: &mut Action) {
+    /// If the action is a stop, replaces its agent and parameters by those that the resource was started with.
+    pub(crate) fn apply_to_stop(&self, action: &mut Action) {
         if action.operation == Operation::Stop
             && let Some((agent, parameters)) = self.started.get(&action.resource)
         {

@@ -1,4 +1,7 @@
-//! Actions on this node's resources, one at a time per resource, and their recurring operations.
+//! The job queue for this node's resources, which corresponds to Pacemaker's executor daemon.
+//!
+//! It runs one action at a time on each resource, repeats recurring operations such as monitors, and ends actions that the executor doesn't
+//! answer. `plan::gate` decides when a queued start may begin, and `plan::resources` handles the results.
 
 pub(crate) mod delay;
 pub(crate) mod instances;
@@ -13,8 +16,8 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use self::delay::Delays;
-use self::instances::Instances;
-use self::pause::Streaks;
+use self::instances::StartedParameters;
+use self::pause::FailureStreaks;
 use crate::Instant;
 use crate::io::Output;
 use crate::resource::{Action, AttemptId, Execution, ExitCode, Lease, Operation, Outcome};
@@ -24,39 +27,45 @@ use crate::sync::message::{InFlight, Message};
 use crate::sync::outbox::Effects;
 
 /// How long to wait for the executor's answer after an action's timeout.
-pub(crate) const GRACE: Duration = Duration::from_secs(5);
-/// Time after which another agent may start alongside one that has started: an agent costs most at its start.
-const STARTUP: Duration = Duration::from_secs(1);
-/// Maximum number of repetitions running at once, however long they take.
-const REPEATED_MAX: usize = 64;
+pub(crate) const ANSWER_GRACE: Duration = Duration::from_secs(5);
+/// An agent counts against the limit on concurrent monitors for this long after its start, which is when it uses the most processor time.
+const AGENT_STARTUP: Duration = Duration::from_secs(1);
+/// No further recurring operation starts while this many actions are running, however long they take.
+const RUNNING_MAX: usize = 64;
 
-/// If a deadline passed this long ago, the process was paused, and the executor's answer may still be queued. The wait then
-/// restarts.
-const PAUSED: Duration = Duration::from_secs(1);
+/// If a deadline is found to have passed this long ago, this process must have been paused. The executor's answer may then still be queued,
+/// so the wait starts again.
+const PAUSE_THRESHOLD: Duration = Duration::from_secs(1);
 
-/// An action on this node.
+/// An action that is queued or running on this node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Job {
-    /// The transition step it belongs to; `None` for a repetition.
+    /// The transition number and step number that the job belongs to. It is `None` for a repetition of a recurring operation, and for other
+    /// unplanned actions.
     pub(crate) step: Option<(u32, u32)>,
+    /// The request for the executor.
     pub(crate) action: Action,
+    /// The exit code that the plan expects.
     pub(crate) expected: u8,
+    /// Digests of the resource's parameters, which are stored with the result.
     pub(crate) digests: BTreeMap<String, String>,
-    /// The resource is of a kind that is held on a lease, unless leases are off or it is in maintenance.
+    /// True if the resource is of a kind that is held on a lease, unless leases are off or it is in maintenance.
     pub(crate) leased: bool,
 }
 
 impl Job {
-    fn key(&self) -> Key {
+    /// Returns the key that identifies this job's operation.
+    fn key(&self) -> OperationKey {
         let interval = self.action.interval.as_millis();
-        Key {
+        OperationKey {
             resource: self.action.resource.clone(),
             operation: self.action.operation,
             interval_ms: u32::try_from(interval).unwrap_or(u32::MAX),
         }
     }
 
-    /// Creates the action's record, before its outcome is known.
+    /// Creates the history record for this action, without its outcome. `call` is the call id, and `changed` the time in seconds since
+    /// 1970.
     pub(crate) fn record(&self, call: u32, changed: u64) -> Record {
         Record {
             call,
@@ -75,86 +84,113 @@ impl Job {
     }
 }
 
+/// Identifies an operation of a resource, such as the monitor of `ClusterIP` every 30 s.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-struct Key {
+struct OperationKey {
+    /// The id of the resource.
     resource: String,
+    /// The agent's action.
     operation: Operation,
+    /// The interval in milliseconds; 0 if the operation doesn't recur.
     interval_ms: u32,
 }
 
+/// A job that was passed to the executor and hasn't been answered yet.
 #[derive(Debug, Serialize, Deserialize)]
 struct Running {
+    /// The job itself.
     job: Job,
+    /// When the job was passed to the executor.
     since: Instant,
+    /// When the job counts as failed if the executor hasn't answered.
     deadline: Instant,
 }
 
 /// A recurring operation.
 #[derive(Debug, Serialize, Deserialize)]
 struct RecurringOp {
+    /// The job that is run at each repetition.
     job: Job,
-    /// The transition step that started it.
+    /// The transition number and step number that started the operation.
     transition: (u32, u32),
+    /// When the next repetition is due. While a repetition is queued or running, this is the largest possible time.
     due: Instant,
     /// The last result that was reported.
     last_reported: Option<MonitorResult>,
 }
 
-/// Result of a recurring operation. It is reported if it differs from the last one.
+/// The result of a recurring operation. It is only reported to the members if it differs from the previous result.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct MonitorResult {
+    /// The execution status, as `op-status` in a CIB.
     status: u8,
+    /// The agent's exit code.
     code: u8,
-    /// The reason given with a success. Reasons of failures are ignored, since they may contain changing figures.
+    /// The reason that the agent gave with a success. Reasons for failures aren't compared, because they may contain changing figures.
     warning: String,
 }
 
 /// A job that has ended, and its outcome.
 #[derive(Debug)]
 pub(crate) struct Ended {
+    /// The id of the request to the executor.
     pub(crate) attempt: AttemptId,
+    /// The job that has ended.
     pub(crate) job: Job,
+    /// The executor's answer.
     pub(crate) outcome: Outcome,
-    /// Nothing to report: a repetition with the same result as the last one.
-    pub(crate) quiet: bool,
+    /// True if there is nothing to report, because a recurring operation had the same result as last time.
+    pub(crate) is_unchanged: bool,
 }
 
-/// Condition for starting a job.
+/// The decision whether a queued job may start.
 pub(crate) enum Gate {
+    /// The job may start now.
     Open {
+        /// The lease to start the resource with, if it needs one.
         lease: Option<Lease>,
     },
+    /// The job has to wait until this time.
     Until(Instant),
-    /// The job has to wait for an event.
+    /// The job has to wait for an event, such as the next visit of the token.
     Shut,
 }
 
-/// This node's actions.
+/// The queued, running and recurring actions on this node's resources.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Local {
-    /// Number of repetitions that may start within [`STARTUP`]; 0 for no limit.
+pub(crate) struct JobQueue {
+    /// How many agents may be in their first second (`AGENT_STARTUP`) when a recurring operation starts; 0 for no limit.
     jobs: usize,
+    /// The last attempt id that was given out.
     attempts: u64,
+    /// Jobs that haven't started, in the order in which they were queued.
     waiting: VecDeque<Job>,
     /// Repetitions that are due but haven't started.
     due: VecDeque<Job>,
+    /// The jobs that the executor is working on.
     running: BTreeMap<AttemptId, Running>,
-    watches: BTreeMap<Key, RecurringOp>,
-    /// The last action on each resource.
-    last: BTreeMap<String, Job>,
-    instances: Instances,
-    streaks: Streaks,
+    /// The recurring operations.
+    recurring: BTreeMap<OperationKey, RecurringOp>,
+    /// The last job that was queued for each resource. Unplanned stops and starts take their agent and parameters from it.
+    last_jobs: BTreeMap<String, Job>,
+    /// The agent and parameters that each running resource was started with.
+    instances: StartedParameters,
+    /// The consecutive failures of each resource, which delay its next start.
+    streaks: FailureStreaks,
+    /// When the actions with a `start-delay` are due.
     delays: Delays,
-    /// When the first job that waits for a certain time may start.
-    gate_at: Option<Instant>,
+    /// The earliest time at which a waiting job may be able to start.
+    next_wakeup: Option<Instant>,
 }
 
 /// A request to the executor.
 #[derive(Debug)]
 pub(crate) enum ExecutorRequest {
+    /// Run this action.
     Act(Action),
+    /// Abandon the running action with this id.
     Cancel(AttemptId),
-    /// Report that this step of the transition won't be carried out.
+    /// Report to the members that the step with this transition number and step number won't be carried out.
     Drop((u32, u32)),
 }
 
@@ -174,7 +210,7 @@ impl Effects {
     }
 }
 
-impl Local {
+impl JobQueue {
     /// `jobs` is the number of agents that run at once.
     pub(crate) fn new(jobs: usize) -> Self {
         Self {
@@ -194,11 +230,12 @@ impl Local {
     }
 
     /// Forgets all failures, since their cause may be fixed.
-    pub(crate) fn forgive(&mut self) {
-        self.streaks = Streaks::default();
+    pub(crate) fn reset_failure_streaks(&mut self) {
+        self.streaks = FailureStreaks::default();
     }
 
-    /// Returns when a job may begin: after its delay, and a start after the pause that follows consecutive failures.
+    /// Returns until when a job has to wait, if it has to: for its `start-delay`, or, for a start, for the pause after consecutive
+    /// failures.
     fn pauses_until(&self, now: Instant, job: &Job) -> Option<Instant> {
         let pause = self.streaks.pauses_until(&job.action.resource);
         let pause = pause.filter(|_| job.action.operation == Operation::Start);
@@ -207,8 +244,10 @@ impl Local {
             .filter(|until| *until > now)
     }
 
-    /// Delays a job that is about to be queued. A recurring operation counts as begun at once, so that it holds up no plan: its end is
-    /// returned instead, with the expected result.
+    /// Applies a start delay to a job that is about to be queued.
+    ///
+    /// A delayed recurring operation counts as started at once, so that it doesn't hold up the transition. In that case this returns its
+    /// end, with the expected result, and the job must not be queued.
     pub(crate) fn delay(&mut self, now: Instant, job: &Job, delay: Duration) -> Option<Ended> {
         if job.action.interval.is_zero() {
             self.delays.begin(now, &job.action, delay);
@@ -218,26 +257,29 @@ impl Local {
             return None;
         }
         let outcome = Outcome::done(job.expected.into());
-        self.watches.remove(&job.key());
-        self.watch(now, job, &outcome);
-        self.watches.get_mut(&job.key())?.due = now + delay;
+        self.recurring.remove(&job.key());
+        self.schedule_repetition(now, job, &outcome);
+        self.recurring.get_mut(&job.key())?.due = now + delay;
         Some(Ended {
             attempt: self.next_attempt(),
             job: job.clone(),
             outcome,
-            quiet: false,
+            is_unchanged: false,
         })
     }
 
-    /// Returns when another repetition may start; `None` if it may now.
+    /// Returns when another recurring operation may start, or `None` if it may start now.
     fn next_slot(&self, now: Instant) -> Option<Instant> {
         if self.jobs == 0 {
             return None;
         }
-        let starting = self.running.values().map(|running| running.since + STARTUP);
+        let starting = self
+            .running
+            .values()
+            .map(|running| running.since + AGENT_STARTUP);
         let starting = starting.filter(|grown| *grown > now);
-        let is_full = starting.clone().count() >= self.jobs || self.running.len() >= REPEATED_MAX;
-        is_full.then(|| starting.min().unwrap_or(now + STARTUP))
+        let is_full = starting.clone().count() >= self.jobs || self.running.len() >= RUNNING_MAX;
+        is_full.then(|| starting.min().unwrap_or(now + AGENT_STARTUP))
     }
 
     /// Returns a new attempt id. Also used for requests that aren't actions on a resource.
@@ -254,7 +296,7 @@ impl Local {
         );
         let mut ended = Vec::new();
         if ends {
-            // A start in place may wait for ever, and this job behind it.
+            // An unplanned start may be waiting for a condition that never comes, and this job would wait behind it.
             self.drop_unplanned(&job.action.resource);
             ended = self.cancel_recurring(&job.action.resource, |_| true);
         } else if !job.action.interval.is_zero() {
@@ -262,27 +304,28 @@ impl Local {
             let key = job.key();
             ended = self.cancel_recurring(&job.action.resource, |name| name == key_name(&key));
         }
-        self.last.insert(job.action.resource.clone(), job.clone());
+        self.last_jobs
+            .insert(job.action.resource.clone(), job.clone());
         self.waiting.push_back(job);
         ended
     }
 
-    /// Ends the recurring operations of a resource that `which` selects by name: `monitor_30000`.
+    /// Cancels the recurring operations of a resource for whose name, such as `monitor_30000`, `which` returns true.
     pub(crate) fn cancel_recurring(
         &mut self,
         resource: &str,
         which: impl Fn(String) -> bool,
     ) -> Vec<ExecutorRequest> {
-        let is_meant = |key: &Key| key.resource == resource && which(key_name(key));
+        let is_meant = |key: &OperationKey| key.resource == resource && which(key_name(key));
         let keys: Vec<_> = self
-            .watches
+            .recurring
             .keys()
             .filter(|key| is_meant(key))
             .cloned()
             .collect();
         let mut ended = Vec::new();
         for key in keys {
-            self.watches.remove(&key);
+            self.recurring.remove(&key);
             self.due.retain(|job| job.key() != key);
             let mut running = self.running.iter();
             let in_progress = running.find(|(_, running)| running.job.key() == key);
@@ -297,7 +340,7 @@ impl Local {
 
     /// Drops the jobs that haven't started, and returns them.
     pub(crate) fn drop_waiting(&mut self) -> VecDeque<Job> {
-        self.gate_at = None;
+        self.next_wakeup = None;
         core::mem::take(&mut self.waiting)
     }
 
@@ -309,26 +352,28 @@ impl Local {
         });
     }
 
+    /// Gives a job its attempt id, marks it as running, and returns the request for the executor.
     fn run(&mut self, now: Instant, mut job: Job) -> ExecutorRequest {
         job.action.attempt = self.next_attempt();
         self.delays.end(&job.action);
         let begun = ExecutorRequest::Act(job.action.clone());
         let running = Running {
             since: now,
-            deadline: now + job.action.timeout + GRACE,
+            deadline: now + job.action.timeout + ANSWER_GRACE,
             job,
         };
         self.running.insert(running.job.action.attempt, running);
         begun
     }
 
-    /// Starts what can run now: the first waiting job of each resource, and repetitions while there is room.
+    /// Starts the jobs that can run now: the first waiting job of each resource if `gate` allows it, and due recurring operations up to the
+    /// limit.
     pub(crate) fn begin(
         &mut self,
         now: Instant,
         mut gate: impl FnMut(&Job) -> Gate,
     ) -> Vec<ExecutorRequest> {
-        self.gate_at = None;
+        self.next_wakeup = None;
         let mut begun = Vec::new();
         let mut left = VecDeque::new();
         while let Some(mut job) = self.waiting.pop_front() {
@@ -340,7 +385,7 @@ impl Local {
                 continue;
             }
             if let Some(at) = self.pauses_until(now, &job) {
-                self.gate_at = Some(self.gate_at.map_or(at, |other| other.min(at)));
+                self.next_wakeup = Some(self.next_wakeup.map_or(at, |other| other.min(at)));
                 left.push_back(job);
                 continue;
             }
@@ -350,7 +395,7 @@ impl Local {
                     begun.push(self.run(now, job));
                 }
                 Gate::Until(at) => {
-                    self.gate_at = Some(self.gate_at.map_or(at, |other| other.min(at)));
+                    self.next_wakeup = Some(self.next_wakeup.map_or(at, |other| other.min(at)));
                     left.push_back(job);
                 }
                 Gate::Shut => left.push_back(job),
@@ -363,14 +408,14 @@ impl Local {
 
     /// Starts repetitions that are due.
     fn repeat(&mut self, now: Instant, begun: &mut Vec<ExecutorRequest>) {
-        for watch in self.watches.values_mut().filter(|watch| watch.due <= now) {
-            // Not due again until this one has ended.
+        for watch in self.recurring.values_mut().filter(|watch| watch.due <= now) {
+            // The operation isn't due again until this repetition has ended.
             watch.due = Instant::from_nanos(u64::MAX);
             self.due.push_back(watch.job.clone());
         }
         for _ in 0..self.due.len() {
             if let Some(at) = self.next_slot(now) {
-                self.gate_at = Some(self.gate_at.map_or(at, |other| other.min(at)));
+                self.next_wakeup = Some(self.next_wakeup.map_or(at, |other| other.min(at)));
                 return;
             }
             let Some(job) = self.due.pop_front() else {
@@ -395,17 +440,17 @@ impl Local {
     ) -> Option<Ended> {
         let Running { job, .. } = self.running.remove(&attempt)?;
         self.instances.on_done(&job.action, &outcome);
-        let quiet = !job.action.interval.is_zero() && self.watch(now, &job, &outcome);
+        let quiet = !job.action.interval.is_zero() && self.schedule_repetition(now, &job, &outcome);
         Some(Ended {
             attempt,
             job,
             outcome,
-            quiet,
+            is_unchanged: quiet,
         })
     }
 
-    /// Schedules the next repetition. Returns true if this one has nothing new to report.
-    fn watch(&mut self, now: Instant, job: &Job, outcome: &Outcome) -> bool {
+    /// Schedules the next repetition of a recurring operation. Returns true if this repetition had the same result as the last.
+    fn schedule_repetition(&mut self, now: Instant, job: &Job, outcome: &Outcome) -> bool {
         let is_ok = outcome.code == ExitCode::Ok;
         let found = MonitorResult {
             status: outcome.execution.op_status(),
@@ -417,7 +462,7 @@ impl Local {
             },
         };
         let key = job.key();
-        let watch = self.watches.entry(key).or_insert_with(|| RecurringOp {
+        let watch = self.recurring.entry(key).or_insert_with(|| RecurringOp {
             job: Job {
                 step: None,
                 ..job.clone()
@@ -432,29 +477,30 @@ impl Local {
         quiet
     }
 
-    /// Returns the action. A stop gets the parameters of the start; if its resource is no longer configured, those of the last action.
+    /// Returns the action to run. A stop gets the agent and parameters that the resource was started with. If the resource is no longer
+    /// configured, the action gets the parameters of the last job.
     pub(crate) fn with_started_agent(&self, action: &Action) -> Action {
         let mut action = action.clone();
         if action.parameters.is_empty()
-            && let Some(last) = self.last.get(&action.resource)
+            && let Some(last) = self.last_jobs.get(&action.resource)
             && last.action.agent == action.agent
         {
             action.parameters.clone_from(&last.action.parameters);
         }
-        self.instances.find(&mut action);
+        self.instances.apply_to_stop(&mut action);
         action
     }
 
-    /// Creates a job from the last action on a resource; `None` if there was none.
+    /// Creates an unplanned job for `operation` from the last job on the resource; `None` if there was none.
     pub(crate) fn last_action_as(&self, resource: &str, operation: Operation) -> Option<Job> {
-        let last = self.last.get(resource)?;
+        let last = self.last_jobs.get(resource)?;
         let mut action = Action {
             operation,
             interval: Duration::ZERO,
             lease: None,
             ..last.action.clone()
         };
-        self.instances.find(&mut action);
+        self.instances.apply_to_stop(&mut action);
         Some(Job {
             step: None,
             action,
@@ -466,7 +512,7 @@ impl Local {
 
     /// Returns a recurring operation of the resource, if it has one.
     pub(crate) fn recurring_of(&self, resource: &str) -> Option<Job> {
-        let watches = self.watches.values().map(|watch| &watch.job);
+        let watches = self.recurring.values().map(|watch| &watch.job);
         watches
             .into_iter()
             .find(|job| job.action.resource == resource)
@@ -474,8 +520,8 @@ impl Local {
     }
 
     /// Returns the transition step that started a recurring operation.
-    pub(crate) fn origin(&self, job: &Job) -> (u32, u32) {
-        let watch = self.watches.get(&job.key());
+    pub(crate) fn starting_step(&self, job: &Job) -> (u32, u32) {
+        let watch = self.recurring.get(&job.key());
         job.step
             .or(watch.map(|watch| watch.transition))
             .unwrap_or_default()
@@ -484,8 +530,8 @@ impl Local {
     /// Ends and returns actions that the executor should have answered by now.
     pub(crate) fn overdue(&mut self, now: Instant) -> Vec<Ended> {
         for running in self.running.values_mut() {
-            if running.deadline + PAUSED <= now {
-                running.deadline = now + GRACE;
+            if running.deadline + PAUSE_THRESHOLD <= now {
+                running.deadline = now + ANSWER_GRACE;
             }
         }
         let late = self
@@ -496,14 +542,14 @@ impl Local {
         let mut ended = Vec::new();
         for attempt in late {
             let reason = "the executor did not answer";
-            // Not a timeout: the agent may never have run.
+            // This isn't reported as a timeout, which could get the node fenced: the agent may never have run.
             let outcome = Outcome::failed(Execution::Error, ExitCode::Error, reason);
             ended.extend(self.done(now, attempt, outcome));
         }
         ended
     }
 
-    /// Running actions that may change a resource's state.
+    /// Returns the running actions that may change a resource's state, by attempt id.
     pub(crate) fn in_flight(&self) -> BTreeMap<u64, InFlight> {
         let running = self.running.iter();
         let actions = running.map(|(id, running)| (id.0, &running.job.action));
@@ -512,8 +558,8 @@ impl Local {
         changing.map(|(id, action)| (id, begun(action))).collect()
     }
 
-    /// Returns true if any job hasn't started.
-    pub(crate) fn waits(&self) -> bool {
+    /// Returns true if any queued job hasn't started.
+    pub(crate) fn has_waiting_jobs(&self) -> bool {
         !self.waiting.is_empty()
     }
 
@@ -529,7 +575,7 @@ impl Local {
     }
 
     /// Returns true if any action on the resource is running or queued.
-    pub(crate) fn is_at_work_on(&self, resource: &str) -> bool {
+    pub(crate) fn has_job_for(&self, resource: &str) -> bool {
         let running = self.running.values().map(|running| &running.job);
         running
             .chain(&self.waiting)
@@ -541,14 +587,16 @@ impl Local {
         self.waiting.is_empty() && self.in_flight().is_empty()
     }
 
+    /// Returns the next time at which a job is due or overdue.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let deadlines = self.running.values().map(|running| running.deadline);
-        let due = self.watches.values().map(|watch| watch.due);
-        deadlines.chain(due).chain(self.gate_at).min()
+        let due = self.recurring.values().map(|watch| watch.due);
+        deadlines.chain(due).chain(self.next_wakeup).min()
     }
 }
 
-fn key_name(key: &Key) -> String {
+/// Returns the name of an operation as a CIB has it, such as `monitor_30000`.
+fn key_name(key: &OperationKey) -> String {
     alloc::format!("{}_{}", key.operation, key.interval_ms)
 }
 

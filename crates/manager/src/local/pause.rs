@@ -1,4 +1,4 @@
-//! Pauses that grow with each failure.
+//! Exponential backoff for resources that keep failing. The job queue delays each restart of such a resource.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -8,14 +8,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::Instant;
 
-/// A failure within this time after the previous one and its pause counts as consecutive.
-const ROW: Duration = Duration::from_secs(10);
-/// Pause before the restart after a second consecutive failure. It doubles with each further one; there is none after the first.
-const MIN: Duration = Duration::from_millis(250);
-/// The longest such pause.
+/// A failure counts as consecutive if it happens within this time after the previous failure and its pause.
+const CONSECUTIVE_WINDOW: Duration = Duration::from_secs(10);
+/// The pause before the restart after a second consecutive failure. It doubles with each further failure. There is no pause after the first
+/// failure.
+const PAUSE_MIN: Duration = Duration::from_millis(250);
+/// The longest pause before a restart.
 pub(crate) const PAUSE_MAX: Duration = Duration::from_mins(1);
 
-/// Returns the pause after this many consecutive failures: `first` after one, doubled with each further one, at most `most`.
+/// Returns the pause after this many consecutive failures. It is `first` after one failure, doubles with each further failure, and is at
+/// most `most`.
 pub(crate) fn backoff(first: Duration, most: Duration, failures: u32) -> Duration {
     let doublings = failures.saturating_sub(1).min(16);
     (first * (1 << doublings)).min(most)
@@ -23,31 +25,35 @@ pub(crate) fn backoff(first: Duration, most: Duration, failures: u32) -> Duratio
 
 /// Consecutive failures of each resource that failed recently.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Streaks(BTreeMap<String, Streak>);
+pub(crate) struct FailureStreaks(BTreeMap<String, Streak>);
 
+/// The consecutive failures of one resource.
 #[derive(Debug, Serialize, Deserialize)]
 struct Streak {
+    /// The number of consecutive failures.
     count: u32,
+    /// When the last failure happened.
     last: Instant,
 }
 
 impl Streak {
+    /// Returns the pause before the next start.
     fn pause(&self) -> Duration {
         match self.count {
             0 | 1 => Duration::ZERO,
-            count => backoff(MIN, PAUSE_MAX, count - 1),
+            count => backoff(PAUSE_MIN, PAUSE_MAX, count - 1),
         }
     }
 }
 
-impl Streaks {
+impl FailureStreaks {
     /// Counts a failure. Returns the number of consecutive failures, and the pause before a restart.
     pub(crate) fn failed(&mut self, now: Instant, resource: &str) -> (u32, Duration) {
         let streak = self.0.entry(resource.into()).or_insert(Streak {
             count: 0,
             last: now,
         });
-        let is_consecutive = now.since(streak.last) <= streak.pause() + ROW;
+        let is_consecutive = now.since(streak.last) <= streak.pause() + CONSECUTIVE_WINDOW;
         streak.count = if is_consecutive { streak.count + 1 } else { 1 };
         streak.last = now;
         (streak.count, streak.pause())
@@ -67,7 +73,7 @@ mod tests {
 
     #[test]
     fn pause_grows_with_consecutive_failures() {
-        let mut streaks = Streaks::default();
+        let mut streaks = FailureStreaks::default();
         let mut now = Instant::from_nanos(1);
         let pauses: Vec<_> = (0..12)
             .map(|_| {

@@ -1,8 +1,8 @@
-//! Retries of leased resources that couldn't be started here.
+//! Retries for leased resources that couldn't be started on this node.
 //!
-//! A start that came too late for its lease doesn't count as a failure, and is planned again at once. A real failure bans the
-//! resource from this node, like Pacemaker's fail count, but not for good: if the resource runs nowhere, its failures are
-//! forgotten after a pause.
+//! A start that was delayed until its lease had expired (a *late* start) doesn't count as a failure, and is planned again at once. A real
+//! failure bans the resource from this node, like Pacemaker's fail count, but not for ever: if the resource runs nowhere, its failures are
+//! cleared after a pause.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -23,23 +23,23 @@ use crate::{Change, Instant};
 /// The pause after the first failure, and the longest pause. Each consecutive failure doubles it.
 const PAUSE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_mins(2));
 
-/// Maximum number of consecutive late starts. One more counts as a failure of the node, so that another one
-/// gets its turn.
+/// How many late starts in a row are excused. The next one counts as a failure on this node, so that another node gets its turn.
 const LATE_MAX: u32 = 5;
 
 /// Id of a change that no caller waits for.
 pub(crate) const NO_CALLER: u64 = u64::MAX;
 
+/// The late starts and failures of one resource.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct RetryState {
     /// Consecutive starts that came too late.
-    late: u32,
-    /// When the last of them ended.
-    tried: Option<Instant>,
+    late_starts: u32,
+    /// When the last late start ended.
+    last_late_start: Option<Instant>,
     /// Consecutive failures.
     failures: u32,
-    /// When they may be forgotten.
-    again: Option<Instant>,
+    /// When the failures may be cleared, if the resource still runs nowhere.
+    clear_at: Option<Instant>,
 }
 
 impl RetryState {
@@ -57,50 +57,51 @@ impl Retries {
         self.0.entry(resource.to_string()).or_default()
     }
 
-    /// A start came too late for its lease. Returns true if it is forgiven.
-    pub(crate) fn late(&mut self, now: Instant, resource: &str) -> bool {
+    /// Counts a late start. Returns true if it is excused, and false if it has to count as a failure.
+    pub(crate) fn on_late_start(&mut self, now: Instant, resource: &str) -> bool {
         let retry = self.state_mut(resource);
-        retry.late += 1;
-        retry.tried = Some(now);
-        retry.late <= LATE_MAX
+        retry.late_starts += 1;
+        retry.last_late_start = Some(now);
+        retry.late_starts <= LATE_MAX
     }
 
-    /// Returns when a start last came too late, if none has been in time since. The next one needs newer evidence.
-    pub(crate) fn tried(&self, resource: &str) -> Option<Instant> {
-        self.0.get(resource)?.tried
+    /// Returns when the last late start ended, if no start has been in time since. The next start needs newer evidence of quorum.
+    pub(crate) fn last_late_start(&self, resource: &str) -> Option<Instant> {
+        self.0.get(resource)?.last_late_start
     }
 
-    /// A failure was counted.
+    /// Counts a failure, and sets the time at which it may be cleared.
     pub(crate) fn failed(&mut self, now: Instant, resource: &str) {
         let retry = self.state_mut(resource);
         retry.failures = retry.failures.saturating_add(1);
-        (retry.late, retry.tried) = (0, None);
-        retry.again = Some(now + retry.pause());
+        (retry.late_starts, retry.last_late_start) = (0, None);
+        retry.clear_at = Some(now + retry.pause());
     }
 
-    /// The resource was started, here or elsewhere. Earlier failures here stay counted until it runs nowhere again.
+    /// Notes that the resource was started, here or elsewhere. Its fail count on this node stays until the resource runs nowhere again.
     pub(crate) fn started(&mut self, resource: &str) {
         if let Some(retry) = self.0.get_mut(resource) {
             *retry = RetryState {
-                again: retry.again,
+                clear_at: retry.clear_at,
                 ..RetryState::default()
             };
         }
     }
 
+    /// Returns the resources whose failures may be cleared by now.
     fn due(&self, now: Instant) -> Vec<String> {
-        let is_due = |retry: &RetryState| retry.again.is_some_and(|at| at <= now);
+        let is_due = |retry: &RetryState| retry.clear_at.is_some_and(|at| at <= now);
         let due = self.0.iter().filter(|(_, retry)| is_due(retry));
         due.map(|(resource, _)| resource.clone()).collect()
     }
 
     /// Returns the next time at which failures may be forgotten. Those that are already due wait for another event.
     pub(crate) fn poll_timeout(&self, now: Instant) -> Option<Instant> {
-        let times = self.0.values().filter_map(|retry| retry.again);
+        let times = self.0.values().filter_map(|retry| retry.clear_at);
         times.filter(|at| *at > now).min()
     }
 
-    /// Forgets the failures of resources that run nowhere, once their pause is over. The cause may be fixed.
+    /// Sends a cleanup for each failed resource that runs nowhere and whose pause is over, because the cause may have been fixed.
     pub(crate) fn try_again(
         &mut self,
         cx: &Context,
@@ -111,15 +112,15 @@ impl Retries {
     ) {
         for resource in self.due(cx.now) {
             if !own.has_failed(&resource) {
-                // Already cleaned up.
+                // An operator has cleaned the resource up already.
                 self.0.remove(&resource);
             } else if !is_at_work_on(&resource)
                 && !shared.is_held(&resource)
-                && intent::is_wanted(&shared.base, &resource)
+                && intent::is_enabled(&shared.config, &resource)
             {
-                // If the message is lost, it is sent again.
+                // If the message is lost in a membership change, it is sent again after another pause.
                 let retry = self.state_mut(&resource);
-                retry.again = Some(cx.now + retry.pause());
+                retry.clear_at = Some(cx.now + retry.pause());
                 let node = Some(own.name.clone());
                 let resource = Some(resource);
                 out.send(&Message::Change {
@@ -161,10 +162,10 @@ mod tests {
     #[test]
     fn late_starts_are_forgiven_up_to_a_limit() {
         let mut retries = Retries::default();
-        assert!((0..LATE_MAX).all(|second| retries.late(at(second.into()), "ip")));
-        assert_eq!(retries.tried("ip"), Some(at(4)));
-        assert!(!retries.late(at(9), "ip"));
+        assert!((0..LATE_MAX).all(|second| retries.on_late_start(at(second.into()), "ip")));
+        assert_eq!(retries.last_late_start("ip"), Some(at(4)));
+        assert!(!retries.on_late_start(at(9), "ip"));
         retries.started("ip");
-        assert!(retries.late(at(10), "ip"));
+        assert!(retries.on_late_start(at(10), "ip"));
     }
 }

@@ -45,7 +45,7 @@ fn ok() -> Outcome {
 
 #[test]
 fn stop_uses_agent_and_parameters_of_start() {
-    let mut local = Local::default();
+    let mut local = JobQueue::default();
     let with = |operation, pidfile: &str, agent| {
         let mut job = job(operation, 0);
         job.action.agent = Agent::ocf("heartbeat", agent);
@@ -63,7 +63,7 @@ fn stop_uses_agent_and_parameters_of_start() {
 
 #[test]
 fn actions_on_a_resource_are_serialised() {
-    let mut local = Local::default();
+    let mut local = JobQueue::default();
     local.push(job(Operation::Start, 0));
     local.push(job(Operation::Monitor, 30));
     assert_eq!(names(local.begin(at(0), open)), ["+start"]);
@@ -78,21 +78,21 @@ fn actions_on_a_resource_are_serialised() {
 
 #[test]
 fn unchanged_monitor_results_are_quiet() {
-    let mut local = Local::default();
+    let mut local = JobQueue::default();
     local.push(job(Operation::Monitor, 30));
     local.begin(at(0), open);
-    assert!(!local.done(at(0), AttemptId(1), ok()).unwrap().quiet);
+    assert!(!local.done(at(0), AttemptId(1), ok()).unwrap().is_unchanged);
     assert_eq!(local.poll_timeout(), Some(at(30)));
     assert_eq!(names(local.begin(at(30), open)), ["+monitor"]);
-    assert!(local.done(at(31), AttemptId(2), ok()).unwrap().quiet);
+    assert!(local.done(at(31), AttemptId(2), ok()).unwrap().is_unchanged);
     assert_eq!(names(local.begin(at(61), open)), ["+monitor"]);
     let gone = Outcome::done(ExitCode::NotRunning);
-    assert!(!local.done(at(61), AttemptId(3), gone).unwrap().quiet);
+    assert!(!local.done(at(61), AttemptId(3), gone).unwrap().is_unchanged);
 }
 
 #[test]
 fn stop_cancels_running_monitor() {
-    let mut local = Local::default();
+    let mut local = JobQueue::default();
     local.push(job(Operation::Monitor, 30));
     local.begin(at(0), open);
     local.done(at(0), AttemptId(1), ok());
@@ -106,7 +106,7 @@ fn stop_cancels_running_monitor() {
 
 #[test]
 fn silent_executor_is_an_execution_error() {
-    let mut local = Local::default();
+    let mut local = JobQueue::default();
     local.push(job(Operation::Start, 0));
     local.begin(at(0), open);
     assert!(local.overdue(at(24)).is_empty());
@@ -116,7 +116,7 @@ fn silent_executor_is_an_execution_error() {
 
 #[test]
 fn deadlines_restart_after_a_pause() {
-    let mut local = Local::default();
+    let mut local = JobQueue::default();
     local.push(job(Operation::Start, 0));
     local.begin(at(0), open);
     assert!(local.overdue(at(40)).is_empty());
@@ -126,7 +126,7 @@ fn deadlines_restart_after_a_pause() {
 
 #[test]
 fn start_waits_until_the_gate_opens() {
-    let mut local = Local::default();
+    let mut local = JobQueue::default();
     local.push(job(Operation::Start, 0));
     let lease = Some(Lease {
         since: at(4),
@@ -151,7 +151,7 @@ fn start_waits_until_the_gate_opens() {
     assert_eq!(action.lease, lease);
 }
 
-fn watch(local: &mut Local, resource: &str) {
+fn watch(local: &mut JobQueue, resource: &str) {
     let mut job = job(Operation::Monitor, 10);
     job.action.resource = resource.into();
     local.push(job);
@@ -159,20 +159,20 @@ fn watch(local: &mut Local, resource: &str) {
 
 #[test]
 fn repeated_failures_delay_the_next_start() {
-    let mut local = Local::default();
+    let mut local = JobQueue::default();
     local.failed(at(1), "ClusterIP");
     let (_, pause) = local.failed(at(1), "ClusterIP");
     local.push(job(Operation::Start, 0));
     assert!(local.begin(at(1), open).is_empty());
     assert_eq!(local.poll_timeout(), Some(at(1) + pause));
     assert_eq!(names(local.begin(at(1) + pause, open)), ["+start"]);
-    local.forgive();
+    local.reset_failure_streaks();
     assert_eq!(local.failed(at(2), "ClusterIP"), (1, Duration::ZERO));
 }
 
 #[test]
 fn due_monitors_are_spread() {
-    let mut local = Local::new(2);
+    let mut local = JobQueue::new(2);
     for resource in ["a", "b", "c", "d", "e"] {
         watch(&mut local, resource);
     }
@@ -192,7 +192,7 @@ fn due_monitors_are_spread() {
 
 #[test]
 fn a_stop_does_not_wait_for_a_start_in_place() {
-    let mut local = Local::default();
+    let mut local = JobQueue::default();
     local.push(Job {
         step: None,
         ..job(Operation::Start, 0)

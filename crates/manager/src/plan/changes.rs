@@ -1,4 +1,6 @@
-//! Applies changes requested by operators, at the same point of the message order on all members.
+//! Handles the changes that operators request.
+//!
+//! The requesting node checks a change and sends it over the ring. All members then apply it at the same point of the message order.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -6,23 +8,23 @@ use alloc::vec::Vec;
 use ringwright_cib::primitive::base_id;
 
 use super::state::Planning;
+use crate::config::addresses;
 use crate::config::document::{self, CIB_MAX};
-use crate::config::owners;
 use crate::config::stored_cib::StoredCib;
 use crate::fencing::TERMINATE;
-use crate::fencing::request::refuse_to_fence;
+use crate::fencing::request::why_request_is_refused;
 use crate::graph::{Progress, Work};
 use crate::io::AbandonReason;
 use crate::resource::Operation;
 use crate::shared::SharedState;
 use crate::support::refusals;
-use crate::sync::asked::{Asked, AskedProgress, Callers};
 use crate::sync::context::Context;
 use crate::sync::message::Message;
 use crate::sync::outbox::Effects;
+use crate::sync::pending_changes::{Callers, ChangeProgress, PendingChange};
 use crate::{Change, ChangeError, NodeId};
 
-/// Maximum number of changes waiting for an answer.
+/// The maximum number of changes on one node that may be waiting for an answer.
 const CHANGES_MAX: usize = 64;
 
 /// Sends the configuration changes that callers on this node ask for, and applies the changes that the ring delivers.
@@ -40,37 +42,41 @@ pub(crate) struct ChangeHandler<'a> {
 }
 
 impl ChangeHandler<'_> {
-    pub(crate) fn ask(&mut self, id: u64, change: Change) {
-        let lacks_quorum = self.cx.is_settled() && !self.cx.may_make(self.shared, &change);
+    /// Checks a client's change, and sends it to the members or refuses it.
+    pub(crate) fn submit(&mut self, id: u64, change: Change) {
+        let lacks_quorum = self.cx.is_settled() && !self.cx.accepts_change(self.shared, &change);
         let refused = if self.has_left {
             Some(ChangeError::Leaving)
-        } else if self.callers.asked.len() >= CHANGES_MAX
-            || self.callers.asked.contains_key(&id)
+        } else if self.callers.pending.len() >= CHANGES_MAX
+            || self.callers.pending.contains_key(&id)
             || self.out.outbox.is_full()
         {
             Some(ChangeError::TooMany { limit: CHANGES_MAX })
         } else if lacks_quorum && !self.cx.defers_changes() {
             Some(ChangeError::NoQuorum)
         } else {
-            self.refuse(&change)
+            self.check(&change)
         };
         if let Some(refused) = refused {
             self.callers.answer(self.out, id, Err(refused));
             return;
         }
+        // Quorum may be about to arrive, so the change is kept and sent later.
         let progress = if lacks_quorum {
-            AskedProgress::Again
+            ChangeProgress::ToResend
         } else {
             let change = change.clone();
             self.out.send(&Message::Change { id, change });
-            AskedProgress::Queued
+            ChangeProgress::Queued
         };
-        self.callers.asked.insert(id, Asked { change, progress });
+        self.callers
+            .pending
+            .insert(id, PendingChange { change, progress });
     }
 
-    /// Returns the reason to refuse a change without sending it. Problems in the current configuration don't prevent other
+    /// Returns the reason to refuse a change without sending it. Problems that the current configuration already has don't prevent other
     /// changes.
-    fn refuse(&self, change: &Change) -> Option<ChangeError> {
+    fn check(&self, change: &Change) -> Option<ChangeError> {
         let text = match change {
             Change::Replace { text, .. } => text,
             Change::Attribute {
@@ -78,7 +84,7 @@ impl ChangeHandler<'_> {
                 name,
                 value: Some(_),
             } if name == TERMINATE => {
-                let why = refuse_to_fence(self.cx, self.shared, node)?;
+                let why = why_request_is_refused(self.cx, self.shared, node)?;
                 return Some(ChangeError::Refused(alloc::vec![why]));
             }
             _ => return None,
@@ -88,10 +94,10 @@ impl ChangeHandler<'_> {
         }
         match StoredCib::parse("cib.xml", text) {
             Err(diagnostic) => Some(ChangeError::Malformed(diagnostic)),
-            Ok(base) => {
-                let mut reasons = self.refusals(&base);
+            Ok(config) => {
+                let mut reasons = self.refusals(&config);
                 if !reasons.is_empty() {
-                    let before = self.refusals(&self.shared.base);
+                    let before = self.refusals(&self.shared.config);
                     reasons.retain(|reason| !before.contains(reason));
                 }
                 (!reasons.is_empty()).then_some(ChangeError::Refused(reasons))
@@ -100,34 +106,41 @@ impl ChangeHandler<'_> {
     }
 
     /// Returns the reasons to refuse a configuration.
-    fn refusals(&self, base: &StoredCib) -> Vec<String> {
-        let mut reasons = document::refusals(base);
-        reasons.extend(document::misnamed(
-            base,
+    fn refusals(&self, config: &StoredCib) -> Vec<String> {
+        let mut reasons = document::refusals(config);
+        reasons.extend(document::misnamed_nodes(
+            config,
             &self.cx.listed.names,
             &self.shared.names(),
         ));
-        reasons.extend(refusals::refusals(base));
-        reasons.extend(owners::refusals(base.document(), &self.cx.listed.hosts));
+        reasons.extend(refusals::refusals(config));
+        reasons.extend(addresses::refusals(
+            config.document(),
+            &self.cx.listed.hosts,
+        ));
         reasons
     }
 
-    /// Changes the shared state, and answers the caller unless the change has to be stored first. Returns false if it is refused.
-    pub(crate) fn make(&mut self, from: NodeId, id: u64, change: &Change) -> bool {
+    /// Applies a delivered change to the shared state. Returns false if the change is refused.
+    ///
+    /// The client is answered at once, except for a new configuration, which all members have to store first.
+    pub(crate) fn apply(&mut self, from: NodeId, id: u64, change: &Change) -> bool {
         let result = match change {
-            _ if self.cx.is_quorate() => self.shared.change(change),
-            Change::Attribute { node, name, value } if self.cx.may_make(self.shared, change) => {
+            _ if self.cx.is_quorate() => self.shared.apply_change(change),
+            Change::Attribute { node, name, value }
+                if self.cx.accepts_change(self.shared, change) =>
+            {
                 self.shared.set_attribute(node, name, value.as_deref())
             }
             _ => Err(ChangeError::NoQuorum),
         };
         let made = result.is_ok();
-        let version = self.shared.base.version();
-        if from == self.cx.me && self.callers.asked.contains_key(&id) {
+        let version = self.shared.config.version();
+        if from == self.cx.me && self.callers.pending.contains_key(&id) {
             match (result, change) {
                 (Ok(()), Change::Replace { .. }) => {
-                    let progress = AskedProgress::Made {
-                        term: self.shared.base.term(),
+                    let progress = ChangeProgress::Applied {
+                        term: self.shared.config.term(),
                         version,
                         at: self.cx.now,
                     };
@@ -141,9 +154,16 @@ impl ChangeHandler<'_> {
 }
 
 impl Planning {
-    /// Returns true for a cleanup of a resource that is being started, or is about to be. Applied at once, it would end the transition
-    /// between the stop and the start of a restart, and the next one could start the resource elsewhere.
-    pub(crate) fn postpones(&self, cx: &Context, shared: &SharedState, change: &Change) -> bool {
+    /// Returns true if the change is a cleanup of a resource that is being started, or is about to be.
+    ///
+    /// Applied at once, such a cleanup would abandon the transition between the stop and the start of a restart, and the next plan could
+    /// start the resource on another node.
+    pub(crate) fn must_postpone(
+        &self,
+        cx: &Context,
+        shared: &SharedState,
+        change: &Change,
+    ) -> bool {
         let Change::Cleanup { resource, node } = change else {
             return false;
         };
@@ -173,13 +193,13 @@ impl Planning {
 }
 
 /// Returns why a change requires a new plan. `before` is the configuration that it replaced, if any.
-pub(crate) fn reason_of(
+pub(crate) fn abandon_reason_of(
     shared: &SharedState,
     change: &Change,
     before: Option<&StoredCib>,
 ) -> AbandonReason {
     let is_attribute = match before {
-        Some(before) => before.has_same_resources(&shared.base),
+        Some(before) => before.has_same_resources(&shared.config),
         None => matches!(change, Change::Attribute { .. }),
     };
     if is_attribute {

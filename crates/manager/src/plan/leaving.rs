@@ -1,4 +1,7 @@
-//! Leaving the cluster cleanly: this node's resources are stopped and taken over first.
+//! Decides when a node that is shutting down may leave the cluster.
+//!
+//! The node first announces its departure with the attribute `shutdown`. The scheduler then moves its resources away, and the node leaves
+//! once they run elsewhere.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -11,27 +14,28 @@ use crate::config::intent;
 use crate::fencing::watchdog::Watchdog;
 use crate::io::Event;
 use crate::lease::Leases;
-use crate::local::Local;
+use crate::local::JobQueue;
 use crate::shared::SharedState;
 use crate::shared::status::NodeStatus;
 use crate::sync::context::Context;
 use crate::sync::outbox::Effects;
 use crate::{Instant, fencing};
 
-/// A leaving node that isn't asked to stop anything for this long may leave with resources still running.
-const LEFT: Duration = Duration::from_secs(2);
+/// A leaving node that hasn't been asked to stop anything after this time may leave with unmanaged or leased resources still running.
+const STOP_REQUEST_WAIT: Duration = Duration::from_secs(2);
 /// Maximum time a leaving node that holds nothing waits for its resources to start elsewhere.
-const HANDOVER: Duration = Duration::from_secs(10);
+const HANDOVER_WAIT: Duration = Duration::from_secs(10);
 
 /// A departure in progress.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Leaving {
+    /// When the departure began.
     since: Instant,
-    /// Resources that this node held at the start.
+    /// The resources that this node held when the departure began.
     held: Vec<String>,
-    /// The reason why this node can't leave yet was reported.
+    /// True if the reason why this node can't leave yet has been reported.
     reported: bool,
-    /// This node leaves the ring, and no more changes are accepted.
+    /// True once this node is leaving the ring itself, after which it accepts no more changes.
     gone: bool,
 }
 
@@ -39,13 +43,13 @@ impl Leaving {
     pub(crate) fn new(now: Instant, own: &NodeStatus) -> Self {
         Self {
             since: now,
-            held: own.holdings().map(Into::into).collect(),
+            held: own.possibly_held().map(Into::into).collect(),
             reported: false,
             gone: false,
         }
     }
 
-    /// This node leaves the ring.
+    /// Notes that this node is leaving the ring itself.
     pub(crate) fn finish(&mut self) {
         self.gone = true;
     }
@@ -75,7 +79,7 @@ pub(crate) struct Departure<'a> {
     /// The steps that move resources to other nodes.
     pub(crate) planning: &'a Planning,
     /// This node's jobs.
-    pub(crate) local: &'a Local,
+    pub(crate) local: &'a JobQueue,
     /// The leases, which end by themselves.
     pub(crate) leases: &'a Leases,
     /// Tells whether leaving would reset the host.
@@ -85,72 +89,84 @@ pub(crate) struct Departure<'a> {
 impl Departure<'_> {
     /// Returns the maximum time that a leaving node waits for its resources to stop.
     fn escalation(&self) -> Duration {
-        self.shared.base.setting("shutdown-escalation").period()
+        self.shared.config.setting("shutdown-escalation").period()
     }
 
     /// Returns when [`Self::can_leave`] may change by itself.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let since = self.leaving?.since;
-        let ends = [since + LEFT, since + HANDOVER, since + self.escalation()];
+        let ends = [
+            since + STOP_REQUEST_WAIT,
+            since + HANDOVER_WAIT,
+            since + self.escalation(),
+        ];
         ends.into_iter().find(|end| *end > self.cx.now)
     }
 
-    /// Returns true if this node can leave: it announced that, holds nothing and its resources run elsewhere, or it has waited long
-    /// enough.
+    /// Returns true if this node can leave now: it has announced its departure, holds nothing, and its resources run elsewhere. Also
+    /// returns true once it has waited long enough.
     pub(crate) fn can_leave(&self) -> bool {
         let Some(Leaving { since, held, .. }) = self.leaving else {
             return false;
         };
         let is_announced = self.has_announced_leave();
         let waited = self.cx.now.since(*since);
-        // Other nodes may be busy for a long time.
+        // Other nodes may need a long time to start the resources, so this wait is limited.
         let is_taken_over = || {
-            !self.planning.dirty
+            !self.planning.needs_plan
                 && !held
                     .iter()
-                    .any(|id| self.planning.is_at_work_on(self.cx, id))
+                    .any(|id| self.planning.has_step_for(self.cx, id))
         };
-        let over = is_taken_over() || waited >= HANDOVER;
+        let over = is_taken_over() || waited >= HANDOVER_WAIT;
         let done = !self.cx.is_settled() || is_announced && over;
-        let holds = self.own.holdings().next().is_some();
-        // Unmanaged resources may stay, as in Pacemaker. If only this node is in maintenance, other nodes would start
-        // them as soon as it has left. Resources that couldn't be stopped may still get this node fenced.
-        let base = &self.shared.base;
-        let mut holdings = self.own.holdings();
-        let is_left = holdings.all(|id| self.leases.is_held(id) || intent::is_unmanaged(base, id))
+        let holds = self.own.possibly_held().next().is_some();
+        // Unmanaged resources may stay, as in Pacemaker. That excludes the case in which only this node is in maintenance, because other
+        // nodes would start the resources as soon as it has left. A resource that couldn't be stopped may still get this node fenced.
+        let config = &self.shared.config;
+        let mut held_resources = self.own.possibly_held();
+        let may_leave_them_running = held_resources
+            .all(|id| self.leases.is_held(id) || intent::is_unmanaged(config, id))
             && self.cx.is_quorate()
             && is_announced
-            && !self.planning.dirty
+            && !self.planning.needs_plan
             && self.planning.transition.is_none()
-            && waited >= LEFT
-            && !fencing::is_stuck(self.shared, self.cx.me);
-        let idle = done && self.local.is_idle() && (!holds || is_left) && !self.watchdog.is_armed();
+            && waited >= STOP_REQUEST_WAIT
+            && !fencing::has_failed_stop(self.shared, self.cx.me);
+        let idle = done
+            && self.local.is_idle()
+            && (!holds || may_leave_them_running)
+            && !self.watchdog.is_armed();
         // Without quorum there is no plan, so unmanaged resources stay as they are.
-        let is_stranded = !self.cx.is_quorate()
-            && waited >= LEFT
+        let is_in_minority = !self.cx.is_quorate()
+            && waited >= STOP_REQUEST_WAIT
             && self.local.is_idle()
-            && self.own.holdings().all(|id| intent::is_unmanaged(base, id));
-        // A ring that keeps changing carries no announcement. Leases end by themselves.
+            && self
+                .own
+                .possibly_held()
+                .all(|id| intent::is_unmanaged(config, id));
+        // A ring that keeps changing never delivers the announcement. The node can leave anyway, because its leases end by themselves.
         let is_unheard = !is_announced
-            && waited >= HANDOVER
+            && waited >= HANDOVER_WAIT
             && self.local.is_idle()
-            && self.own.holdings().all(|id| self.leases.is_held(id));
-        idle || is_stranded || is_unheard || waited >= self.escalation()
+            && self.own.possibly_held().all(|id| self.leases.is_held(id));
+        idle || is_in_minority || is_unheard || waited >= self.escalation()
     }
 
+    /// Returns true if the members have received this node's `shutdown` attribute.
     fn has_announced_leave(&self) -> bool {
         let own = self.shared.nodes.get(&self.cx.me);
         own.is_none_or(|own| own.attributes.contains_key("shutdown"))
     }
 
-    /// Returns why this node can't leave: resources that couldn't be stopped, or that must not be. Other nodes would start them
-    /// once it has left.
+    /// Returns an event that says why this node can't leave: it has resources that couldn't be stopped, or that must not be stopped. Other
+    /// nodes would start them a second time once it has left.
     pub(crate) fn blocker(&self) -> Option<Event> {
         let waits = self
             .leaving
-            .is_some_and(|leaving| self.cx.now.since(leaving.since) >= LEFT);
+            .is_some_and(|leaving| self.cx.now.since(leaving.since) >= STOP_REQUEST_WAIT);
         let is_idle =
-            self.planning.transition.is_none() && !self.planning.dirty && self.local.is_idle();
+            self.planning.transition.is_none() && !self.planning.needs_plan && self.local.is_idle();
         if !waits
             || !is_idle
             || !self.has_announced_leave()
@@ -161,18 +177,18 @@ impl Departure<'_> {
         }
         let is_stuck = |id: &&str| {
             let history = self.own.resources.get(*id);
-            history.is_some_and(|history| self.shared.is_stuck_by(id, history))
+            history.is_some_and(|history| self.shared.stop_justifies_fencing(id, history))
         };
-        let (stuck, resources): (Vec<_>, Vec<_>) = self.own.holdings().partition(is_stuck);
+        let (stuck, resources): (Vec<_>, Vec<_>) = self.own.possibly_held().partition(is_stuck);
         let names = |ids: Vec<&str>| ids.into_iter().map(Into::into).collect();
         let node = self.own.name.clone();
         match (stuck.is_empty(), resources.is_empty()) {
             (true, true) => None,
-            (true, false) => Some(Event::Stays {
+            (true, false) => Some(Event::LeaveBlockedByMaintenance {
                 node,
                 resources: names(resources),
             }),
-            (false, _) => Some(Event::Stuck {
+            (false, _) => Some(Event::LeaveBlockedByFailedStop {
                 resources: names(stuck),
             }),
         }

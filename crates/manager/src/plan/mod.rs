@@ -1,4 +1,7 @@
-//! Turns the shared state into steps to carry out. Only this module translates placement's steps.
+//! Makes a plan: runs the scheduler on the shared state, and translates its result into the steps of a [`Graph`].
+//!
+//! No other module reads the scheduler's steps. The submodules carry the plan out: `transition` begins and ends transitions, `gate` holds
+//! starts back until they are safe, and `resources` handles the results of this node's actions.
 
 pub(crate) mod changes;
 pub(crate) mod gate;
@@ -19,33 +22,39 @@ use ringwright_cib::{Attrs, Cib, Text};
 use ringwright_placement::{self as placement, Options, place};
 
 use self::unfinished::is_busy;
-use super::Situation;
+use super::PlanInput;
 use super::fencing::{self, NotFencedReason};
 use super::graph::{Graph, Step, Work};
 use crate::NodeId;
 use crate::config::options;
-use crate::input::cib::{SOURCE, placement_input};
+use crate::input::cib::{SOURCE_MARKER, placement_input};
 use crate::input::unplugged;
 use crate::resource::{Action, Agent, AttemptId, FenceOperation, Operation};
 use crate::shared::history::DIGEST;
 use crate::shared::status::Presence;
 use crate::support::refusals;
 
-/// The steps from the current state to the desired one, and the nodes that aren't fenced although placement asks for it.
+/// The result of planning.
 #[derive(Debug, Default)]
 pub(crate) struct Planned {
+    /// The steps from the current state to the desired state.
     pub(crate) graph: Graph,
+    /// The nodes that the scheduler wants to fence but that aren't fenced, with the reason.
     pub(crate) spared: BTreeMap<NodeId, NotFencedReason>,
-    /// Descriptions of steps that placement asks for and no member can carry out.
-    pub(crate) impossible: BTreeSet<String>,
+    /// Messages about steps that the scheduler asks for and that no member can carry out.
+    pub(crate) errors: BTreeSet<String>,
 }
 
-/// Makes a plan. It only depends on the situation, so all members make the same one.
-pub(crate) fn plan(situation: &Situation<'_>) -> Result<Planned, String> {
+/// Makes a plan. It depends only on its input, so all members make the same plan.
+///
+/// # Errors
+///
+/// Returns the scheduler's message if the scheduler rejects the configuration.
+pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<Planned, String> {
     let shared = situation.shared;
     let whole = shared.cib(situation.quorate, Some(situation.dc));
-    let unrunnable = refusals::unrunnable(&shared.base);
-    let mut cib = placement_input(shared, whole, situation.heard, &unrunnable);
+    let unrunnable = refusals::unrunnable(&shared.config);
+    let mut cib = placement_input(shared, whole, situation.ring_members, &unrunnable);
     ban_unfit_members(situation, &mut cib);
     let asked = Options {
         now: i64::try_from(shared.now).ok(),
@@ -53,7 +62,7 @@ pub(crate) fn plan(situation: &Situation<'_>) -> Result<Planned, String> {
         ..Options::default()
     };
     let mut placed = place(&cib, &asked).map_err(|refused| refused.to_string())?;
-    if let Some(other) = unplugged::place_without(shared, &cib, &placed, &asked) {
+    if let Some(other) = unplugged::place_with_bans(shared, &cib, &placed, &asked) {
         (cib, placed) = other;
     }
     let mut planner = Planner {
@@ -62,11 +71,12 @@ pub(crate) fn plan(situation: &Situation<'_>) -> Result<Planned, String> {
         cib: &cib,
         unrunnable,
         planned: Planned::default(),
-        heard: false,
+        fences_online_node: false,
     };
     let mut left_out = BTreeSet::new();
     let mut done = BTreeSet::new();
-    // Steps in a cycle would wait forever. Placement's order breaks the cycle at its first step.
+    // Steps that depend on each other in a cycle would wait for ever. So a step only waits for steps that come earlier in the scheduler's
+    // order.
     for place in placed.graph.sequence() {
         let number = |place: usize| u32::try_from(place + 1).unwrap_or(u32::MAX);
         let (id, step) = (number(place), &placed.graph.steps[place]);
@@ -95,7 +105,7 @@ pub(crate) fn plan(situation: &Situation<'_>) -> Result<Planned, String> {
 }
 
 /// Returns all nodes by name, including those that are only configured.
-fn names(situation: &Situation<'_>, cib: &Cib) -> BTreeMap<String, NodeId> {
+fn names(situation: &PlanInput<'_>, cib: &Cib) -> BTreeMap<String, NodeId> {
     let configured = cib.nodes.iter().filter_map(|node| {
         let id = node.attrs.id().parse().ok()?;
         Some((node.attrs.get("uname")?.to_string(), NodeId(id)))
@@ -105,8 +115,8 @@ fn names(situation: &Situation<'_>, cib: &Cib) -> BTreeMap<String, NodeId> {
     configured.chain(seen).collect()
 }
 
-/// Keeps members with an older feature version or a duplicate name from running anything.
-fn ban_unfit_members(situation: &Situation<'_>, cib: &mut Cib) {
+/// Puts members with an older protocol version or a duplicate name into standby, so that they get no resources.
+fn ban_unfit_members(situation: &PlanInput<'_>, cib: &mut Cib) {
     let (_, newest) = situation.features;
     for (id, status) in &situation.shared.nodes {
         let may_run = status.feature >= newest && !status.has_duplicate_name();
@@ -127,32 +137,38 @@ fn ban_unfit_members(situation: &Situation<'_>, cib: &mut Cib) {
     }
 }
 
-/// Decision on one of placement's steps.
+/// What the planner does with one of the scheduler's steps.
 #[expect(
     clippy::large_enum_variant,
     reason = "only one exists at a time, and most hold work"
 )]
 enum Verdict {
+    /// The step becomes a step of the graph, with this work.
     Do(Work),
-    /// Nothing to do. Steps that wait for it continue.
+    /// There is nothing to do, and the steps that wait for this step may go ahead.
     Skip,
-    /// Not carried out, and neither are steps that wait for it.
+    /// The step isn't carried out, and neither are the steps that wait for it.
     LeaveOut,
 }
 
-/// Translates placement's steps.
+/// Translates the scheduler's steps into the manager's steps.
 struct Planner<'a> {
-    situation: &'a Situation<'a>,
+    /// The input of the plan.
+    situation: &'a PlanInput<'a>,
+    /// The id of each node, by its name.
     names: BTreeMap<String, NodeId>,
+    /// The CIB that the scheduler was given.
     cib: &'a Cib,
     /// Resources that can't be run and are left as they are.
     unrunnable: BTreeMap<String, String>,
+    /// The plan so far.
     planned: Planned,
     /// True if the plan already fences an online node.
-    heard: bool,
+    fences_online_node: bool,
 }
 
 impl Planner<'_> {
+    /// Translates one of the scheduler's steps.
     fn work(&mut self, step: &placement::Step) -> Verdict {
         let node = step
             .node
@@ -168,7 +184,7 @@ impl Planner<'_> {
             history.map(ToString::to_string).unwrap_or_default()
         };
         let Some(node) = node.filter(|_| !step.pseudo) else {
-            return Verdict::Do(Work::Point(step.key.clone()));
+            return Verdict::Do(Work::Pseudo(step.key.clone()));
         };
         let work = match step.task.as_str() {
             "cancel" => {
@@ -182,16 +198,16 @@ impl Planner<'_> {
                     key: format!("{operation}_{}", step.interval_ms),
                 }
             }
-            "clear_failcount" => Work::Forgive {
+            "clear_failcount" => Work::ClearFailCount {
                 node,
                 resource: resource(),
             },
-            "delete" => Work::Forget {
+            "delete" => Work::DeleteHistory {
                 node,
                 resource: resource(),
             },
-            // A leaving node leaves by itself once it holds nothing.
-            "do_shutdown" => Work::Point(step.key.clone()),
+            // A node that is shutting down leaves by itself once it holds nothing.
+            "do_shutdown" => Work::Pseudo(step.key.clone()),
             _ if self.unrunnable.contains_key(base_id(&resource())) => return Verdict::Skip,
             task => match (&step.agent, &step.instructions) {
                 (Some(agent), Some(order)) => {
@@ -199,35 +215,37 @@ impl Planner<'_> {
                     let kept = (task == "start")
                         .then(|| self.situation.shared.why_kept_elsewhere(&resource()));
                     match kept.flatten().map_or(work, Err) {
-                        Ok(work) => self.with_time(work),
+                        Ok(work) => self.with_stop_timeout(work),
                         Err(why) => {
-                            self.planned.impossible.insert(why);
+                            self.planned.errors.insert(why);
                             return Verdict::LeaveOut;
                         }
                     }
                 }
-                _ => Work::Point(step.key.clone()),
+                _ => Work::Pseudo(step.key.clone()),
             },
         };
         Verdict::Do(work)
     }
 
     /// Raises the timeout of a deleted resource's stop: the configured one was deleted with the resource.
-    fn with_time(&self, mut work: Work) -> Work {
+    fn with_stop_timeout(&self, mut work: Work) -> Work {
         if let Work::Agent { action, .. } = &mut work
             && action.operation == Operation::Stop
             && self
                 .situation
                 .shared
-                .base
+                .config
                 .agent_of(&action.resource)
                 .is_none()
         {
-            action.timeout = action.timeout.max(DELETED);
+            action.timeout = action.timeout.max(DELETED_STOP_TIMEOUT);
         }
         work
     }
 
+    /// Translates a step that fences the node called `name`, unless the final check refuses it. `how` is the scheduler's word for the
+    /// operation.
     fn fence(&mut self, target: Option<NodeId>, name: &str, how: &str) -> Verdict {
         let operation = match how {
             "off" => FenceOperation::Off,
@@ -236,23 +254,24 @@ impl Planner<'_> {
         };
         let Some(target) = target else {
             let why = format!("{name} cannot be fenced: its id is not a node id");
-            self.planned.impossible.insert(why);
+            self.planned.errors.insert(why);
             return Verdict::LeaveOut;
         };
         let failed = self.situation.shared.unfenced.get(&target);
-        let judged = fencing::judge(self.situation, target, self.heard).and_then(|()| {
-            let waits = failed.is_some_and(|failed| failed.waits);
-            if waits {
-                Err(NotFencedReason::Later)
-            } else {
-                Ok(())
-            }
-        });
+        let judged = fencing::check_target(self.situation, target, self.fences_online_node)
+            .and_then(|()| {
+                let waits = failed.is_some_and(|failed| failed.is_backing_off);
+                if waits {
+                    Err(NotFencedReason::RetryPending)
+                } else {
+                    Ok(())
+                }
+            });
         if let Err(spared) = judged {
             self.planned.spared.insert(target, spared);
             return Verdict::LeaveOut;
         }
-        self.heard |= self.situation.heard.contains(&target);
+        self.fences_online_node |= self.situation.ring_members.contains(&target);
         Verdict::Do(Work::Fence {
             target,
             operation,
@@ -262,13 +281,15 @@ impl Planner<'_> {
 }
 
 /// Timeout of an operation with `timeout=0`, which means no limit in Pacemaker.
-const UNLIMITED: Duration = Duration::from_hours(1);
+const UNLIMITED_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// Minimum timeout of a deleted resource's stop.
-const DELETED: Duration = Duration::from_mins(5);
+const DELETED_STOP_TIMEOUT: Duration = Duration::from_mins(5);
 
+/// An agent's class, provider and type.
 type AgentName = (Text, Option<Text>, Text);
 
+/// Builds the work for a step that runs an agent. Returns a message if the agent or the operation is unknown.
 fn agent_work(
     step: &placement::Step,
     node: NodeId,
@@ -303,12 +324,12 @@ fn agent_work(
         digests.insert("migrate_target".to_string(), target);
     }
     let mut parameters: BTreeMap<String, String> = owned(&order.parameters);
-    parameters.remove(SOURCE);
+    parameters.remove(SOURCE_MARKER);
     let timeout = match order.timeout_ms {
-        0 => UNLIMITED,
+        0 => UNLIMITED_TIMEOUT,
         timeout => Duration::from_millis(timeout.into()),
     };
-    // Only for fence devices.
+    // A fence device may set its own timeout for its start and its monitor.
     let own = parameters.get("pcmk_monitor_timeout");
     let own = own
         .filter(|_| agent.is_device())
@@ -337,16 +358,17 @@ fn agent_work(
     })
 }
 
-/// Returns when time alone may change the result: a failure expires, or a rule's date passes.
-fn recheck(situation: &Situation<'_>) -> u64 {
+/// Returns when time alone may change the plan, in seconds since 1970: when a failure expires, a date in a rule passes, or
+/// `cluster-recheck-interval` ends.
+fn recheck(situation: &PlanInput<'_>) -> u64 {
     let shared = situation.shared;
-    let interval = shared.base.setting("cluster-recheck-interval").period();
+    let interval = shared.config.setting("cluster-recheck-interval").period();
     let latest = shared.now + interval.as_secs().max(1);
-    let timeouts: BTreeMap<_, _> = primitive::primitives(shared.base.document())
+    let timeouts: BTreeMap<_, _> = primitive::primitives(shared.config.document())
         .into_iter()
         .filter_map(|(primitive, meta)| {
             let own = primitive::meta(&meta, "failure-timeout");
-            let defaults = &shared.base.document().rsc_defaults;
+            let defaults = &shared.config.document().rsc_defaults;
             let text = own.or_else(|| primitive::value(defaults, "failure-timeout"))?;
             Some((primitive.attrs.id(), options::duration(text)?.as_secs()))
         })
@@ -357,11 +379,11 @@ fn recheck(situation: &Situation<'_>) -> u64 {
         let timeout = timeouts
             .get(base_id(resource))
             .filter(|timeout| **timeout > 0)?;
-        // One second later, so that it has certainly expired.
+        // Plan one second later, when the failure has certainly expired.
         Some(at.parse::<u64>().ok()?.saturating_add(timeout + 1))
     });
     let now = i64::try_from(shared.now).unwrap_or(i64::MAX);
-    let date = placement::next_date(shared.base.document(), now);
+    let date = placement::next_date(shared.config.document(), now);
     let date = date.and_then(|at| u64::try_from(at).ok());
     expiries
         .filter(|at| *at > shared.now)

@@ -1,4 +1,6 @@
-//! Queues this node's actions and handles the answers of its executor: updates its leases, and reports to the other members.
+//! Queues the actions on this node's resources, and handles the executor's answers.
+//!
+//! Each answer updates this node's leases and its own status, and is then reported to the other members over the ring.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -11,14 +13,14 @@ use crate::Instant;
 use crate::fencing::watchdog::Watchdog;
 use crate::io::{Event, Output};
 use crate::lease::Leases;
-use crate::lease::terms::Terms;
+use crate::lease::policy::OwnLeasePolicy;
 use crate::local::delay::delay;
 use crate::local::retry::Retries;
-use crate::local::{Ended, Job, Local};
+use crate::local::{Ended, Job, JobQueue};
 use crate::resource::{Action, AttemptId, Execution, ExitCode, Operation, Outcome, Renewal};
 use crate::shared::SharedState;
 use crate::shared::history::History;
-use crate::shared::report::{Done, Report};
+use crate::shared::report::{ActionResult, Report};
 use crate::shared::status::NodeStatus;
 use crate::sync::context::Context;
 use crate::sync::message::Message;
@@ -27,8 +29,8 @@ use crate::sync::outbox::Effects;
 /// The reason in the history of a resource whose lease expired.
 const LEASE_EXPIRED: &str = "the lease expired";
 
-/// The failure count that bans a resource from a node.
-const FOR_GOOD: &str = "INFINITY";
+/// The fail count that bans a resource from a node.
+const FAIL_COUNT_INFINITY: &str = "INFINITY";
 
 /// Queues the actions on this node's resources, and records and reports their results.
 pub(crate) struct ResourceHandler<'a> {
@@ -39,15 +41,15 @@ pub(crate) struct ResourceHandler<'a> {
     /// This node's status, which records each result.
     pub(crate) own: &'a mut NodeStatus,
     /// This node's jobs.
-    pub(crate) local: &'a mut Local,
-    /// The number of the last result.
-    pub(crate) calls: &'a mut u32,
+    pub(crate) local: &'a mut JobQueue,
+    /// The call id of the last result.
+    pub(crate) last_call_id: &'a mut u32,
     /// Counts late starts and failures.
     pub(crate) retries: &'a mut Retries,
     /// The leases that starts take and stops release.
     pub(crate) leases: &'a mut Leases,
     /// Tracks the resources that are here without a lease.
-    pub(crate) terms: &'a mut Terms,
+    pub(crate) lease_policy: &'a mut OwnLeasePolicy,
     /// Resources whose lease has expired, but which aren't reported as stopped yet.
     pub(crate) suspended: &'a mut BTreeSet<String>,
     /// Tracks the services that may run here.
@@ -83,10 +85,14 @@ impl ResourceHandler<'_> {
         if let Some(lease) = action.lease {
             self.leases.begin(&action.resource, lease.until);
         } else if action.operation == Operation::Start
-            && self.terms.may_keep.contains(&action.resource)
+            && self
+                .lease_policy
+                .allowed_unleased
+                .contains(&action.resource)
         {
-            // The members haven't heard of the last stop yet, and now mustn't.
-            self.terms.unleased.insert(action.resource.clone());
+            // The members still have the address on this node's list of unleased resources, because its last stop wasn't announced yet. It
+            // has to stay on that list.
+            self.lease_policy.unleased.insert(action.resource.clone());
         }
     }
 
@@ -96,28 +102,31 @@ impl ResourceHandler<'_> {
             self.out.push(Output::Cancel(ended.attempt));
             let action = &ended.job.action;
             let had_lease = self.shared.needs_lease(&action.resource)
-                && !self.terms.unleased.contains(&action.resource);
+                && !self.lease_policy.unleased.contains(&action.resource);
             if action.operation == Operation::Stop
                 && had_lease
                 && self.leases.has_ended(&action.resource, self.cx.now)
             {
-                // The kernel has done what the executor didn't. A failed stop would keep the resource from starting elsewhere.
+                // The lease has ended, so the kernel has already removed the address. Reporting a failed stop would keep it from starting
+                // elsewhere.
                 ended.outcome = Outcome::done(ExitCode::Ok).because(LEASE_EXPIRED);
             }
             self.on_ended(ended);
         }
     }
 
+    /// Records the result of an action in this node's leases and status, and reports it to the members.
     pub(crate) fn on_ended(&mut self, ended: Ended) {
         let Ended {
             attempt,
             job,
             outcome,
-            quiet,
+            is_unchanged: quiet,
         } = ended;
         self.watchdog
-            .note_service(self.cx, self.shared, self.terms, &job, &outcome);
+            .note_service(self.cx, self.shared, self.lease_policy, &job, &outcome);
         if job.action.operation == Operation::Monitor && !job.action.interval.is_zero() {
+            // A monitor can't find a suspended resource, which must not be reported as stopped yet.
             if self.suspended.contains(&job.action.resource) {
                 return;
             }
@@ -126,11 +135,11 @@ impl ResourceHandler<'_> {
         }
         if self.is_excused(&job, &outcome) {
             let resource = &job.action.resource;
-            if self.terms.unleased.contains(resource) {
+            if self.lease_policy.unleased.contains(resource) {
                 // The resource may still be here without a lease, so it isn't reported as stopped. It is started in place again.
                 self.leases.release(resource);
             } else {
-                self.lapse(resource, &outcome.reason);
+                self.report_as_stopped(resource, &outcome.reason);
             }
             self.send_report(Report {
                 attempt: attempt.0,
@@ -143,20 +152,20 @@ impl ResourceHandler<'_> {
         if quiet {
             return;
         }
-        *self.calls += 1;
-        let mut record = job.record(*self.calls, self.cx.unix());
-        record.transition = self.local.origin(&job);
+        *self.last_call_id += 1;
+        let mut record = job.record(*self.last_call_id, self.cx.unix());
+        record.transition = self.local.starting_step(&job);
         record.set(&outcome);
         if let Some(restart) = &outcome.restart_parameters {
             record.allow_reload(&job.action.parameters, restart);
         }
         // After a cleanup, a resource still runs with the parameters that it was started with.
-        let before = self.own.before.get(&job.action.resource);
+        let before = self.own.history_before_cleanup.get(&job.action.resource);
         let before = before.and_then(|history| history.records().get("last_0"));
         if let Some(before) = before.filter(|_| job.action.is_probe() && outcome.runs()) {
             record.digests.extend(before.digests.clone());
         }
-        let done = Done {
+        let done = ActionResult {
             resource: job.action.resource.clone(),
             agent: job.action.agent.clone(),
             record,
@@ -182,7 +191,7 @@ impl ResourceHandler<'_> {
         }
         let (failures, pause) = self.local.failed(self.cx.now, resource);
         if !pause.is_zero() {
-            self.out.event(Event::Pauses {
+            self.out.event(Event::RestartDelayed {
                 resource: resource.clone(),
                 failures,
                 pause,
@@ -190,12 +199,15 @@ impl ResourceHandler<'_> {
         }
     }
 
-    /// Returns true if an action came too late for its lease. The resource isn't held then, no failure is counted, and all members plan
-    /// again.
+    /// Returns true if an action was cancelled because its lease had expired before it ran. The resource then isn't held, no failure is
+    /// counted, and all members plan again.
     fn is_excused(&mut self, job: &Job, outcome: &Outcome) -> bool {
         let is_start = job.action.operation == Operation::Start;
         let late = job.leased && outcome.execution == Execution::Cancelled;
-        late && (!is_start || self.retries.late(self.cx.now, &job.action.resource))
+        late && (!is_start
+            || self
+                .retries
+                .on_late_start(self.cx.now, &job.action.resource))
     }
 
     /// Records a report in this node's status, and sends it to the other members.
@@ -208,9 +220,9 @@ impl ResourceHandler<'_> {
             let resources = &mut self.own.resources;
             let history = resources.entry(done.resource.clone()).or_insert_with(new);
             history.agent.clone_from(&done.agent);
-            history.keep(done.record.clone());
+            history.insert(done.record.clone());
         }
-        // Without a membership, it will be part of the next introduction.
+        // Without a membership there is no one to tell. The result will be part of this node's next `Hello`.
         if self.cx.view.is_some() {
             self.out.send(&Message::Report(report));
         }
@@ -224,7 +236,7 @@ impl ResourceHandler<'_> {
             Operation::Start | Operation::MigrateFrom => match job.action.lease {
                 Some(lease) if runs => {
                     self.leases.hold(resource, Some(lease.until));
-                    self.terms.unleased.remove(resource);
+                    self.lease_policy.unleased.remove(resource);
                 }
                 // A start without a lease has replaced any earlier lease.
                 None if runs => self.leases.on_gone(resource),
@@ -234,13 +246,13 @@ impl ResourceHandler<'_> {
             Operation::Monitor
                 if runs
                     && (self.leases.is_held(resource)
-                        || self.terms.unleased.contains(resource)) => {}
-            // Found here, started by an earlier process of this node or from outside the cluster.
+                        || self.lease_policy.unleased.contains(resource)) => {}
+            // A probe has found a resource that an earlier process of this node started, or that was started outside the cluster.
             Operation::Monitor if runs && self.shared.needs_lease(resource) => {
                 self.leases.hold(resource, None);
             }
             Operation::Monitor if runs && (job.action.agent.is_address() || job.leased) => {
-                self.terms.unleased.insert(resource.clone());
+                self.lease_policy.unleased.insert(resource.clone());
             }
             Operation::Monitor if runs => {}
             Operation::Monitor | Operation::Stop | Operation::MigrateTo => {
@@ -250,7 +262,7 @@ impl ResourceHandler<'_> {
                 };
                 if outcome.execution == Execution::Done && outcome.code == gone {
                     self.leases.on_gone(resource);
-                    self.terms.unleased.remove(resource);
+                    self.lease_policy.unleased.remove(resource);
                 } else {
                     self.leases.release(resource);
                 }
@@ -260,9 +272,9 @@ impl ResourceHandler<'_> {
         }
     }
 
-    /// Returns the attributes that count a failure, as in Pacemaker: a failed start or stop counts as infinite, others one by
-    /// one, and a probe not at all.
-    fn count_failure(&self, done: &Done) -> Vec<(String, Option<String>)> {
+    /// Returns the node attributes that count a failure, as Pacemaker sets them. A failed start or stop makes the fail count infinite,
+    /// other failures add one, and a failed probe doesn't count.
+    fn count_failure(&self, done: &ActionResult) -> Vec<(String, Option<String>)> {
         let record = &done.record;
         let probe = record.operation == Operation::Monitor && record.interval_ms == 0;
         if !record.failed() || probe {
@@ -270,12 +282,12 @@ impl ResourceHandler<'_> {
         }
         let suffix = alloc::format!("{}#{}", done.resource, record.key());
         let name = alloc::format!("fail-count-{suffix}");
-        let fatal = || self.shared.base.setting("start-failure-is-fatal").is_on();
+        let fatal = || self.shared.config.setting("start-failure-is-fatal").is_on();
         let count = match record.operation {
-            Operation::Stop => FOR_GOOD.to_string(),
-            Operation::Start if fatal() => FOR_GOOD.to_string(),
+            Operation::Stop => FAIL_COUNT_INFINITY.to_string(),
+            Operation::Start if fatal() => FAIL_COUNT_INFINITY.to_string(),
             _ => match self.own.attributes.get(&name).map(String::as_str) {
-                Some(FOR_GOOD) => FOR_GOOD.to_string(),
+                Some(FAIL_COUNT_INFINITY) => FAIL_COUNT_INFINITY.to_string(),
                 Some(count) => {
                     alloc::format!("{}", count.parse::<u32>().unwrap_or(0).saturating_add(1))
                 }
@@ -287,19 +299,23 @@ impl ResourceHandler<'_> {
         alloc::vec![(name, Some(count)), (last, Some(now))]
     }
 
+    /// Handles the executor's answer to a lease renewal.
     pub(crate) fn on_renewed(&mut self, resource: &str, until: Instant, renewal: Renewal) {
         let renewed = (renewal == Renewal::Renewed).then_some(until);
         self.leases.renewed(resource, renewed);
         // An executor may be the first to notice that a lease has expired.
-        self.on_lapsed();
+        self.expire_leases();
         if !self.leases.is_held(resource) {
             return;
         }
         match renewal {
             Renewal::Renewed => {}
+            // A probe found the resource, but the earlier process's lease has expired since.
             Renewal::Lost if self.leases.is_found(resource) => self.start_in_place(resource),
             Renewal::Lost => self.on_taken_away(resource),
-            Renewal::Revoked => self.lapse(resource, "another node revoked this host's leases"),
+            Renewal::Revoked => {
+                self.report_as_stopped(resource, "another node revoked this host's leases");
+            }
             Renewal::TooLate | Renewal::Failed => self.out.event(Event::NotRenewed {
                 resource: resource.to_string(),
                 renewal,
@@ -307,33 +323,37 @@ impl ResourceHandler<'_> {
         }
     }
 
-    /// Releases resources whose lease has expired.
-    pub(crate) fn on_lapsed(&mut self) {
-        for resource in self.leases.lapsed(self.cx.now) {
-            self.out.event(Event::Lapsed {
+    /// Handles the resources whose lease has expired: they are either suspended or reported as stopped.
+    pub(crate) fn expire_leases(&mut self) {
+        for resource in self.leases.take_expired(self.cx.now) {
+            self.out.event(Event::LeaseExpired {
                 resource: resource.clone(),
             });
             let is_known = self
                 .local
                 .last_action_as(&resource, Operation::Start)
                 .is_some();
+            // Reporting the address as stopped would restart the services that depend on it. While this node is still a member, no other
+            // node takes it over.
             if is_known && self.shared.has_services(self.own) && self.cx.is_quorate() {
                 self.suspended.insert(resource);
             } else {
-                self.lapse(&resource, LEASE_EXPIRED);
+                self.report_as_stopped(&resource, LEASE_EXPIRED);
             }
         }
     }
 
-    /// Starts suspended resources again in place, once the ring is back. No member has missed this node, so all still believe that
-    /// they run here, and the services that depend on them are not restarted. Returns true if there are such resources.
+    /// Starts suspended resources again in place, once the ring is back. Returns true if there are such resources.
+    ///
+    /// This node has stayed a member, so all members still believe that the resources run here, and the services that depend on them are
+    /// not restarted.
     pub(crate) fn resume_suspended(&mut self, lease: Duration) -> bool {
         let is_back = self.cx.ring.synchronised
             && self.cx.is_quorate()
             && self.leases.is_fresh(self.cx.now, lease);
         let resumes = is_back && !self.suspended.is_empty();
         if resumes {
-            // They stay suspended until the start begins, as a new transition drops waiting jobs.
+            // The resources stay suspended until their start begins, because a new transition drops waiting jobs.
             for resource in self.suspended.clone() {
                 self.local.drop_unplanned(&resource);
                 self.start_in_place(&resource);
@@ -346,7 +366,7 @@ impl ResourceHandler<'_> {
     pub(crate) fn give_up_suspended(&mut self) {
         for resource in core::mem::take(self.suspended) {
             self.local.drop_unplanned(&resource);
-            self.lapse(&resource, LEASE_EXPIRED);
+            self.report_as_stopped(&resource, LEASE_EXPIRED);
         }
     }
 
@@ -356,9 +376,10 @@ impl ResourceHandler<'_> {
         history.may_hold().then_some(history)
     }
 
-    /// Starts a resource that is here again, so that it gets a lease from this process, or loses its lease. This start isn't planned, so
-    /// it only happens while all members know that the resource is here. If it was forgotten or found stopped, another node may be
-    /// its next holder.
+    /// Runs the start of a resource that is already here again, so that it gets a lease from this process, or loses its lease.
+    ///
+    /// This start isn't planned, so it only happens while all members know that the resource is here. If the resource was cleaned up or
+    /// found stopped, another node may be about to start it.
     pub(crate) fn start_in_place(&mut self, resource: &str) {
         self.leases.release(resource);
         let Some(history) = self.held(resource) else {
@@ -377,15 +398,18 @@ impl ResourceHandler<'_> {
         }
     }
 
-    /// Drops the jobs that haven't started, and returns their transition steps. No plan would repeat a start in place, as all members
-    /// believe that the resource runs here. So it counts as found again, and the next renewal starts it.
+    /// Drops the jobs that haven't started, and returns their transition steps.
+    ///
+    /// No plan would repeat a dropped start in place, because all members believe that the resource runs here. So such a resource is marked
+    /// as found by a probe, and the next renewal starts it again.
     pub(crate) fn drop_waiting(&mut self) -> Vec<(u32, u32)> {
         let dropped = self.local.drop_waiting();
         for job in dropped.iter().filter(|job| job.step.is_none()) {
             let resource = &job.action.resource;
-            // A start that only adds a lease to what runs without one is queued again anyway.
+            // A start that only adds a lease to a running resource is queued again anyway.
             let is_due_again = self.suspended.contains(resource)
-                || self.terms.unleased.contains(resource) && self.shared.needs_lease(resource);
+                || self.lease_policy.unleased.contains(resource)
+                    && self.shared.needs_lease(resource);
             if job.action.operation == Operation::Start && !is_due_again {
                 self.leases.hold(resource, None);
             }
@@ -403,7 +427,7 @@ impl ResourceHandler<'_> {
         }
     }
 
-    /// Handles a resource that was lost before its lease expired, with the result that its next monitor would have.
+    /// Handles a resource that disappeared before its lease expired. It is reported with the result that its next monitor would have.
     fn on_taken_away(&mut self, resource: &str) {
         let reason = "it was removed from outside the cluster";
         match self.local.recurring_of(resource) {
@@ -411,9 +435,9 @@ impl ResourceHandler<'_> {
                 attempt: AttemptId(0),
                 job,
                 outcome: Outcome::done(ExitCode::NotRunning).because(reason),
-                quiet: false,
+                is_unchanged: false,
             }),
-            None => self.lapse(resource, reason),
+            None => self.report_as_stopped(resource, reason),
         }
     }
 
@@ -421,7 +445,7 @@ impl ResourceHandler<'_> {
     pub(crate) fn fail_on_request(&mut self, resource: &str) {
         let instances = self
             .own
-            .holdings()
+            .possibly_held()
             .filter(|id| base_id(id) == base_id(resource));
         let monitor = |id| {
             self.local
@@ -434,25 +458,25 @@ impl ResourceHandler<'_> {
                 job,
                 outcome: Outcome::done(ExitCode::Error)
                     .because("`crm_resource --fail` has declared it failed"),
-                quiet: false,
+                is_unchanged: false,
             });
         }
     }
 
     /// Clears this node's history of a resource, or of all.
     pub(crate) fn clean_own(&mut self, resource: Option<&str>) {
-        let mut cleaned: Vec<_> = self.own.resources.keys().cloned().collect();
+        let mut removed: Vec<_> = self.own.resources.keys().cloned().collect();
         self.own.clean(resource);
-        cleaned.retain(|id| !self.own.resources.contains_key(id));
+        removed.retain(|id| !self.own.resources.contains_key(id));
         // If the resource is found again, it gets new recurring operations.
-        for id in cleaned {
+        for id in removed {
             let ended = self.local.cancel_recurring(&id, |_| true);
             self.out.emit(ended);
         }
     }
 
     /// Reports that a resource is no longer held here, as if a probe had found it stopped.
-    fn lapse(&mut self, resource: &str, reason: &str) {
+    fn report_as_stopped(&mut self, resource: &str, reason: &str) {
         self.leases.release(resource);
         let Some(history) = self.held(resource) else {
             return;
@@ -462,7 +486,7 @@ impl ResourceHandler<'_> {
         let digests = last.map(|last| last.digests.clone()).unwrap_or_default();
         let ended = self.local.cancel_recurring(resource, |_| true);
         self.out.emit(ended);
-        *self.calls += 1;
+        *self.last_call_id += 1;
         let found = Outcome::done(ExitCode::NotRunning).because(reason);
         let job = Job {
             step: None,
@@ -481,11 +505,11 @@ impl ResourceHandler<'_> {
             digests,
             leased: true,
         };
-        let mut record = job.record(*self.calls, self.cx.unix());
+        let mut record = job.record(*self.last_call_id, self.cx.unix());
         record.set(&found);
         let resource = resource.to_string();
         self.send_report(Report {
-            done: Some(Done {
+            done: Some(ActionResult {
                 resource,
                 agent,
                 record,
@@ -494,10 +518,10 @@ impl ResourceHandler<'_> {
         });
     }
 
-    /// Stops everything this node holds, since it can no longer follow the other members.
+    /// Stops everything that this node holds, because it can no longer understand the other members' messages.
     pub(crate) fn stop_all(&mut self) {
         self.local.drop_waiting();
-        let held: Vec<_> = self.own.holdings().map(ToString::to_string).collect();
+        let held: Vec<_> = self.own.possibly_held().map(ToString::to_string).collect();
         for resource in held {
             self.stop_unplanned(&resource);
         }

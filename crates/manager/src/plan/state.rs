@@ -1,4 +1,5 @@
-//! The current transition, and what decides about the next one.
+//! The state of planning: the current transition, earlier transitions that still have running steps, and what decides when the next plan is
+//! made.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -13,32 +14,37 @@ use crate::shared::change::Change;
 use crate::sync::context::Context;
 use crate::{Instant, NodeId};
 
+/// The transitions in progress, and the triggers for the next plan.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Planning {
+    /// The transition that is being carried out, if any.
     pub(crate) transition: Option<Transition>,
+    /// Abandoned transitions whose steps are still running.
     pub(crate) unfinished: Unfinished,
-    /// Something has changed since the last plan.
-    pub(crate) dirty: bool,
+    /// True if something has changed since the last plan, so that a new plan is needed.
+    pub(crate) needs_plan: bool,
     /// The moment at which time alone may change the plan, in seconds since 1970.
     pub(crate) recheck: Option<u64>,
-    /// Plans in a row since the last input.
+    /// The number of plans that were made since the last input.
     pub(crate) plans: u32,
     /// Reasons why the last plan failed, or parts of it did.
-    pub(crate) impossible: BTreeSet<String>,
-    /// Cleanups that wait for the end of a transition with a start.
+    pub(crate) errors: BTreeSet<String>,
+    /// Cleanups that wait for the end of the current transition, because it starts their resource.
     pub(crate) postponed: Vec<Change>,
-    /// Resources that wait for a lease, and overdue steps, that were already reported.
+    /// The resources whose wait for a lease has already been logged.
     pub(crate) reported_waits: BTreeSet<String>,
+    /// The steps that this node, as the DC, has already announced as overdue.
     pub(super) reported_overdue: BTreeSet<(u32, u32)>,
 }
 
 impl Planning {
     /// Returns true if no action is running or about to be planned.
     pub(crate) fn is_idle(&self) -> bool {
-        self.transition.is_none() && self.unfinished.is_empty() && !self.dirty
+        self.transition.is_none() && self.unfinished.is_empty() && !self.needs_plan
     }
 
-    /// Running steps of this transition and of earlier ones, with the number of each and when it started.
+    /// Returns the running steps of the current and of earlier transitions. Each has its transition number and step number, and the time at
+    /// which it started.
     pub(crate) fn running(&self) -> impl Iterator<Item = ((u32, u32), &Step, Instant)> {
         let current = self.transition.iter().flat_map(|transition| {
             let number = transition.number();
@@ -67,7 +73,7 @@ impl Planning {
     }
 
     /// Returns true if an action on the resource is running or planned.
-    pub(crate) fn is_at_work_on(&self, cx: &Context, resource: &str) -> bool {
+    pub(crate) fn has_step_for(&self, cx: &Context, resource: &str) -> bool {
         let mut steps = self.transition.iter().flat_map(Transition::steps);
         let is_meant = |(step, progress): (&Step, Progress)| {
             matches!(progress, Progress::Waiting | Progress::Running(_))

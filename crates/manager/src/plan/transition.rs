@@ -1,4 +1,7 @@
-//! Turns plans into transitions, carries out the steps that need no agent, and makes the DC's announcements.
+//! Begins and ends transitions, and carries out the steps that need no agent.
+//!
+//! This module also sends the announcements that only the DC (designated controller) makes: that a step is overdue, and that it is time to
+//! plan again.
 
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
@@ -13,31 +16,32 @@ use crate::io::{AbandonReason, Event};
 use crate::lease::wait_of;
 use crate::local::delay::delay;
 use crate::local::pause::PAUSE_MAX;
-use crate::local::{GRACE, Local};
+use crate::local::{ANSWER_GRACE, JobQueue};
 use crate::shared::SharedState;
 use crate::shared::status::NodeStatus;
 use crate::sync::context::Context;
 use crate::sync::membership::View;
 use crate::sync::message::Message;
 use crate::sync::outbox::Effects;
-use crate::{Instant, NodeId, Situation};
+use crate::{Instant, NodeId, PlanInput};
 
 /// The pause after too many consecutive plans that end at once.
 const PLANS_PAUSE: Duration = Duration::from_secs(10);
 
-/// Maximum number of consecutive transitions abandoned because of attributes. The next one completes: otherwise, an agent that sets an
-/// attribute in each `notify` would block everything else.
-const DISTURBED_MAX: u32 = 3;
+/// How many transitions in a row may be abandoned because a node attribute changed. The next transition runs to its end. Otherwise an agent
+/// that sets an attribute in each `notify` would block everything else.
+const ATTRIBUTE_ABORTS_MAX: u32 = 3;
 
 /// Maximum time for a report to pass through the ring before the DC declares an action overdue.
 const REPORT_MAX: Duration = Duration::from_secs(30);
 
 impl Planning {
-    /// Notes that a new plan is needed, and abandons the current transition. Returns false if there is none, or it has to complete.
+    /// Notes that a new plan is needed, and abandons the current transition. Returns false if there is no transition, or if it has to run
+    /// to its end.
     pub(crate) fn abandon(&mut self, cx: &Context, why: AbandonReason) -> bool {
-        self.dirty = true;
-        let disturbed = cx.view.as_ref().map_or(0, |view| view.disturbed);
-        if why == AbandonReason::Attribute && disturbed >= DISTURBED_MAX {
+        self.needs_plan = true;
+        let disturbed = cx.view.as_ref().map_or(0, |view| view.attribute_aborts);
+        if why == AbandonReason::Attribute && disturbed >= ATTRIBUTE_ABORTS_MAX {
             return false;
         }
         let Some(transition) = &mut self.transition else {
@@ -48,7 +52,7 @@ impl Planning {
     }
 
     /// Returns when the DC has to make its next announcement.
-    pub(crate) fn driver_timeout(
+    pub(crate) fn dc_timeout(
         &self,
         cx: &Context,
         shared: &SharedState,
@@ -66,8 +70,8 @@ impl Planning {
         overdue.chain(others.into_iter().flatten()).min()
     }
 
-    /// As the DC, sends the announcements that need a single sender.
-    pub(crate) fn drive(
+    /// If this node is the DC, sends the announcements that are due: overdue steps, the end of the wait for results, and the time.
+    pub(crate) fn announce_as_dc(
         &mut self,
         cx: &Context,
         shared: &SharedState,
@@ -106,7 +110,7 @@ pub(crate) struct TransitionHandler<'a> {
     /// The transitions.
     pub(crate) planning: &'a mut Planning,
     /// This node's recurring operations, which steps cancel.
-    pub(crate) local: &'a mut Local,
+    pub(crate) local: &'a mut JobQueue,
     /// Takes events, and requests to the executor.
     pub(crate) out: &'a mut Effects,
 }
@@ -116,17 +120,17 @@ impl TransitionHandler<'_> {
     pub(crate) fn make_plan(&self) -> Option<Planned> {
         let busy = self.planning.unfinished.busy(self.cx);
         let (view, dc) = (self.cx.view.as_ref()?, self.cx.dc()?);
-        let planned = plan(&Situation {
+        let planned = plan(&PlanInput {
             shared: self.shared,
             quorate: view.is_quorate(),
             dc,
             members: &view.id.members,
-            heard: &self.cx.ring.members,
+            ring_members: &self.cx.ring.members,
             features: view.features(),
             busy: &busy,
         });
         Some(planned.unwrap_or_else(|why| Planned {
-            impossible: BTreeSet::from([why]),
+            errors: BTreeSet::from([why]),
             ..Planned::default()
         }))
     }
@@ -134,15 +138,15 @@ impl TransitionHandler<'_> {
     /// Reports what a plan can't do, and notes when to plan again. Returns true if the plan has steps.
     pub(crate) fn accept_plan(&mut self, graph: &Graph, impossible: BTreeSet<String>) -> bool {
         for why in &impossible {
-            if !self.planning.impossible.contains(why) {
+            if !self.planning.errors.contains(why) {
                 self.out.event(Event::NotPlaced(why.clone()));
             }
         }
-        self.planning.impossible = impossible;
+        self.planning.errors = impossible;
         self.planning.recheck = graph.recheck;
         if graph.steps.is_empty() {
             if self.planning.unfinished.busy(self.cx).is_empty() {
-                self.shared.legacy.clear();
+                self.shared.handovers.clear();
             }
             return false;
         }
@@ -161,22 +165,22 @@ impl TransitionHandler<'_> {
 
     /// Returns the limits on concurrent actions.
     fn limits(&self) -> Limits {
-        let base = &self.shared.base;
-        let limit = base.setting("node-action-limit").limit();
+        let config = &self.shared.config;
+        let limit = config.setting("node-action-limit").limit();
         let jobs = self.cx.view.iter().flat_map(View::jobs);
         let own = |jobs: u32| {
             if jobs == 0 {
-                crate::JOBS
+                crate::DEFAULT_JOBS
             } else {
                 jobs as usize
             }
         };
         Limits {
-            all: base.setting("batch-limit").limit(),
+            all: config.setting("batch-limit").limit(),
             nodes: jobs
                 .map(|(node, jobs)| (node, limit.unwrap_or_else(|| own(jobs))))
                 .collect(),
-            migrations: base.setting("migration-limit").limit(),
+            migrations: config.setting("migration-limit").limit(),
         }
     }
 
@@ -184,14 +188,14 @@ impl TransitionHandler<'_> {
     pub(crate) fn plan_later(&mut self) -> Instant {
         let why = "each plan needs another at once; planning again in 10 s".to_string();
         self.out.event(Event::NotPlaced(why.clone()));
-        self.planning.impossible.insert(why);
+        self.planning.errors.insert(why);
         self.cx.now + PLANS_PAUSE
     }
 
     /// Carries out and ends a step that needs no agent.
     pub(crate) fn apply_step(&mut self, number: u32, step: &Step) {
         match &step.work {
-            Work::Point(_) => {}
+            Work::Pseudo(_) => {}
             Work::Cancel {
                 node,
                 resource,
@@ -203,8 +207,8 @@ impl TransitionHandler<'_> {
                     self.out.emit(ended);
                 }
             }
-            Work::Forgive { node, resource } => {
-                let forgive = |status: &mut NodeStatus| status.forgive(Some(resource));
+            Work::ClearFailCount { node, resource } => {
+                let forgive = |status: &mut NodeStatus| status.clear_failures(Some(resource));
                 if let Some(status) = self.shared.nodes.get_mut(node) {
                     forgive(status);
                 }
@@ -212,9 +216,9 @@ impl TransitionHandler<'_> {
                     forgive(self.own);
                 }
                 // Plan again: a resource that had failed can be started now.
-                self.planning.dirty = true;
+                self.planning.needs_plan = true;
             }
-            Work::Forget { node, resource } => {
+            Work::DeleteHistory { node, resource } => {
                 if let Some(status) = self.shared.nodes.get_mut(node) {
                     status.resources.remove(resource);
                 }
@@ -227,6 +231,7 @@ impl TransitionHandler<'_> {
         self.planning.end_step(number, step);
     }
 
+    /// Removes the history record `key`, such as `monitor_30000`, of a resource on a node.
     fn forget_record(&mut self, node: NodeId, resource: &str, key: &str) {
         let forget = |status: &mut NodeStatus| {
             if let Some(history) = status.resources.get_mut(resource) {
@@ -247,8 +252,8 @@ impl TransitionHandler<'_> {
             self.planning.reported_overdue.clear();
         }
         if abandoned.is_none() && self.planning.unfinished.busy(self.cx).is_empty() {
-            // A later holder of a resource that no node has taken over doesn't succeed the resource's previous holder.
-            self.shared.legacy.clear();
+            // No node has taken these resources over. A node that starts one of them later isn't the direct successor of its last holder.
+            self.shared.handovers.clear();
         }
     }
 }
@@ -261,5 +266,5 @@ fn time_limit(shared: &SharedState, step: &Step) -> Duration {
         _ => Duration::ZERO,
     };
     let lease = wait_of(shared.longest_lease());
-    own + lease * 2 + GRACE * 2 + REPORT_MAX
+    own + lease * 2 + ANSWER_GRACE * 2 + REPORT_MAX
 }

@@ -1,8 +1,8 @@
-//! Actions of earlier transitions that are still running when the cluster plans again.
+//! Tracks the actions of earlier transitions that are still running when the cluster plans again.
 //!
-//! A new plan normally waits until the last one's running actions have ended, so that it knows their results. An agent may need
-//! minutes, though, and a lost node's address would be missing all that time. So after a short time the DC tells all members to plan
-//! without the results: resources with a running action, and those that wait for them, are left as they are until it ends.
+//! A new plan normally waits until those actions have ended, so that it knows their results. But an agent may need minutes, and a lost
+//! node's address would be missing all that time. So after a short wait, the DC tells all members to plan without the results. Resources
+//! with a running action, and the resources that wait for them, are left alone until the action ends.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -18,8 +18,7 @@ use crate::sync::context::Context;
 use crate::sync::message::Message;
 use crate::sync::outbox::Effects;
 
-/// Time for running actions to end before the cluster plans without them. Most end within this, and one plan is better than
-/// two.
+/// How long a new plan waits for running actions. Most actions end within this time, which saves a second plan.
 const RESULTS_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Earlier transitions with running steps.
@@ -27,19 +26,19 @@ const RESULTS_TIMEOUT: Duration = Duration::from_millis(100);
 pub(crate) struct Unfinished {
     /// Abandoned transitions with running steps, by number. They still send post-notifications.
     transitions: BTreeMap<u32, Transition>,
-    /// Since when a new plan has been waiting for running actions, and whether the DC has announced to proceed.
-    waits: Option<(Instant, bool)>,
+    /// Since when a new plan has been waiting for running actions, and whether this node, as the DC, has announced the end of that wait.
+    waiting_since: Option<(Instant, bool)>,
     /// True if the next plan doesn't wait for actions from an earlier membership.
-    proceeds: bool,
+    skip_wait: bool,
 }
 
 impl Unfinished {
-    /// The membership has changed, and members report their running actions again.
+    /// Forgets everything after a membership change. Members report their running actions again in their `Hello`.
     pub(crate) fn clear(&mut self) {
         *self = Self::default();
     }
 
-    /// A step has ended. Returns false if it is unknown here.
+    /// Ends a step of an earlier transition. Returns false if no such step is running.
     pub(crate) fn end(&mut self, (number, step): (u32, u32), done: bool) -> bool {
         let transition = self.transitions.get_mut(&number);
         transition.is_some_and(|transition| transition.end(step, done).is_some())
@@ -68,28 +67,28 @@ impl Unfinished {
         })
     }
 
-    /// A new plan is needed, and running actions prevent it.
+    /// Starts the wait for running actions, because a new plan is needed.
     pub(crate) fn wait_for_running(&mut self, cx: &Context) {
-        self.waits.get_or_insert((cx.now, false));
+        self.waiting_since.get_or_insert((cx.now, false));
     }
 
-    /// Returns when the DC has to announce to proceed.
+    /// Returns when the DC has to announce that the members shall plan without the missing results.
     pub(super) fn proceed_timeout(&self) -> Option<Instant> {
-        let (since, is_announced) = self.waits?;
+        let (since, is_announced) = self.waiting_since?;
         (!is_announced).then(|| since + RESULTS_TIMEOUT)
     }
 
-    /// Tells all members to proceed, if it is time.
+    /// Tells all members to plan without the missing results, if it is time.
     pub(super) fn announce_proceed(&mut self, cx: &Context, out: &mut Effects) {
         if self.proceed_timeout().is_some_and(|at| at <= cx.now) {
-            self.waits = Some((cx.now, true));
+            self.waiting_since = Some((cx.now, true));
             out.send(&Message::Proceed);
         }
     }
 
-    /// The DC announced to proceed: the next plan doesn't wait for actions from an earlier membership.
+    /// Handles the DC's announcement: the next plan doesn't wait for actions from an earlier membership.
     pub(crate) fn proceed(&mut self) {
-        self.proceeds = true;
+        self.skip_wait = true;
     }
 
     /// Keeps an abandoned transition until its running steps have ended.
@@ -101,18 +100,18 @@ impl Unfinished {
     /// Returns true if a plan may be made now.
     pub(crate) fn may_plan(&mut self, cx: &Context) -> bool {
         let view = cx.view.as_ref();
-        let is_free = self.proceeds || view.is_some_and(|view| view.in_flight.is_empty());
+        let is_free = self.skip_wait || view.is_some_and(|view| view.in_flight.is_empty());
         if is_free {
-            self.waits = None;
-            self.proceeds = false;
+            self.waiting_since = None;
+            self.skip_wait = false;
         } else {
             self.wait_for_running(cx);
         }
         is_free
     }
 
-    /// Returns the resources with a running action, without instance numbers, which each plan assigns again. An empty name
-    /// stands for fencing.
+    /// Returns the resources with a running action. Clone instances are listed without their number, because each plan numbers them anew.
+    /// An empty name stands for a running fencing.
     pub(super) fn busy(&self, cx: &Context) -> BTreeSet<String> {
         let steps = self.running();
         let steps = steps.filter_map(|(_, step, _)| resource_of(&step.work));
@@ -128,13 +127,14 @@ pub(crate) fn is_busy(busy: &BTreeSet<String>, work: &Work) -> bool {
     resource_of(work).is_some_and(|id| busy.contains(base_id(id)))
 }
 
+/// Returns the resource that a step acts on. A fencing has the empty name, and a pseudo-action has none.
 pub(super) fn resource_of(work: &Work) -> Option<&str> {
     match work {
-        Work::Point(_) => None,
+        Work::Pseudo(_) => None,
         Work::Agent { action, .. } => Some(&action.resource),
         Work::Cancel { resource, .. }
-        | Work::Forgive { resource, .. }
-        | Work::Forget { resource, .. } => Some(resource),
+        | Work::ClearFailCount { resource, .. }
+        | Work::DeleteHistory { resource, .. } => Some(resource),
         Work::Fence { .. } => Some(""),
     }
 }

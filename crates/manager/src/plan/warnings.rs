@@ -1,4 +1,4 @@
-//! Warnings for operators about problems that don't stop the cluster.
+//! Builds warnings for `status` about resource problems that don't stop the cluster.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -9,12 +9,12 @@ use crate::shared::SharedState;
 use crate::shared::history::Record;
 use crate::shared::status::Presence;
 
-/// Warnings about deleted resources that could not be stopped.
+/// Returns a warning for each deleted resource that could not be stopped.
 pub(crate) fn unstopped_warnings(shared: &SharedState) -> impl Iterator<Item = String> {
-    let base = &shared.base;
-    let unstopped = shared.unstopped();
+    let config = &shared.config;
+    let unstopped = shared.failed_stops();
     let mut gone: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (id, node) in unstopped.filter(|(id, _)| base.agent_of(id).is_none()) {
+    for (id, node) in unstopped.filter(|(id, _)| config.agent_of(id).is_none()) {
         gone.entry(id).or_default().push(node);
     }
     gone.into_iter().map(|(id, nodes)| {
@@ -26,7 +26,7 @@ pub(crate) fn unstopped_warnings(shared: &SharedState) -> impl Iterator<Item = S
         })
 }
 
-/// Warnings that agents gave with successful monitors.
+/// Returns the warnings that agents have given with a successful monitor.
 pub(crate) fn monitor_warnings(shared: &SharedState) -> impl Iterator<Item = String> {
     let nodes = shared.nodes.values();
     let members = nodes.filter(|status| status.presence == Presence::Member);

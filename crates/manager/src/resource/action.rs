@@ -1,4 +1,5 @@
-//! Actions on resources.
+//! The request to run one action of a resource agent. The manager puts an [`Action`] into [`Output::Act`](crate::Output::Act), and the
+//! executor runs it.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Agent, Lease};
 
-/// Identifies an attempt. An outcome with an outdated id belongs to an abandoned attempt.
+/// The id of one request to the executor, which the answer repeats. An answer with an id that is no longer awaited is ignored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AttemptId(pub u64);
 
@@ -44,6 +45,7 @@ pub enum Operation {
 }
 
 impl Operation {
+    /// All operations, for parsing their names.
     const ALL: [Self; 12] = [
         Self::Start,
         Self::Stop,
@@ -85,17 +87,10 @@ impl fmt::Display for Operation {
     }
 }
 
-/// Error for a name that isn't an operation.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The error for a name that isn't an operation of a resource agent. It holds that name.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("'{0}' is not a resource operation")]
 pub struct UnknownOperation(pub String);
-
-impl fmt::Display for UnknownOperation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "'{}' is not a resource operation", self.0)
-    }
-}
-
-impl core::error::Error for UnknownOperation {}
 
 impl FromStr for Operation {
     type Err = UnknownOperation;

@@ -1,4 +1,4 @@
-//! Requests to fence agents.
+//! The request to run a fence agent. The manager puts a [`Fencing`] into [`Output::Fence`](crate::Output::Fence), and the executor runs it.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 pub enum FenceOperation {
     /// Cut the power, or the equivalent.
     Off,
-    /// Restore it.
+    /// Restore the power.
     On,
-    /// Off, then on.
+    /// Cut the power, then restore it.
     Reboot,
     /// Report the target's power state: exit code 0 for on, 2 for off.
     Status,
@@ -24,8 +24,8 @@ pub enum FenceOperation {
     List,
     /// Print the agent's metadata as XML.
     Metadata,
-    /// Check whether the device can fence the target, using the method set by `pcmk_host_check`. Not an action of the agents.
-    /// Exit code 0 if it can, 6 and a reason if not.
+    /// Check whether the device can fence the target, by the method that `pcmk_host_check` sets. This isn't an action of the agents: the
+    /// executor carries it out. The exit code is 0 if the device can, and 6 with a reason if it can't.
     Serves,
 }
 
@@ -67,8 +67,8 @@ pub struct Fencing {
     pub operation: FenceOperation,
     /// The node to fence. `None` if the request is about the device itself.
     pub target: Option<String>,
-    /// The device's parameters as configured: `ip`, `username`, and `pcmk_host_map` and the like, which the agent doesn't know
-    /// and which control how it is called.
+    /// The device's parameters as configured. Most, such as `ip` and `username`, are for the agent. Those that begin with `pcmk_` control
+    /// how the executor calls the agent.
     pub parameters: BTreeMap<String, String>,
     /// Time after which the request is terminated and counts as failed, unless a parameter such as `pcmk_reboot_timeout`
     /// overrides it. Pacemaker's `stonith-timeout` defaults to 60 s.

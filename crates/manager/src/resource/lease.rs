@@ -1,4 +1,4 @@
-//! Leases on resources and the results of renewing them.
+//! The leases that the manager gives to the executor, for resources and for the watchdog, and the results of renewing them.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -9,15 +9,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::Instant;
 
-/// The lease of a started resource, by a clock `T`.
+/// The lease that a resource is started with. `T` is the type of the clock's instants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lease<T = Instant> {
-    /// Time of the last evidence of a live quorate ring. If the host's leases were revoked after this, it must not
-    /// start the resource.
+    /// The time of the last evidence of quorum. If the host's leases were revoked after this time, the executor must not start the
+    /// resource.
     pub since: T,
     /// Time until which the resource may be held without renewal.
     pub until: T,
-    /// Another node of this cluster held the resource until just now. An address may then be taken first and checked for
+    /// True if another node of this cluster held the resource until just now. The executor may then add an address first, and check for
     /// conflicts afterwards.
     pub inherited: bool,
 }
@@ -33,14 +33,16 @@ impl<T> Lease<T> {
     }
 }
 
-/// The time for which a host that runs services may feed its watchdog, by a clock `T`. It must outlast the node's process: the next one
-/// goes on with it, and passes `promise` and `services` to [`Settings::with_watchdog_lease`](crate::Settings::with_watchdog_lease).
+/// How long a host that runs services may feed its watchdog. `T` is the type of the clock's instants.
+///
+/// The executor has to keep this lease beyond the end of the node's process. The next process continues with it, and passes it to
+/// [`Settings::with_watchdog_lease`](crate::Settings::with_watchdog_lease).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WatchdogLease<T = Instant> {
-    /// The watchdog must not be fed after this time, nor opened or disarmed. It may be in the past.
+    /// After this time, the watchdog must not be fed, opened or disarmed. The time may be in the past.
     pub until: T,
-    /// The time from the last evidence of quorum after which the other members take the host for reset.
-    pub promise: Duration,
+    /// This long after the host's last evidence of quorum, the other members assume that it has been reset.
+    pub reset_delay: Duration,
     /// The resources that may run on the host.
     pub services: BTreeSet<String>,
 }
@@ -50,14 +52,14 @@ impl<T> WatchdogLease<T> {
     pub fn map<U>(self, clock: impl FnOnce(T) -> U) -> WatchdogLease<U> {
         WatchdogLease {
             until: clock(self.until),
-            promise: self.promise,
+            reset_delay: self.reset_delay,
             services: self.services,
         }
     }
 }
 
-/// Result of renewing a resource's lease. In any case the resource is held no longer than the last `until` that was
-/// [`Renewal::Renewed`], or the one it was started with.
+/// The result of renewing a resource's lease. Whatever the result, the resource is held no longer than the last end that was confirmed with
+/// [`Renewal::Renewed`], or the end that it was started with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Renewal {
     /// The resource may be held until the requested end.
@@ -66,9 +68,9 @@ pub enum Renewal {
     TooLate,
     /// The resource is no longer held: its last lease expired, or it was removed. It isn't restored.
     Lost,
-    /// As `Lost`, because another host made this one release everything it held.
+    /// The resource is no longer held, because another host has revoked this host's leases.
     Revoked,
-    /// The kernel refused. The last lease remains valid.
+    /// The kernel refused the renewal. The lease remains valid until its previous end.
     Failed,
 }
 

@@ -7,12 +7,12 @@
 mod action;
 mod fencing;
 mod lease;
+mod nonce;
 mod outcome;
-mod ticket;
 
 pub use action::{Action, AttemptId, Operation, UnknownOperation};
 pub use fencing::{FenceOperation, Fencing};
 pub use lease::{Lease, Renewal, WatchdogLease};
+pub use nonce::RevocationNonce;
 pub use outcome::{Execution, ExitCode, LOG_LINES_MAX, OUTPUT_MAX, Outcome, REASON_MAX, one_line};
 pub use ringwright_cib::agent::{Agent, AgentError, Class};
-pub use ticket::Ticket;

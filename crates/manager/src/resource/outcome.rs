@@ -1,4 +1,5 @@
-//! Results of actions.
+//! The result of an agent's action, which the executor returns in [`Input::Done`](crate::Input::Done): an OCF exit code, Pacemaker's
+//! execution status, and the agent's messages.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -113,7 +114,7 @@ impl fmt::Display for ExitCode {
 pub enum Execution {
     /// 0: the agent ran to completion and returned the exit code itself.
     Done,
-    /// 1: no longer wanted, or too late for its lease. It holds nothing, and no failure is counted.
+    /// 1: the action was no longer wanted, or its lease had expired before it ran. Nothing was started, and no failure is counted.
     Cancelled,
     /// 2: exceeded its timeout and was terminated.
     TimedOut,
@@ -169,12 +170,13 @@ pub struct Outcome {
     pub reason: String,
     /// The agent's standard output, truncated to [`OUTPUT_MAX`] bytes.
     pub output: String,
-    /// The last [`LOG_LINES_MAX`] lines that the agent has logged, oldest first, each like a reason. `status` shows those of a failure.
+    /// The last [`LOG_LINES_MAX`] lines that the agent has logged, oldest first, each cut like a reason. `status` shows them after a
+    /// failure.
     pub log: Vec<String>,
     /// The parameters whose change needs a restart, if [`Operation::ReloadAgent`](super::Operation) applies all others. `None` if the agent
     /// can't reload.
     pub restart_parameters: Option<Vec<String>>,
-    /// Time taken.
+    /// How long the action took.
     pub took: Duration,
 }
 
@@ -202,7 +204,7 @@ impl Outcome {
         }
     }
 
-    /// Returns true if the resource runs, now that it was started or checked.
+    /// Returns true if this outcome of a start or a monitor means that the resource is running.
     #[must_use]
     pub fn runs(&self) -> bool {
         let runs = matches!(
@@ -231,13 +233,13 @@ pub fn one_line(text: &str) -> String {
     String::from(&line[..line.floor_char_boundary(REASON_MAX)])
 }
 
-/// Removes terminal escapes, changes of direction, and control characters, which XML can't contain.
+/// Removes terminal escape sequences, Unicode direction overrides, and control characters, which XML can't contain.
 fn strip_control(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
         if c == '\u{1b}' && chars.next_if_eq(&'[').is_some() {
-            // Parameters, up to the letter that ends the sequence.
+            // Skip the parameters of the escape sequence, up to the letter that ends it.
             chars.by_ref().find(|c| matches!(c, '@'..='~'));
         } else if c == '\n'
             || !c.is_control() && !matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')

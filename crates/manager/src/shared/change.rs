@@ -1,9 +1,8 @@
-//! Changes that an operator can make, and the reasons why they fail.
+//! The changes that an operator can request through [`Input::Change`](crate::Input::Change), and the reasons why a change can fail.
 
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::fmt;
 
 use ringwright_cib::Diagnostic;
 use serde::{Deserialize, Serialize};
@@ -12,7 +11,7 @@ use crate::NodeId;
 use crate::config::document::CIB_MAX;
 use crate::config::stored_cib::CibVersion;
 
-/// Start of the [`ChangeError::Stale`] message. A caller that reads it may retry the change.
+/// The first words of the message of [`ChangeError::Stale`]. A client that sees them may read the configuration again and retry.
 pub const STALE: &str = "the configuration was changed meanwhile";
 
 /// A change of the shared state.
@@ -22,18 +21,18 @@ pub enum Change {
     Replace {
         /// The whole document. Its status section is ignored.
         text: Arc<str>,
-        /// `admin_epoch` and `epoch` of the configuration that the new one is based on. The change is refused if the current
-        /// one differs. Without them, it replaces any configuration.
-        base: Option<(u64, u64)>,
+        /// `admin_epoch` and `epoch` of the configuration that the new configuration was made from. The change is refused if the current
+        /// configuration has other values. With `None`, it replaces any configuration.
+        based_on: Option<(u64, u64)>,
     },
     /// Forget a resource's history and failures, so that it is probed and tried again.
     Cleanup {
-        /// The resource, or all if absent.
+        /// The id of the resource; `None` for all resources.
         resource: Option<String>,
-        /// The node's name, or all nodes if absent.
+        /// The name of the node; `None` for all nodes.
         node: Option<String>,
     },
-    /// Set an attribute of a node until it leaves, or remove it.
+    /// Set or remove a transient attribute of a node. The attribute lasts until the node leaves.
     Attribute {
         /// The node's name.
         node: String,
@@ -44,7 +43,7 @@ pub enum Change {
     },
     /// Treat a running resource as if its monitor had failed.
     Fail {
-        /// The resource.
+        /// The id of the resource.
         resource: String,
         /// The name of the node on which it runs.
         node: String,
@@ -57,80 +56,67 @@ pub enum Change {
 }
 
 /// Reason why a change failed. Unless noted otherwise, nothing changed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ChangeError {
     /// This partition has no quorum.
+    #[error("this partition has no quorum: no changes are accepted")]
     NoQuorum,
     /// The configuration has changed in the meantime. Base the change on the current one.
+    #[error("{STALE}: it is at version {current}")]
     Stale {
         /// The current version.
         current: CibVersion,
     },
     /// The document isn't a CIB.
+    #[error("{0}")]
     Malformed(Diagnostic),
     /// The document is longer than [`CIB_MAX`].
+    #[error("the configuration has {len} bytes; the limit is {CIB_MAX}")]
     TooLong {
         /// The length, in bytes.
         len: usize,
     },
-    /// The document has settings that can't be carried out.
+    /// The document has settings that can't be carried out. Each string describes one of them.
+    #[error("{}", .0.join("\n"))]
     Refused(Vec<String>),
     /// No node has this name.
+    #[error("no node is called '{0}'")]
     UnknownNode(String),
-    /// The node is a member, which reports its own state.
+    /// The node can't be confirmed as fenced, because it is a member.
+    #[error("{0} is a member of the cluster")]
     IsMember(String),
     /// Too many changes are pending.
+    #[error("more than {limit} changes are pending")]
     TooMany {
-        /// The limit.
+        /// How many changes may be pending on one node.
         limit: usize,
     },
-    /// The change is in force, but these members didn't store it within 30 s. It may be lost if all others fail.
+    /// The change is in force, but some members haven't stored it within 30 s. It may be lost if all other members fail.
+    #[error(
+        "the change is in force, but not yet on the disk of{}",
+        node_list(nodes)
+    )]
     NotStored {
-        /// The members.
+        /// The members that haven't stored the change.
         nodes: Vec<NodeId>,
     },
     /// The change was made, but the membership changed before all members had stored it. It may persist or be lost.
+    #[error("this node was cut off before all members had stored the change: it may be lost")]
     Lost,
-    /// The node is leaving.
+    /// This node is leaving the cluster.
+    #[error("the node is leaving")]
     Leaving,
     /// This node runs without a resource manager.
+    #[error("this node runs without a resource manager")]
     NoManager,
 }
 
-impl fmt::Display for ChangeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoQuorum => f.write_str("this partition has no quorum: no changes are accepted"),
-            Self::Stale { current } => write!(f, "{STALE}: it is at version {current}"),
-            Self::Malformed(diagnostic) => diagnostic.fmt(f),
-            Self::TooLong { len } => {
-                write!(
-                    f,
-                    "the configuration has {len} bytes; the limit is {CIB_MAX}"
-                )
-            }
-            Self::Refused(reasons) => {
-                for (index, reason) in reasons.iter().enumerate() {
-                    let separator = if index == 0 { "" } else { "\n" };
-                    write!(f, "{separator}{reason}")?;
-                }
-                Ok(())
-            }
-            Self::UnknownNode(name) => write!(f, "no node is called '{name}'"),
-            Self::IsMember(name) => write!(f, "{name} is a member of the cluster"),
-            Self::TooMany { limit } => write!(f, "more than {limit} changes are pending"),
-            Self::NotStored { nodes } => {
-                f.write_str("the change is in force, but not yet on the disk of")?;
-                nodes.iter().try_for_each(|node| write!(f, " node {node}"))
-            }
-            Self::Lost => f.write_str(
-                "this node was cut off before all members had stored the change: it may be lost",
-            ),
-            Self::Leaving => f.write_str("the node is leaving"),
-            Self::NoManager => f.write_str("this node runs without a resource manager"),
-        }
-    }
+/// Formats node ids for a message: ` node 1 node 2`.
+fn node_list(nodes: &[NodeId]) -> String {
+    let names: Vec<_> = nodes
+        .iter()
+        .map(|node| alloc::format!(" node {node}"))
+        .collect();
+    names.concat()
 }
-
-impl core::error::Error for ChangeError {}

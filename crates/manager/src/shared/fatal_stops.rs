@@ -1,5 +1,7 @@
-//! Nodes that were fenced while online, because a resource could not be stopped there. After the second within an hour, no
-//! further one is fenced: the agents or their dependencies are broken, not the nodes.
+//! Limits how many online nodes are fenced because a resource could not be stopped on them.
+//!
+//! After the second such fencing within an hour, no further node is fenced for a failed stop. It is then more likely that an agent or its
+//! storage is broken than that the nodes are.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -12,26 +14,29 @@ use serde::{Deserialize, Serialize};
 /// Maximum number of nodes fenced for failed stops.
 const FENCINGS_MAX: usize = 2;
 /// Seconds after which a fencing is forgotten, unless a resource still can't be stopped.
-const MEMORY: u64 = 3600;
+const FORGET_AFTER_SECS: u64 = 3600;
 
-/// One of these fencings, with the agreed time.
+/// A fencing that was caused by a failed stop.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Fencing {
+    /// When the node was fenced, in seconds since 1970.
     at: u64,
+    /// The name of the node.
     node: String,
+    /// The id of the resource that could not be stopped.
     resource: String,
 }
 
-/// These fencings, oldest first.
+/// The recent fencings that were caused by failed stops, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FatalStops(Vec<Fencing>);
 
 impl FatalStops {
-    /// A node was fenced, and these resources could not be stopped there.
+    /// Records that `node` was fenced, and that these resources could not be stopped on it.
     pub(crate) fn count(&mut self, node: &str, resources: &[&str], now: u64) {
         // Once the limit is reached, it holds until an operator cleans up, or until every resource can be stopped.
-        if !self.is_spent() {
-            self.age(now);
+        if !self.is_limit_reached() {
+            self.forget_old(now);
             self.0.extend(resources.iter().map(|resource| Fencing {
                 at: now,
                 node: node.to_string(),
@@ -41,12 +46,12 @@ impl FatalStops {
     }
 
     /// Forgets old fencings. Don't call this while a resource can't be stopped: another node would be fenced every hour.
-    pub(crate) fn age(&mut self, now: u64) {
+    pub(crate) fn forget_old(&mut self, now: u64) {
         self.0
-            .retain(|fencing| now.saturating_sub(fencing.at) < MEMORY);
+            .retain(|fencing| now.saturating_sub(fencing.at) < FORGET_AFTER_SECS);
     }
 
-    /// The resource was stopped or cleaned up. `None` stands for all resources.
+    /// Forgets the fencings for a resource that was stopped or cleaned up. `None` stands for all resources.
     pub(crate) fn forget(&mut self, resource: Option<&str>) {
         let meant = resource.map(base_id);
         self.0
@@ -54,7 +59,7 @@ impl FatalStops {
     }
 
     /// Returns true if no further node is fenced for failed stops.
-    pub(crate) fn is_spent(&self) -> bool {
+    pub(crate) fn is_limit_reached(&self) -> bool {
         let fencings = self.0.iter().map(|it| (it.at, &it.node));
         fencings.collect::<BTreeSet<_>>().len() >= FENCINGS_MAX
     }
@@ -66,7 +71,7 @@ impl FatalStops {
             names.into_iter().collect::<Vec<_>>().join(" and ")
         };
         let (nodes, resources) = (all(|it| &it.node), all(|it| &it.resource));
-        self.is_spent().then(|| {
+        self.is_limit_reached().then(|| {
             format!(
                 "failed stops no longer cause fencing: {nodes} were fenced because {resources} could not be stopped. Resources \
                 that can't be stopped now stay where they are. Fix the agents, then run `ringwright resource cleanup`"
@@ -83,22 +88,22 @@ mod tests {
     fn limit_holds_until_cleanup() {
         let mut stops = FatalStops::default();
         stops.count("n1", &["db:1"], 10);
-        stops.count("n2", &["db", "ip"], 10 + MEMORY);
+        stops.count("n2", &["db", "ip"], 10 + FORGET_AFTER_SECS);
         assert_eq!(stops.warning(), None);
-        stops.count("n3", &["web"], 20 + MEMORY);
-        // A lost node is fenced long after that, while something still can't be stopped.
-        stops.count("n4", &[], 20 + 3 * MEMORY);
-        assert!(stops.is_spent());
+        stops.count("n3", &["web"], 20 + FORGET_AFTER_SECS);
+        // Much later, a lost node is fenced. That must not reset the count, because some resource still can't be stopped.
+        stops.count("n4", &[], 20 + 3 * FORGET_AFTER_SECS);
+        assert!(stops.is_limit_reached());
         let warning = stops.warning().unwrap();
         assert!(
             warning.contains("n2 and n3 were fenced because db and ip and web"),
             "{warning}"
         );
         stops.forget(Some("db:0"));
-        assert!(stops.is_spent());
+        assert!(stops.is_limit_reached());
         stops.forget(Some("ip"));
-        assert!(!stops.is_spent());
-        stops.age(20 + 2 * MEMORY);
+        assert!(!stops.is_limit_reached());
+        stops.forget_old(20 + 2 * FORGET_AFTER_SECS);
         assert_eq!(stops, FatalStops::default());
     }
 }

@@ -1,4 +1,6 @@
-//! Results of agents on a node: the last outcome of each operation, as in the status section of a CIB.
+//! The operation history of a resource on a node: the last outcome of each operation, as in the status section of a CIB.
+//!
+//! The scheduler reads the state of each resource from this history, and the manager uses it to tell whether a node may hold a resource.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -13,20 +15,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::resource::{Agent, ExitCode, LOG_LINES_MAX, Operation, Outcome, one_line};
 
-/// Written where Pacemaker has the id of the controller that made a transition: here, all members make it.
+/// The UUID that is written into transition keys where Pacemaker names the controller that made the transition. It is constant, because
+/// here all members make each transition.
 pub(crate) const CONTROLLER: &str = "72696e67-7772-6967-6874-000000000000";
 
 /// Key of the digest of all parameters in [`Record::digests`].
 pub(crate) const DIGEST: &str = "op-digest";
 
-/// Keys of the parameters that can't be reloaded, and of their digest.
+/// The key in [`Record::digests`] of the list of parameters that can't be reloaded.
 const FORCE_RESTART: &str = "op-force-restart";
+/// The key in [`Record::digests`] of the digest of those parameters.
 const RESTART_DIGEST: &str = "op-restart-digest";
 
 /// The outcome of one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// Increases with every operation on the node, which gives their order.
+    /// Pacemaker's `call-id`: it increases with every operation on the node, and so orders the records.
     pub call: u32,
     /// The operation.
     pub operation: Operation,
@@ -38,7 +42,7 @@ pub struct Record {
     pub code: u8,
     /// The exit code that the planner expected.
     pub expected: u8,
-    /// The transition, and the step in it.
+    /// The number of the transition, and the number of the step in it.
     pub transition: (u32, u32),
     /// When the outcome last changed, in seconds since 1970.
     pub changed: u64,
@@ -74,7 +78,7 @@ impl Record {
         }
     }
 
-    /// Notes which parameters a change must leave alone, so that the scheduler plans a reload and not a restart.
+    /// Records the parameters whose change needs a restart. For a change of any other parameter, the scheduler then plans a reload.
     pub(crate) fn allow_reload(
         &mut self,
         parameters: &BTreeMap<String, String>,
@@ -91,7 +95,7 @@ impl Record {
     /// Returns true if the agent itself tried to stop the resource and failed or timed out. An agent that is missing, lacks
     /// privileges or doesn't support the action says nothing about the machine.
     #[must_use]
-    pub fn is_refusal_to_stop(&self) -> bool {
+    pub fn is_agent_stop_failure(&self) -> bool {
         let tried = matches!((self.status, self.code), (2, _) | (0, 1 | 8..));
         self.operation == Operation::Stop && tried
     }
@@ -115,6 +119,7 @@ impl Record {
         format!("{}_{}", self.operation, self.interval_ms)
     }
 
+    /// Converts the record to an `lrm_rsc_op` element, whose id ends with `slot`.
     fn entry(&self, resource: &str, slot: &str) -> HistoryEntry {
         let (transition, step) = self.transition;
         let mut entry = HistoryEntry {
@@ -156,16 +161,19 @@ impl Record {
 pub struct History {
     /// The resource's agent.
     pub agent: Agent,
+    /// The last outcomes, by the suffix of their id in a CIB.
     records: BTreeMap<String, Record>,
+    /// Values that are computed from `records` when they are first needed.
     #[serde(skip)]
     derived: Derived,
 }
 
-/// Values derived from the records when first needed: each plan reads the histories of all resources on all nodes.
+/// Cached values that follow from the records. They are cached because each plan reads the histories of all resources on all nodes.
 #[derive(Clone, Debug, Default)]
 struct Derived {
     /// The history as in a CIB.
     converted: OnceCell<Arc<HistoryResource>>,
+    /// Whether the last operation was a stop that failed.
     failed_to_stop: OnceCell<bool>,
 }
 
@@ -192,23 +200,24 @@ impl History {
         &self.records
     }
 
-    /// Returns the records for a change.
+    /// Returns the records for modification, and clears the cached values.
     fn records_mut(&mut self) -> &mut BTreeMap<String, Record> {
         self.derived = Derived::default();
         &mut self.records
     }
 
-    /// Forgets an outcome.
+    /// Removes the record with this suffix.
     pub(crate) fn forget(&mut self, slot: &str) {
         self.records_mut().remove(slot);
     }
 
-    /// Stores an outcome where a CIB has it. A failure is kept beside the last success. Notifications change nothing, and aren't kept.
-    pub(crate) fn keep(&mut self, mut record: Record) {
+    /// Stores an outcome under the suffix that a CIB uses for it. A failure is kept beside the last success. Notifications change nothing,
+    /// and aren't stored.
+    pub(crate) fn insert(&mut self, mut record: Record) {
         let failed = record.failed();
         match record.operation {
             Operation::Notify => return,
-            // The scheduler knows no reloads. A failed one shows that the resource is unwell.
+            // The scheduler doesn't know records of reloads. A failed reload is recorded as a failed monitor.
             Operation::ReloadAgent if failed => record.operation = Operation::Monitor,
             Operation::ReloadAgent => {
                 // The scheduler compares the parameters of every record, also of an old probe that found the resource running.
@@ -242,8 +251,8 @@ impl History {
         }
     }
 
-    /// Forgets the last failure, unless there is no newer record of where the resource is.
-    pub(crate) fn forgive(&mut self) {
+    /// Removes the last failure, unless it is the newest record of whether the resource is here.
+    pub(crate) fn clear_failure(&mut self) {
         let call = |slot| self.records.get(slot).map(|record| record.call);
         if call("last_0") > call("last_failure_0") {
             self.forget("last_failure_0");
@@ -283,9 +292,9 @@ impl History {
             .all(|record| record.operation == Operation::Monitor)
     }
 
-    /// Returns the digest of its parameters if the resource certainly runs here: it was started or found here, and since
-    /// then no stop was tried and no monitor has missed it. A failed start proves nothing.
-    pub(crate) fn held(&self) -> Option<&str> {
+    /// Returns the digest of the resource's parameters if the resource certainly runs here: it was started or found here, and since then no
+    /// stop was tried and no monitor has missed it. A failed start proves nothing.
+    pub(crate) fn digest_if_running(&self) -> Option<&str> {
         let mut records: Vec<_> = self.records.values().collect();
         records.sort_by_key(|record| record.call);
         let held = records.into_iter().fold(false, |held, record| {
@@ -323,7 +332,7 @@ impl History {
         cached.get_or_init(|| last().is_some()).then(last).flatten()
     }
 
-    /// Returns the history as in a CIB. `id` is the resource's, always the same one.
+    /// Returns the history as an `lrm_resource` element of a CIB. The result is cached, so `id` must be the same in every call.
     pub(crate) fn resource(&self, id: &str) -> Arc<HistoryResource> {
         let convert = || Arc::new(self.convert(id));
         Arc::clone(self.derived.converted.get_or_init(convert))
@@ -370,7 +379,7 @@ pub(crate) mod tests {
     fn after(records: &[Record]) -> History {
         let mut history = History::new(Agent::ocf("heartbeat", "IPaddr2"));
         for record in records {
-            history.keep(record.clone());
+            history.insert(record.clone());
         }
         history
     }
@@ -395,7 +404,7 @@ pub(crate) mod tests {
             assert_eq!(after(&known).may_hold(), held, "{:?}", known.last());
             let is_certain = known.last().map(|record| record.operation) == Some(Operation::Start);
             assert_eq!(
-                after(&known).held().is_some(),
+                after(&known).digest_if_running().is_some(),
                 is_certain,
                 "{:?}",
                 known.last()
@@ -407,19 +416,19 @@ pub(crate) mod tests {
     fn failed_start_may_hold_the_resource() {
         let failed = after(&[record(2, Operation::Start, 1)]);
         assert!(failed.may_hold());
-        assert_eq!(failed.held(), None);
+        assert_eq!(failed.digest_if_running(), None);
         let stopped = after(&[
             record(2, Operation::Start, 1),
             record(3, Operation::Stop, 0),
         ]);
-        assert_eq!(stopped.held(), None);
+        assert_eq!(stopped.digest_if_running(), None);
         let digests = BTreeMap::from([(DIGEST.to_string(), "a".to_string())]);
         let found = Record {
             expected: 7,
             digests,
             ..record(2, Operation::Monitor, 0)
         };
-        assert_eq!(after(&[found]).held(), Some("a"));
+        assert_eq!(after(&[found]).digest_if_running(), Some("a"));
     }
 
     #[test]
@@ -453,13 +462,14 @@ pub(crate) mod tests {
             };
             let history = after(&[record(2, Operation::Start, 0), stop]);
             let failed = history.failed_stop()?;
-            Some(failed.is_refusal_to_stop())
+            Some(failed.is_agent_stop_failure())
         };
         assert_eq!(after_stop(0, 0), None);
         for (status, code) in [(0, 1), (0, 8), (0, 137), (2, 1)] {
             assert_eq!(after_stop(status, code), Some(true), "{status} {code}");
         }
-        // Unimplemented, not allowed, not installed, not configured; not supported, not run, not there.
+        // The exit codes are: unimplemented, no permission, not installed and not configured. The execution statuses are: not supported,
+        // error and not installed.
         for (status, code) in [(0, 3), (0, 4), (0, 5), (0, 6), (3, 3), (4, 1), (7, 5)] {
             assert_eq!(after_stop(status, code), Some(false), "{status} {code}");
         }

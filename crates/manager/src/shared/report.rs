@@ -1,4 +1,4 @@
-//! A member's report about itself.
+//! The message in which a member reports the result of an action, or a change of its attributes. All members apply it to the shared state.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -10,22 +10,26 @@ use crate::resource::Agent;
 
 /// A completed action on a resource.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Done {
+pub(crate) struct ActionResult {
+    /// The id of the resource.
     pub(crate) resource: String,
+    /// The agent that ran the action.
     pub(crate) agent: Agent,
+    /// The outcome, as it goes into the resource's history.
     pub(crate) record: Record,
 }
 
 /// A member's report about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Report {
-    /// The attempt that ended; 0 for none.
+    /// The id of the attempt that has ended; 0 if there is none.
     pub(crate) attempt: u64,
-    /// The transition step that ended.
+    /// The transition number and step number of the step that has ended, if any.
     pub(crate) step: Option<(u32, u32)>,
-    /// True if that step was carried out at all.
+    /// True if that step was carried out, and false if it was dropped.
     pub(crate) carried_out: bool,
-    pub(crate) done: Option<Done>,
+    /// The result of the action, if an agent ran.
+    pub(crate) done: Option<ActionResult>,
     /// Node attributes that were set or removed.
     pub(crate) attributes: Vec<(String, Option<String>)>,
 }

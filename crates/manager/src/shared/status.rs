@@ -1,4 +1,6 @@
-//! Status of each node: its identity, attributes and resource history.
+//! The status part of the shared state: for each node, whether it is a member, its transient attributes, and the history of its resources.
+//!
+//! This module also tracks which absent nodes may still hold each leased resource.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -15,7 +17,7 @@ use crate::config::stored_cib::StoredCib;
 /// Membership status of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Presence {
-    /// A member.
+    /// The node is in the managers' group.
     Member,
     /// Left cleanly, and holds nothing.
     Left,
@@ -27,7 +29,7 @@ pub enum Presence {
     Unseen,
 }
 
-/// The first character of a private attribute's name: all members know it, and it isn't in the CIB.
+/// The first character of the name of a private attribute. All members know such an attribute, but it doesn't appear in the CIB.
 pub const PRIVATE: char = '\u{1}';
 
 /// Known state of a node. Only the node itself reports on its resources; other members keep its last report.
@@ -35,23 +37,25 @@ pub const PRIVATE: char = '\u{1}';
 pub struct NodeStatus {
     /// The node's name in the CIB.
     pub name: String,
-    /// Version of the messages that it understands.
+    /// The version of the managers' protocol that the node understands.
     pub feature: u32,
     /// Membership status.
     pub presence: Presence,
-    /// The time after its last evidence of quorum by which its watchdog has reset it, unless it runs no service by then.
+    /// The reset delay that the node has announced: this long after its last evidence of quorum, its watchdog has reset it, unless it runs
+    /// no service by then.
     pub watchdog: Option<Duration>,
-    /// It was asked to reset itself by its watchdog.
+    /// True if the node was asked to let its watchdog reset it.
     pub is_resetting: bool,
-    /// The addresses that it may hold without a lease, so that they stay there if it is lost.
+    /// The addresses that the node may hold without a lease. They stay on its host if the node is lost.
     pub unleased: BTreeSet<String>,
     /// Attributes that last until the node leaves: `fail-count-ClusterIP#monitor_30000`, `shutdown`.
     pub attributes: BTreeMap<String, String>,
     /// History of each resource.
     pub resources: BTreeMap<String, History>,
-    /// History of running resources from before a cleanup, until they are probed. It is never sent.
+    /// The history of running resources from before a cleanup, kept for display until they are probed again. It is never sent to other
+    /// members.
     #[serde(skip)]
-    pub before: BTreeMap<String, History>,
+    pub history_before_cleanup: BTreeMap<String, History>,
 }
 
 impl NodeStatus {
@@ -65,12 +69,12 @@ impl NodeStatus {
             unleased: BTreeSet::new(),
             attributes: BTreeMap::new(),
             resources: BTreeMap::new(),
-            before: BTreeMap::new(),
+            history_before_cleanup: BTreeMap::new(),
         }
     }
 
-    /// Resources that the node may hold.
-    pub fn holdings(&self) -> impl Iterator<Item = &str> {
+    /// Returns the ids of the resources that the node may hold.
+    pub fn possibly_held(&self) -> impl Iterator<Item = &str> {
         let held = self.resources.iter().filter(|(_, h)| h.may_hold());
         held.map(|(id, _)| id.as_str())
     }
@@ -97,27 +101,27 @@ impl NodeStatus {
         let gone = self
             .resources
             .extract_if(.., |id, _| is_meant(id, resource));
-        let ran = gone.filter(|(_, history)| history.held().is_some());
-        self.before.extend(ran);
-        self.forgive(resource);
+        let ran = gone.filter(|(_, history)| history.digest_if_running().is_some());
+        self.history_before_cleanup.extend(ran);
+        self.clear_failures(resource);
     }
 
     /// Clears results of missing agents if the resource has another agent now, so that it is probed again.
-    pub(crate) fn forget_missing_agents(&mut self, base: &StoredCib) {
+    pub(crate) fn forget_missing_agents(&mut self, config: &StoredCib) {
         self.resources.retain(|id, history| {
             let last = history.records().get("last_0");
             let is_missing = last.is_some_and(|last| last.code == 5);
-            let agent = base.agent_of(id).filter(|_| is_missing);
+            let agent = config.agent_of(id).filter(|_| is_missing);
             agent.is_none_or(|agent| *agent == history.agent)
         });
     }
 
     /// Forgets the failures of a resource, or of all.
-    pub(crate) fn forgive(&mut self, resource: Option<&str>) {
+    pub(crate) fn clear_failures(&mut self, resource: Option<&str>) {
         let meant = self.resources.iter_mut();
         meant
             .filter(|(id, _)| is_meant(id, resource))
-            .for_each(|(_, history)| history.forgive());
+            .for_each(|(_, history)| history.clear_failure());
         self.attributes.retain(|name, _| {
             let counted = name
                 .strip_prefix("fail-count-")
@@ -149,6 +153,7 @@ impl NodeStatus {
         }
     }
 
+    /// Returns the public transient attributes as a CIB's attribute set, or `None` if there are none.
     fn transient(&self, id: NodeId) -> Option<NvSet> {
         let shown =
             |(name, value): &(&String, &String)| !value.is_empty() && !name.starts_with(PRIVATE);
@@ -185,12 +190,12 @@ fn is_meant(id: &str, resource: Option<&str>) -> bool {
     })
 }
 
-/// Resources on leases that nodes outside the membership may hold.
+/// Which leased resources the nodes outside the membership may still hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PossibleHolders {
-    /// Any absent node may hold any resource except these. The members can't know, since a node that disappeared may have
-    /// received a last message that no member received.
-    pub all_but: Option<BTreeSet<String>>,
+    /// If this is `Some`, any absent node may hold any resource except the listed resources. The members can't know more, because a node
+    /// that disappeared may have received a last message that no member received.
+    pub all_except: Option<BTreeSet<String>>,
     /// Resources that nodes held when they disappeared or were restarted, until they report otherwise.
     pub held: BTreeMap<String, BTreeSet<NodeId>>,
 }
@@ -198,14 +203,14 @@ pub struct PossibleHolders {
 impl Default for PossibleHolders {
     fn default() -> Self {
         Self {
-            all_but: Some(BTreeSet::new()),
+            all_except: Some(BTreeSet::new()),
             held: BTreeMap::new(),
         }
     }
 }
 
 impl PossibleHolders {
-    /// A node has left, or was restarted.
+    /// Notes that `node` has left or was restarted while it may have held these resources.
     pub(crate) fn lost<'a>(&mut self, node: NodeId, held: impl Iterator<Item = &'a str>) {
         for resource in held {
             let holders = self.held.entry(resource.to_string()).or_default();
@@ -213,7 +218,7 @@ impl PossibleHolders {
         }
     }
 
-    /// A node reported that it doesn't hold the resource.
+    /// Notes that `node` has reported that it doesn't hold the resource.
     pub(crate) fn not_held(&mut self, node: NodeId, resource: &str) {
         if let Some(holders) = self.held.get_mut(resource) {
             holders.remove(&node);
@@ -223,15 +228,15 @@ impl PossibleHolders {
         }
     }
 
-    /// A member holds the resource, so no other node does.
-    pub(crate) fn settled(&mut self, resource: &str) {
+    /// Notes that a member holds the resource, so that no absent node can hold it.
+    pub(crate) fn held_by_member(&mut self, resource: &str) {
         self.held.remove(resource);
-        if let Some(known) = &mut self.all_but {
+        if let Some(known) = &mut self.all_except {
             known.insert(resource.to_string());
         }
     }
 
-    /// A node was fenced, so it holds nothing.
+    /// Notes that a node was fenced, and so holds nothing.
     pub(crate) fn fenced(&mut self, node: NodeId) {
         self.held.retain(|_, holders| {
             holders.remove(&node);
@@ -239,14 +244,14 @@ impl PossibleHolders {
         });
     }
 
-    /// Absent nodes may hold anything except these resources, which members hold.
-    pub(crate) fn unknown(&mut self, known: BTreeSet<String>) {
-        self.all_but = Some(known);
+    /// Notes that absent nodes may hold anything except the `known` resources, which members hold.
+    pub(crate) fn assume_all_except(&mut self, known: BTreeSet<String>) {
+        self.all_except = Some(known);
     }
 
     /// Returns the nodes that may hold the resource; `None` means any absent node.
     pub(crate) fn holders(&self, resource: &str) -> Option<BTreeSet<NodeId>> {
-        match &self.all_but {
+        match &self.all_except {
             Some(known) if !known.contains(resource) => None,
             _ => Some(self.held.get(resource).cloned().unwrap_or_default()),
         }
@@ -260,10 +265,10 @@ pub struct Unfenced {
     pub failures: u32,
     /// Reason for the last failure.
     pub why: String,
-    /// No device serves the node.
-    pub nobody: bool,
-    /// The next attempt isn't due yet.
-    pub waits: bool,
+    /// True if no device can fence the node.
+    pub no_device: bool,
+    /// True while the next attempt isn't due yet.
+    pub is_backing_off: bool,
 }
 
 #[cfg(test)]
@@ -278,7 +283,7 @@ mod tests {
         let mut node = NodeStatus::new("primary", 1);
         for id in ["ClusterIP", "ping:0"] {
             let mut history = History::new(Agent::ocf("heartbeat", "IPaddr2"));
-            history.keep(record(1, Operation::Start, 0));
+            history.insert(record(1, Operation::Start, 0));
             node.resources.insert(id.to_string(), history);
             let name = format!("fail-count-{id}#start_0");
             node.set(&name, Some("1"));
@@ -290,7 +295,7 @@ mod tests {
     fn cleanup_includes_clone_instances() {
         let mut cleaned = node();
         cleaned.clean(Some("ping"));
-        assert_eq!(cleaned.holdings().collect::<Vec<_>>(), ["ClusterIP"]);
+        assert_eq!(cleaned.possibly_held().collect::<Vec<_>>(), ["ClusterIP"]);
         assert_eq!(
             cleaned.attributes.keys().collect::<Vec<_>>(),
             ["fail-count-ClusterIP#start_0"]
@@ -303,16 +308,16 @@ mod tests {
     fn forgiving_keeps_the_last_known_state() {
         let mut node = node();
         let history = node.resources.get_mut("ClusterIP").unwrap();
-        history.keep(record(2, Operation::Start, 6));
-        node.forgive(Some("ClusterIP"));
+        history.insert(record(2, Operation::Start, 6));
+        node.clear_failures(Some("ClusterIP"));
         assert!(
             node.resources["ClusterIP"]
                 .records()
                 .contains_key("last_failure_0")
         );
         let history = node.resources.get_mut("ClusterIP").unwrap();
-        history.keep(record(3, Operation::Stop, 0));
-        node.forgive(Some("ClusterIP"));
+        history.insert(record(3, Operation::Stop, 0));
+        node.clear_failures(Some("ClusterIP"));
         assert_eq!(
             node.resources["ClusterIP"]
                 .records()
@@ -327,7 +332,7 @@ mod tests {
         let n = NodeId;
         let mut possible_holders = PossibleHolders::default();
         assert_eq!(possible_holders.holders("a"), None);
-        possible_holders.settled("a");
+        possible_holders.held_by_member("a");
         assert_eq!(possible_holders.holders("a"), Some(BTreeSet::new()));
         possible_holders.lost(n(1), ["a", "b"].into_iter());
         possible_holders.lost(n(2), ["a"].into_iter());

@@ -1,4 +1,4 @@
-//! Finds constraints with unknown attributes or without effect.
+//! Checks constraints for unknown attributes, which make a configuration invalid, and for having no effect, which only causes a warning.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -73,7 +73,7 @@ pub(crate) fn unknown_attributes(cib: &Cib) -> Vec<String> {
 
 /// Describes constraints that do nothing, whatever the state of the cluster.
 pub(crate) fn ineffective(cib: &Cib) -> Vec<String> {
-    // Unsupported settings are reported elsewhere.
+    // If the scheduler refuses the configuration, that is reported elsewhere.
     let idle = ineffective_constraints(cib, &Options::default()).unwrap_or_default();
     let lasting = idle.iter().filter(|constraint| !constraint.transient);
     lasting.map(ToString::to_string).collect()

@@ -1,5 +1,7 @@
-//! Finds unsupported settings. A new configuration with such settings is refused. If it is already in
-//! force, only the affected resource is left as it is.
+//! Finds the settings that this manager doesn't support.
+//!
+//! A new configuration with such a setting is refused. If such a configuration is already in force, only the affected resource is left
+//! unmanaged, and the rest of the cluster keeps working.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -13,8 +15,8 @@ use ringwright_cib::value::parse_score;
 use ringwright_cib::{Cib, Constraint, NvSet, Primitive, Resource};
 
 use super::constraints;
-use crate::config::intent::{expires, is_wanted};
-use crate::config::options::{fences, has_fencer, stops_without_quorum};
+use crate::config::intent::{is_configured_with_lease, is_enabled};
+use crate::config::options::{can_fence, is_fencing_enabled, stops_without_quorum};
 use crate::config::stored_cib::StoredCib;
 use crate::resource::{Agent, Class};
 
@@ -26,8 +28,8 @@ const RUN_PACEMAKER: &str =
     "run Pacemaker on ringwright's ring instead: `systemctl start pacemaker` on every node";
 
 /// Returns the resources that can't be run as configured, with the reason. They are left as they are.
-pub(crate) fn unrunnable(base: &StoredCib) -> BTreeMap<String, String> {
-    let cib = base.document();
+pub(crate) fn unrunnable(config: &StoredCib) -> BTreeMap<String, String> {
+    let cib = config.document();
     let bundles = cib.resources.iter().filter_map(|resource| match resource {
         Resource::Bundle(bundle) => Some(bundle.attrs.id()),
         _ => None,
@@ -36,13 +38,13 @@ pub(crate) fn unrunnable(base: &StoredCib) -> BTreeMap<String, String> {
         .map(|id| (id.to_string(), "bundles are not supported".to_string()))
         .collect();
     unrunnable.extend(cib.resources.iter().filter_map(cloned_address(cib)));
-    let unfenced = fences(base) && !has_fencer(base);
+    let unfenced = is_fencing_enabled(config) && !can_fence(config);
     for (primitive, meta_sets) in primitives(cib) {
         let why = match agent(cib, primitive) {
             Err(error) => Some(error.to_string()),
             Ok(agent) => cannot_run(&agent, &meta_sets).or_else(|| {
                 let stays = unfenced && agent.starts_something() && needs_fencing(&meta_sets);
-                (stays && !expires(base, primitive.attrs.id())).then(|| {
+                (stays && !is_configured_with_lease(config, primitive.attrs.id())).then(|| {
                     format!(
                         "{agent} needs fencing when its node fails, and there is no fence device: configure \
                          one, let watchdogs fence with stonith-watchdog-timeout, or set stonith-enabled=false to go without"
@@ -132,13 +134,13 @@ fn dlm_users(cib: &Cib) -> impl Iterator<Item = String> {
 }
 
 /// Describes all unsupported settings of a configuration.
-pub(crate) fn refusals(base: &StoredCib) -> Vec<String> {
-    let cib = base.document();
+pub(crate) fn refusals(config: &StoredCib) -> Vec<String> {
+    let cib = config.document();
     let pairs = cib.crm_config.iter().flat_map(|set| &set.pairs);
     let options = pairs.filter_map(|pair| {
         let (name, value) = (pair.get("name")?, pair.get("value")?);
         match check_option(name, value) {
-            // Other invalid values may have been forced. Their defaults apply.
+            // Other invalid values aren't refused, because an operator may have forced them. The option's default applies instead.
             Err(error) if name == LEASE || matches!(error, OptionError::Unsupported(_)) => {
                 Some(format!("{name}={value}: {error}"))
             }
@@ -146,7 +148,7 @@ pub(crate) fn refusals(base: &StoredCib) -> Vec<String> {
         }
     });
     let mut reasons: Vec<_> = options.collect();
-    let unrunnable = unrunnable(base);
+    let unrunnable = unrunnable(config);
     reasons.extend(unrunnable.iter().map(|(id, why)| format!("{id}: {why}")));
     reasons.extend(check::value_errors(cib));
     reasons.extend(loops(cib));
@@ -159,11 +161,12 @@ pub(crate) fn refusals(base: &StoredCib) -> Vec<String> {
             _ => None,
         });
     reasons.extend(tickets.map(|id| format!("{id}: tickets are not supported")));
-    if !base.setting("stonith-watchdog-timeout").time().is_zero() && !stops_without_quorum(base) {
+    if !config.setting("stonith-watchdog-timeout").time().is_zero() && !stops_without_quorum(config)
+    {
         let why = "watchdogs reset every host that keeps its services without quorum, so they need no-quorum-policy=stop";
         reasons.push(format!("stonith-watchdog-timeout: {why}"));
     }
-    if !has_fencer(base) {
+    if !can_fence(config) {
         reasons.extend(primitives(cib).iter().flat_map(|(primitive, _)| {
             let ops = primitive.operations.iter().filter(|op| {
                 op.attrs.get("on-fail") == Some("fence")
@@ -179,18 +182,20 @@ pub(crate) fn refusals(base: &StoredCib) -> Vec<String> {
 }
 
 /// Returns warnings about the current configuration.
-pub(crate) fn warnings(base: &StoredCib) -> Vec<String> {
-    let cib = base.document();
+pub(crate) fn warnings(config: &StoredCib) -> Vec<String> {
+    let cib = config.document();
     let mut warnings: Vec<_> = check::option_errors(cib).collect();
-    let unrunnable = unrunnable(base);
+    let unrunnable = unrunnable(config);
     let left = unrunnable.iter();
     warnings.extend(left.map(|(id, why)| format!("{id} is unmanaged: {why}")));
     let stays = primitives(cib).into_iter().filter(|(primitive, _)| {
         let agent = agent(cib, primitive);
-        agent.is_ok_and(|agent| agent.starts_something() && !expires(base, primitive.attrs.id()))
+        agent.is_ok_and(|agent| {
+            agent.starts_something() && !is_configured_with_lease(config, primitive.attrs.id())
+        })
     });
     let stays: Vec<_> = stays.map(|(primitive, _)| primitive.attrs.id()).collect();
-    if !fences(base) && !stays.is_empty() {
+    if !is_fencing_enabled(config) && !stays.is_empty() {
         warnings.push(format!(
             "fencing is disabled: if a node fails, these resources may run twice: {}",
             stays.join(", ")
@@ -201,10 +206,13 @@ pub(crate) fn warnings(base: &StoredCib) -> Vec<String> {
     let mut devices = devices
         .map(|(primitive, _)| primitive.attrs.id())
         .peekable();
-    if fences(base) && devices.peek().is_some() && !devices.any(|id| is_wanted(base, id)) {
+    if is_fencing_enabled(config)
+        && devices.peek().is_some()
+        && !devices.any(|id| is_enabled(config, id))
+    {
         warnings.push("all fence devices are disabled: no node can be fenced".to_string());
     }
-    if base.frequent().ignores_quorum {
+    if config.frequent().ignores_quorum {
         warnings.push(
             "no-quorum-policy=ignore: two partitions may both run all resources, even those on leases"
                 .to_string(),
@@ -255,7 +263,7 @@ fn deferred_fencing(cib: &Cib) -> Vec<String> {
 pub(crate) mod tests {
     use super::*;
 
-    pub(crate) fn base(options: &[(&str, &str)], resources: &str) -> StoredCib {
+    pub(crate) fn config(options: &[(&str, &str)], resources: &str) -> StoredCib {
         let pair = |(name, value): &(&str, &str)| {
             format!("<nvpair id=\"{name}\" name=\"{name}\" value=\"{value}\"/>")
         };
@@ -278,35 +286,35 @@ pub(crate) mod tests {
 
     #[test]
     fn unleased_resources_need_fencing_unless_disabled() {
-        assert_eq!(refusals(&base(&[], ADDRESS)), Vec::<String>::new());
-        let refused = refusals(&base(&[], DUMMY));
+        assert_eq!(refusals(&config(&[], ADDRESS)), Vec::<String>::new());
+        let refused = refusals(&config(&[], DUMMY));
         assert!(
             refused[0].starts_with("d: ocf:heartbeat:Dummy needs fencing when its node fails"),
             "{refused:?}"
         );
-        assert!(refusals(&base(&[], &format!("{DUMMY}{DEVICE}"))).is_empty());
-        let off = base(&[("stonith-enabled", "false")], DUMMY);
+        assert!(refusals(&config(&[], &format!("{DUMMY}{DEVICE}"))).is_empty());
+        let off = config(&[("stonith-enabled", "false")], DUMMY);
         assert!(refusals(&off).is_empty());
         assert!(warnings(&off)[0].ends_with("may run twice: d"));
-        let without_leases = base(&[("ringwright-lease", "false")], ADDRESS);
+        let without_leases = config(&[("ringwright-lease", "false")], ADDRESS);
         assert_eq!(refusals(&without_leases).len(), 1);
     }
 
     #[test]
     fn health_checks_need_no_fencing() {
         let check = "<primitive id=\"api\" class=\"ocf\" provider=\"ringwright\" type=\"http\"/>";
-        assert!(refusals(&base(&[], check)).is_empty());
-        assert!(warnings(&base(&[("stonith-enabled", "false")], check)).is_empty());
+        assert!(refusals(&config(&[], check)).is_empty());
+        assert!(warnings(&config(&[("stonith-enabled", "false")], check)).is_empty());
     }
 
     #[test]
     fn on_fail_fence_needs_a_device() {
         let options = [("stonith-enabled", "false")];
         assert_eq!(
-            refusals(&base(&options, FENCED)),
+            refusals(&config(&options, FENCED)),
             ["ip: on-fail=fence of monitor needs a fence device"]
         );
-        assert!(refusals(&base(&[], &format!("{FENCED}{DEVICE}"))).is_empty());
+        assert!(refusals(&config(&[], &format!("{FENCED}{DEVICE}"))).is_empty());
     }
 
     #[test]
@@ -351,7 +359,7 @@ pub(crate) mod tests {
             ),
             (bundle, "bundles"),
         ] {
-            let refused = refusals(&base(&[("stonith-enabled", "false")], &resource));
+            let refused = refusals(&config(&[("stonith-enabled", "false")], &resource));
             assert!(refused[0].starts_with(&format!("u: {why}")), "{refused:?}");
         }
     }
@@ -369,7 +377,7 @@ pub(crate) mod tests {
                 format!("<clone id='c'><primitive id='u' {attributes}/></clone>"),
                 format!("<template id='t' {attributes}/><primitive id='u' template='t'/>"),
             ] {
-                let refused = refusals(&base(&off, &resources)).concat();
+                let refused = refusals(&config(&off, &resources)).concat();
                 assert!(refused.starts_with("u: "), "{resources}: {refused}");
                 assert!(refused.contains(name), "{refused}");
                 assert!(refused.ends_with(RUN_PACEMAKER), "{refused}");
@@ -384,7 +392,7 @@ pub(crate) mod tests {
                 "<template id='t' class='ocf' provider='heartbeat' type='Filesystem'><instance_attributes id='i'>\
 <nvpair id='n' name='fstype' value='{fstype}'/></instance_attributes></template><primitive id='fs' template='t'/>"
             );
-            let all = warnings(&base(&[], &format!("{resources}{DEVICE}")));
+            let all = warnings(&config(&[], &format!("{resources}{DEVICE}")));
             let found = all.iter().filter(|it| it.contains(USES_DLM));
             assert_eq!(found.count(), count, "{all:?}");
         }
@@ -392,7 +400,7 @@ pub(crate) mod tests {
 
     /// Returns the reasons to refuse an address with this content.
     fn refused_with(content: &str) -> Vec<String> {
-        refusals(&base(
+        refusals(&config(
             &[],
             &ADDRESS.replace("/>", &format!(">{content}</primitive>")),
         ))
@@ -449,21 +457,21 @@ pub(crate) mod tests {
     #[test]
     fn unknown_meta_attribute_is_reported() {
         let content = with_meta("migration-treshold", "3");
-        let base = base(
+        let config = config(
             &[],
             &ADDRESS.replace("/>", &format!(">{content}</primitive>")),
         );
         assert_eq!(
-            check::unknown_meta(base.document()),
+            check::unknown_meta(config.document()),
             ["ip: unknown meta-attribute migration-treshold has no effect"]
         );
     }
 
     #[test]
     fn invalid_options_are_reported() {
-        let base = base(&[("stonith-enabled", "fasle"), ("note", "x")], "");
+        let config = config(&[("stonith-enabled", "fasle"), ("note", "x")], "");
         assert!(
-            check::option_errors(base.document())
+            check::option_errors(config.document())
                 .eq(["stonith-enabled=fasle: it takes true, false; using the default"])
         );
     }

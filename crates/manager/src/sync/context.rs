@@ -1,4 +1,4 @@
-//! What every part of the manager reads: which node this is, the time, the ring and the membership.
+//! The [`Context`], which every part of the manager reads: this node's id, the time, the ring, and the membership of the managers' group.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -26,7 +26,7 @@ pub(crate) struct Context {
     /// Converts between instants and the time of day.
     pub(crate) clock: Clock,
     /// The configured nodes.
-    pub(crate) listed: Listed,
+    pub(crate) listed: ListedNodes,
     /// The ring below the managers' group.
     pub(crate) ring: RingState,
     /// The membership of the managers' group; `None` while this node isn't a member.
@@ -44,7 +44,7 @@ pub(crate) struct Clock {
 
 /// The nodelist: the names of all nodes, and their addresses.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Listed {
+pub(crate) struct ListedNodes {
     /// The name of each node.
     pub(crate) names: BTreeMap<NodeId, String>,
     /// The nodes' own addresses, each with its node's name.
@@ -57,7 +57,7 @@ impl Context {
         self.view.as_ref().map_or(&[], |view| &view.id.members)
     }
 
-    /// Returns true if the members agree on one state.
+    /// Returns true if all members have the same state after the last membership change.
     pub(crate) fn is_settled(&self) -> bool {
         self.view.as_ref().is_some_and(|view| view.settled)
     }
@@ -67,33 +67,35 @@ impl Context {
         self.view.as_ref().is_some_and(View::is_quorate)
     }
 
-    /// The member that tools call the DC: the one with the lowest id.
+    /// Returns the member that tools show as the DC (designated controller), which is the member with the lowest id.
     pub(crate) fn dc(&self) -> Option<NodeId> {
         self.members().first().copied()
     }
 
-    /// Returns true if a node is online: on the ring or in the group.
-    pub(crate) fn hears(&self, node: NodeId) -> bool {
+    /// Returns true if a node is online, which means that it is on the ring or in the managers' group.
+    pub(crate) fn is_online(&self, node: NodeId) -> bool {
         self.ring.members.contains(&node) || self.members().contains(&node)
     }
 
-    /// Returns true if the members accept messages about their present membership.
-    pub(crate) fn is_greeted(&self) -> bool {
+    /// Returns true if this member has sent its `Hello` in the current membership. Other members ignore what it sends before that.
+    pub(crate) fn has_sent_hello(&self) -> bool {
         let view = self.view.as_ref();
-        view.is_some_and(View::is_greeted)
+        view.is_some_and(View::has_sent_hello)
     }
 
+    /// Returns the current time in seconds since 1970.
     pub(crate) fn unix(&self) -> u64 {
         self.clock.unix_at_zero + self.now.since(Instant::ZERO).as_secs()
     }
 
+    /// Converts seconds since 1970 to an instant.
     pub(crate) fn at_unix(&self, seconds: u64) -> Instant {
         Instant::ZERO + Duration::from_secs(seconds.saturating_sub(self.clock.unix_at_zero))
     }
 
-    /// Returns true if this partition accepts the change. Without quorum, agents can still set attributes of members, which include them in
-    /// their next introduction.
-    pub(crate) fn may_make(&self, shared: &SharedState, change: &Change) -> bool {
+    /// Returns true if this partition accepts the change. Without quorum, agents can still set attributes of members, because each member
+    /// includes its attributes in its next `Hello`.
+    pub(crate) fn accepts_change(&self, shared: &SharedState, change: &Change) -> bool {
         let Change::Attribute { node, .. } = change else {
             return self.is_quorate();
         };
@@ -101,32 +103,38 @@ impl Context {
         self.is_quorate() || id.is_some_and(|id| self.members().contains(&id))
     }
 
-    /// Returns true if quorum may be on its way. Between distant sites a new ring takes seconds to count its votes.
+    /// Returns true if quorum may be about to arrive, so that changes should wait instead of being refused. Between distant sites, a new
+    /// ring takes seconds to count its votes.
     pub(crate) fn defers_changes(&self) -> bool {
         !self.ring.synchronised || self.ring.newcomers.defers_changes()
     }
 
+    /// Lets the manager become quorate, if that was only delayed by the wait for newcomers.
     pub(crate) fn grant_quorum(&mut self, out: &mut Effects) {
         if self.ring.newcomers.grant_quorum(self.now) {
             self.set_quorate(out, true);
         }
     }
 
+    /// Sets whether this node is quorate, and tells the members if its `Hello` said otherwise.
     pub(crate) fn set_quorate(&mut self, out: &mut Effects, quorate: bool) {
         if self.ring.quorate != quorate {
             self.ring.quorate = quorate;
-            if self.view.as_ref().is_some_and(|view| view.greeted) {
+            if self.view.as_ref().is_some_and(|view| view.has_sent_hello) {
                 out.send(&Message::Quorate(quorate));
             }
         }
     }
 
-    /// Marks this member as introduced, and returns the view to introduce it in. `None` if it is introduced already, or doesn't know
-    /// yet whether it is quorate.
-    pub(crate) fn begin_greeting(&mut self) -> Option<ViewId> {
+    /// Marks this member's `Hello` as sent, and returns the view to send it in. Returns `None` if it was sent already, or if this member
+    /// doesn't know yet whether it is quorate.
+    pub(crate) fn begin_hello(&mut self) -> Option<ViewId> {
         let knows = self.ring.synchronised && !self.ring.newcomers.withholds_quorum();
-        let view = self.view.as_mut().filter(|view| !view.greeted && knows)?;
-        view.greeted = true;
+        let view = self
+            .view
+            .as_mut()
+            .filter(|view| !view.has_sent_hello && knows)?;
+        view.has_sent_hello = true;
         Some(view.id.clone())
     }
 
@@ -136,13 +144,14 @@ impl Context {
         view.is_some_and(|view| view.in_flight.remove(&(node, attempt)).is_some())
     }
 
+    /// Emits the event that says that the members have settled.
     pub(crate) fn report_settled(&self, shared: &SharedState, out: &mut Effects) {
         if let (Some(view), Some(dc)) = (&self.view, self.dc()) {
             let members = view.id.members.clone();
             out.event(Event::Settled {
                 members,
                 quorate: self.is_quorate(),
-                version: shared.base.version(),
+                version: shared.config.version(),
                 dc,
             });
         }

@@ -1,5 +1,7 @@
-//! Brings members to the same state. Each join or leave creates a new view, in which all members introduce themselves, and the
-//! one with the newest state sends it to the other members.
+//! The exchange that brings all members to the same state after a membership change.
+//!
+//! Each join or leave creates a new [`View`]. In it, every member sends a `Hello`, and the member with the newest state then sends that
+//! state to the others. After that, the view is *settled*.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::{String, ToString};
@@ -8,50 +10,56 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::message::{FEATURE, Hello, InFlight, Message, ViewId};
+use super::message::{Hello, InFlight, Message, PROTOCOL_VERSION, ViewId};
 use crate::NodeId;
 use crate::shared::SharedState;
 use crate::shared::status::{NodeStatus, Presence};
 
 /// Maximum number of messages kept while members settle.
-const LATE_MAX: usize = 1 << 16;
+const DEFERRED_MAX: usize = 1 << 16;
 
 /// A membership of the group, and what its members have reported in it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct View {
+    /// The ring and the members that identify this membership.
     pub(crate) id: ViewId,
-    /// True if this member has introduced itself.
-    pub(super) greeted: bool,
+    /// True if this member has sent its `Hello`.
+    pub(super) has_sent_hello: bool,
+    /// The `Hello` of each member, as far as they have arrived.
     pub(crate) hellos: BTreeMap<NodeId, Hello>,
-    /// The member whose state all adopt, once all have introduced themselves.
-    owner: Option<NodeId>,
+    /// The member whose state all members adopt. It is chosen once all `Hello` messages have arrived.
+    state_source: Option<NodeId>,
+    /// True once all members have the same state.
     pub(crate) settled: bool,
-    /// Messages that arrived after their sender's introduction, but before the members settled.
-    pub(crate) late: VecDeque<(NodeId, Message)>,
+    /// Messages that arrived after their sender's `Hello`, but before the members had settled. They are handled afterwards.
+    pub(crate) deferred: VecDeque<(NodeId, Message)>,
+    /// Whether each member has reported that it is quorate.
     pub(crate) quorate: BTreeMap<NodeId, bool>,
+    /// The term and the epochs of the configuration that each member has reported as stored.
     pub(crate) stored: BTreeMap<NodeId, (u64, (u64, u64))>,
-    /// Actions that were running when a member introduced itself, by attempt.
+    /// The actions that were running when a member sent its `Hello`, by member and attempt id.
     pub(crate) in_flight: BTreeMap<(NodeId, u64), InFlight>,
-    /// Consecutive transitions abandoned because of attributes.
-    pub(crate) disturbed: u32,
+    /// How many transitions in a row were abandoned because a node attribute changed.
+    pub(crate) attribute_aborts: u32,
 }
 
 impl View {
     pub(crate) fn new(id: ViewId) -> Self {
         Self {
             id,
-            greeted: false,
+            has_sent_hello: false,
             hellos: BTreeMap::new(),
-            owner: None,
+            state_source: None,
             settled: false,
-            late: VecDeque::new(),
+            deferred: VecDeque::new(),
             quorate: BTreeMap::new(),
             stored: BTreeMap::new(),
             in_flight: BTreeMap::new(),
-            disturbed: 0,
+            attribute_aborts: 0,
         }
     }
 
+    /// Returns true if the view has settled, and every member has reported that it is quorate.
     pub(crate) fn is_quorate(&self) -> bool {
         self.settled
             && self
@@ -61,9 +69,9 @@ impl View {
                 .all(|node| self.quorate.get(node) == Some(&true))
     }
 
-    /// Returns true if this member has introduced itself. Anything it sends earlier is ignored.
-    pub(crate) fn is_greeted(&self) -> bool {
-        self.greeted
+    /// Returns true if this member has sent its `Hello`. Anything that it sends earlier is ignored.
+    pub(crate) fn has_sent_hello(&self) -> bool {
+        self.has_sent_hello
     }
 
     /// Number of agents that each member runs at once, as far as reported.
@@ -77,15 +85,16 @@ impl View {
         members.all(|node| self.has_stored(*node, mark))
     }
 
+    /// Returns true if `node` has stored the configuration with this term and these epochs, or a later configuration.
     pub(crate) fn has_stored(&self, node: NodeId, mark: (u64, (u64, u64))) -> bool {
         self.stored.get(&node).is_some_and(|stored| *stored >= mark)
     }
 
-    /// Lowest and highest feature version of the members that have introduced themselves.
+    /// Returns the lowest and the highest protocol version in the members' `Hello` messages.
     pub(crate) fn features(&self) -> (u32, u32) {
         let features = self.hellos.values().map(|hello| hello.own.feature);
-        let low = features.clone().min().unwrap_or(FEATURE);
-        (low, features.max().unwrap_or(FEATURE))
+        let low = features.clone().min().unwrap_or(PROTOCOL_VERSION);
+        (low, features.max().unwrap_or(PROTOCOL_VERSION))
     }
 
     /// Records a message as far as it concerns the membership, and returns what is left to do.
@@ -103,16 +112,16 @@ impl View {
                 }
             }
             Message::Snapshot { view, state }
-                if view == self.id && self.owner == Some(from) && !self.settled =>
+                if view == self.id && self.state_source == Some(from) && !self.settled =>
             {
                 Received::State(state)
             }
             Message::Hello(_) | Message::Snapshot { .. } => Received::Nothing,
             message if self.settled => Received::Settled(message),
             Message::Change { id, .. } => Received::EarlyChange(id),
-            // Other senders include this in their introduction.
-            message if self.hellos.contains_key(&from) && self.late.len() < LATE_MAX => {
-                self.late.push_back((from, message));
+            // A message that comes before its sender's `Hello` is dropped, because the `Hello` includes its effect.
+            message if self.hellos.contains_key(&from) && self.deferred.len() < DEFERRED_MAX => {
+                self.deferred.push_back((from, message));
                 Received::Nothing
             }
             _ => Received::Nothing,
@@ -120,16 +129,16 @@ impl View {
     }
 
     /// Picks the member with the newest state. Returns that member, and true if all members have its state already.
-    pub(crate) fn choose_owner(&mut self) -> Option<(NodeId, bool)> {
-        let history = history(&self.hellos);
-        let rank = |hello: &Hello| (hello.history == history, rank(hello));
+    pub(crate) fn choose_state_source(&mut self) -> Option<(NodeId, bool)> {
+        let history = winning_cluster_id(&self.hellos);
+        let rank = |hello: &Hello| (hello.cluster_id == history, rank(hello));
         let newest = self.hellos.values().map(rank).max();
         let mut owners = self
             .hellos
             .iter()
             .filter(|(_, hello)| Some(rank(hello)) == newest);
         let (&owner, hello) = owners.next()?;
-        self.owner = Some(owner);
+        self.state_source = Some(owner);
         let same = self
             .hellos
             .values()
@@ -137,21 +146,21 @@ impl View {
         Some((owner, same))
     }
 
-    /// Returns the resources that a node may hold according to its introduction.
+    /// Returns the resources that a node may hold according to its `Hello` and its running actions.
     pub(crate) fn may_hold_on(&self, node: NodeId) -> BTreeSet<String> {
         let resource = |begun: &InFlight| begun.as_ref().map(|(resource, _)| resource.clone());
         let mut held: BTreeSet<String> = BTreeSet::new();
         let at_work = self.in_flight.iter().filter(|((at, _), _)| *at == node);
         held.extend(at_work.filter_map(|(_, begun)| resource(begun)));
-        // If the membership never settled, the node's own introduction is more recent than its known status.
+        // If the membership never settled, the node's `Hello` is more recent than its status in the shared state.
         if let Some(hello) = self.hellos.get(&node).filter(|_| !self.settled) {
-            held.extend(hello.own.holdings().map(ToString::to_string));
+            held.extend(hello.own.possibly_held().map(ToString::to_string));
             held.extend(hello.in_flight.values().filter_map(resource));
         }
         held
     }
 
-    /// Takes each member's status, quorum and running actions from its introduction. `unleased_of` returns what a member may hold
+    /// Takes each member's status, quorum and running actions from its `Hello`. `unleased_of` returns the resources that a member may hold
     /// without a lease.
     pub(crate) fn merge_hellos(
         &mut self,
@@ -179,16 +188,17 @@ impl View {
         }
     }
 
-    /// Returns the members whose configuration belongs to another installation.
-    pub(crate) fn strangers(&self) -> impl Iterator<Item = NodeId> {
-        let history = history(&self.hellos);
+    /// Returns the members whose configuration belongs to another cluster.
+    pub(crate) fn members_of_other_clusters(&self) -> impl Iterator<Item = NodeId> {
+        let history = winning_cluster_id(&self.hellos);
         let hellos = self.hellos.iter();
         hellos
-            .filter(move |(_, it)| ![0, history].contains(&it.history))
+            .filter(move |(_, it)| ![0, history].contains(&it.cluster_id))
             .map(|(node, _)| *node)
     }
 
-    /// Adds the listed nodes that no member has ever seen. Nodes on the ring that don't introduce themselves run no resources.
+    /// Adds a status for each node in the members' nodelists that no member has ever seen. Nodes that are on the ring without a manager are
+    /// left out, because they run no resources.
     pub(crate) fn list_unseen(&self, shared: &mut SharedState, on_ring: &[NodeId]) {
         let nodes = &mut shared.nodes;
         nodes.retain(|_, status| status.presence != Presence::Unseen);
@@ -202,8 +212,8 @@ impl View {
         }
     }
 
-    /// Returns the members that kept running although a device reported them fenced, and the members that were restarted. A member
-    /// that was restarted has had no quorate ring yet.
+    /// Returns the members that kept running although a device reported them as fenced, and the members whose process was restarted. A
+    /// restarted process is recognised by not having had a quorate ring yet.
     pub(crate) fn survivors_and_restarted(
         &self,
         shared: &SharedState,
@@ -211,7 +221,7 @@ impl View {
         let nodes = &shared.nodes;
         let was_fenced = |node: &NodeId| {
             let status = nodes.get(node);
-            // A host that stops its services in time isn't reset by its watchdog.
+            // A host that is fenced by its watchdog isn't reset if it stops its services in time, so its return is normal.
             status.is_some_and(|status| {
                 status.presence == Presence::Fenced && status.watchdog.is_none()
             })
@@ -229,9 +239,9 @@ impl View {
 
 /// What a message asks of the manager, after the view has seen it.
 pub(crate) enum Received {
-    /// All members have now introduced themselves.
+    /// The `Hello` messages of all members have now arrived.
     LastHello,
-    /// A quorate member has introduced itself, and other members have yet to.
+    /// The `Hello` of a quorate member has arrived, and others are still missing.
     QuorateHello,
     /// The encoded state that all members adopt.
     State(Bytes),
@@ -243,7 +253,8 @@ pub(crate) enum Received {
     Nothing,
 }
 
-/// Sort key for finding the newest state: the last agreement, the configuration, then the longest history.
+/// Returns the key by which the members' states are ordered from oldest to newest: the term, the epochs, the last quorate ring, and the
+/// number of status changes.
 fn rank(hello: &Hello) -> (u64, [u64; 2], u64, u64, u64) {
     let [admin_epoch, epoch, num_updates] = hello.version;
     (
@@ -251,22 +262,22 @@ fn rank(hello: &Hello) -> (u64, [u64; 2], u64, u64, u64) {
         [admin_epoch, epoch],
         hello.last_quorate_ring,
         num_updates,
-        hello.base_digest,
+        hello.config_digest,
     )
 }
 
-/// Returns the installation whose configuration counts: the installation of most members, then an installation that is running, then
-/// the later installation.
-fn history(hellos: &BTreeMap<NodeId, Hello>) -> u64 {
+/// Returns the id of the cluster whose configuration wins if members come from different clusters: the cluster with the most members, then
+/// a cluster that has been running, then the cluster with the higher id.
+fn winning_cluster_id(hellos: &BTreeMap<NodeId, Hello>) -> u64 {
     let support = |history: &u64| {
-        let members = || hellos.values().filter(|hello| hello.history == *history);
+        let members = || hellos.values().filter(|hello| hello.cluster_id == *history);
         (
             members().count(),
             members().any(|hello| hello.last_quorate_ring != 0),
             *history,
         )
     };
-    let all = hellos.values().map(|hello| hello.history);
+    let all = hellos.values().map(|hello| hello.cluster_id);
     all.filter(|history| *history != 0)
         .max_by_key(support)
         .unwrap_or(0)

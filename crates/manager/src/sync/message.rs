@@ -1,4 +1,4 @@
-//! Messages between the members of the group, and how they are split into parts.
+//! The messages that managers send to each other through their process group, and how large messages are split into parts for the ring.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -9,23 +9,25 @@ use core::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::resource::{Operation, Ticket};
+use crate::resource::{Operation, RevocationNonce};
 use crate::shared::change::Change;
 use crate::shared::report::Report;
 use crate::shared::status::NodeStatus;
 use crate::{NodeId, RingId, codec};
 
-/// Version of these messages. Members below the highest version get no resources.
-pub const FEATURE: u32 = 3;
+/// The version of the managers' protocol. Members with a lower version than the highest in the group get no resources.
+pub const PROTOCOL_VERSION: u32 = 3;
 
-/// The members' process group: its name, and the id of each node's process in it.
+/// The name of the managers' process group.
 pub(crate) const GROUP: &[u8] = b"ringwright.resources";
+/// The process id that each node's manager uses in that group.
 pub(crate) const PID: u32 = 0x7277;
 
 /// Maximum length of a part, in bytes.
 const PART_MAX: usize = 256 << 10;
-/// Flags in the first byte of a part: it is the first, and more follow.
+/// The flag in the first byte of a part that marks the first part of a message.
 const FIRST: u8 = 2;
+/// The flag in the first byte of a part that says that more parts follow.
 const MORE: u8 = 1;
 /// Maximum length of a reassembled message, in bytes.
 const WHOLE_MAX: usize = 64 << 20;
@@ -33,137 +35,164 @@ const WHOLE_MAX: usize = 64 << 20;
 /// A membership of the group, as seen by one of its members. Messages from another membership are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ViewId {
+    /// The ring on which the membership began.
     pub(crate) ring: RingId,
-    /// Ascending.
+    /// The members, in ascending order.
     pub(crate) members: Vec<NodeId>,
 }
 
 /// An action in progress: the resource and the operation. `None` for a fencing.
 pub(crate) type InFlight = Option<(String, Operation)>;
 
-/// A node's statement of the terms on which it holds addresses.
+/// A node's announcement of how it holds addresses. The other members rely on it once the node is lost.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LeaseTerms {
-    /// No lease is longer than this unless it is promised.
+pub(crate) struct LeasePolicy {
+    /// The upper limit for the node's default leases. It applies if `length` is unknown.
     pub(crate) limit: Duration,
-    /// Until the node says otherwise, no lease ends later than this after its evidence. `None` while leases of an earlier process may.
-    pub(crate) promise: Option<Duration>,
-    /// False if this process holds no lease, and takes none until it says otherwise.
+    /// No lease of the node ends later than this after its evidence of quorum, until the node announces otherwise. It is `None` while
+    /// leases of an earlier process may be longer.
+    pub(crate) length: Option<Duration>,
+    /// False if this process holds no lease, and will take none before it has announced that.
     pub(crate) holds: bool,
     /// The addresses that the node may hold without a lease.
     pub(crate) unleased: BTreeSet<String>,
 }
 
-/// A member's introduction to a new membership.
+/// The first message of each member in a new membership. It describes the member's state, so that all members can find the newest state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
+    /// The membership that this message belongs to.
     pub(crate) view: ViewId,
-    /// Used to order the members' states.
-    pub(crate) history: u64,
+    /// The id of the cluster that the member's configuration belongs to.
+    pub(crate) cluster_id: u64,
+    /// The term of the member's configuration.
     pub(crate) term: u64,
+    /// The version of the member's configuration: `admin_epoch`, `epoch` and `num_updates`.
     pub(crate) version: [u64; 3],
-    /// Ring of the member's last quorate membership; 0 after a restart.
+    /// The sequence number of the last ring on which the member was quorate; 0 after a restart.
     pub(crate) last_quorate_ring: u64,
-    pub(crate) base_digest: u64,
+    /// The digest of the member's configuration.
+    pub(crate) config_digest: u64,
     /// Digest of the whole state. Members with the same digest don't need a snapshot.
     pub(crate) digest: u64,
+    /// True if the member is quorate.
     pub(crate) quorate: bool,
-    /// A node joined the ring but not this group. It may hold resources unknown to the members.
-    pub(crate) blind: bool,
+    /// True if a node has joined the member's ring without joining the managers' group. Resources may then be held by nodes that the
+    /// members don't know about.
+    pub(crate) has_unmanaged_joiner: bool,
     /// The member's clock, in seconds since 1970.
     pub(crate) now: u64,
-    /// The member's terms for leases.
-    pub(crate) lease: LeaseTerms,
+    /// The member's lease policy.
+    pub(crate) lease: LeasePolicy,
     /// The shortest lease that an option may set for this member.
     pub(crate) lease_min: Duration,
     /// The member's status.
     pub(crate) own: NodeStatus,
-    /// Attempts in progress.
+    /// The actions and fencings that the member is running, by attempt id.
     pub(crate) in_flight: BTreeMap<u64, InFlight>,
-    /// Number of agents it runs at once; 0 if not reported.
+    /// How many agents the member runs at once; 0 if it doesn't say.
     pub(crate) jobs: u32,
-    /// Names of all nodes in its nodelist.
+    /// The names of all nodes in the member's nodelist.
     pub(crate) listed: BTreeMap<NodeId, String>,
-    /// Nodes that the member has supported where other members can't have noticed, and how long ago.
+    /// The nodes to which the member has given evidence of quorum that other members can't know about, each with how long ago that was.
     pub(crate) support: Vec<(NodeId, Duration)>,
     /// The member's ring, and what the member knows about the nodes outside that ring.
     pub(crate) absences: (RingId, Vec<Absence>),
 }
 
+/// A message from one manager to all members of the group, including the sender.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Message {
+    /// The sender's first message in a new membership.
     Hello(Box<Hello>),
     /// The newest state, sent by the member that has it.
     Snapshot {
+        /// The membership that the state is meant for.
         view: ViewId,
+        /// The encoded shared state.
         state: Bytes,
     },
     /// The sender's quorum state changed.
     Quorate(bool),
-    /// The sender's terms for leases change.
-    Lease(LeaseTerms),
+    /// The sender announces a new lease policy.
+    Lease(LeasePolicy),
     /// A change, with the id given by the sender.
     Change {
+        /// The id under which the sender's client waits for the answer.
         id: u64,
+        /// The change to apply.
         change: Change,
     },
     /// The sender has stored the configuration with this term and epoch on disk.
     Stored {
+        /// The term of the stored configuration.
         term: u64,
+        /// Its `admin_epoch` and `epoch`.
         version: (u64, u64),
     },
+    /// The result of an action on the sender, or a change of its attributes.
     Report(Report),
-    /// An action didn't end in time, and there was no report of it.
+    /// The DC announces that a step's result hasn't been reported in time, so that the step counts as failed.
     Overdue {
+        /// The transition number and the step number.
         step: (u32, u32),
     },
     /// A node was fenced, or fencing it failed.
     Fenced {
+        /// The transition number and step number that waited for the fencing, if any.
         step: Option<(u32, u32)>,
+        /// The node that was to be fenced.
         target: NodeId,
+        /// The reason, if the fencing failed.
         failure: Option<String>,
         /// The sender's attempt id.
         attempt: u64,
-        /// Fencing failed because no device serves the node.
-        nobody: bool,
+        /// True if the fencing failed because no device can fence the node.
+        no_device: bool,
     },
     /// An attempt to fence a node failed, and the sender makes another one.
     FenceFailed {
+        /// The node that is being fenced.
         target: NodeId,
+        /// The device and its answer.
         why: String,
     },
-    /// The sender has switched off these of a node's power supplies, and will switch them on again; none if it has.
+    /// The sender has switched off some of a node's power supplies, and will switch them on again.
     Supplies {
+        /// The node that is being rebooted.
         target: NodeId,
+        /// The ids of the devices whose supplies are off. The list is empty once all are on again.
         off: Vec<String>,
     },
-    /// The current time, sent by one member for everything that depends on it.
+    /// The DC announces the current time, which makes all members plan again.
     Tick {
+        /// The time in seconds since 1970.
         now: u64,
     },
-    /// Plan now: running actions no longer delay it.
+    /// The DC tells all members to plan now, without waiting any longer for running actions.
     Proceed,
-    /// The ticket that revokes the sender's leases from now on, if any.
-    Ticket(Option<Ticket>),
-    /// The time by which the sender's watchdog resets it from now on, if any.
+    /// The nonce that revokes the sender's leases from now on, if any.
+    RevocationNonce(Option<RevocationNonce>),
+    /// The sender announces its watchdog's reset delay, or withdraws it.
     Watchdog(Option<Duration>),
-    /// No device fences this online node: it is to stop feeding its watchdog.
+    /// No device can fence an online node, so that node has to stop feeding its watchdog.
     Reset {
+        /// The node that has to reset itself.
         target: NodeId,
     },
 }
 
 impl Message {
-    /// The version comes first, so that a receiver that can't decode the rest knows why.
+    /// Encodes the message. The protocol version comes first, so that a receiver that can't decode the rest knows why.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        codec::encode(&(FEATURE, self))
+        codec::encode(&(PROTOCOL_VERSION, self))
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         codec::decode::<(u32, Self)>(bytes).map(|(_, message)| message)
     }
 
-    /// Returns the feature version of a hello, even if the rest is unreadable.
+    /// Returns the protocol version of a `Hello`, even if the rest of the message can't be decoded.
     pub(crate) fn feature_of_hello(bytes: &[u8]) -> Option<u32> {
         let (feature, variant): (u32, u32) = codec::decode(bytes)?;
         (variant == 0).then_some(feature)
@@ -185,11 +214,11 @@ impl Message {
     }
 }
 
-/// Partially received messages.
+/// The parts that have arrived so far of each member's current message.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Parts(BTreeMap<NodeId, Vec<u8>>);
+pub(crate) struct PartialMessages(BTreeMap<NodeId, Vec<u8>>);
 
-impl Parts {
+impl PartialMessages {
     /// Adds a part. Returns the whole message after the last part; `None` before that, or on error.
     pub(crate) fn push(&mut self, from: NodeId, part: &[u8]) -> Option<Vec<u8>> {
         let (kind, part) = part.split_first()?;
@@ -209,6 +238,7 @@ impl Parts {
         None
     }
 
+    /// Drops the incomplete message of a member that has left.
     pub(crate) fn forget(&mut self, from: NodeId) {
         self.0.remove(&from);
     }
@@ -221,7 +251,7 @@ pub(crate) struct Absence {
     pub(crate) node: NodeId,
     /// The node has had no evidence from a token for this long.
     pub(crate) silent_for: Duration,
-    /// The longest lease that the node may hold, if it has promised a length.
+    /// The longest lease that the node may hold, if its announcement is known.
     pub(crate) longest: Option<Duration>,
 }
 
@@ -233,17 +263,17 @@ mod tests {
     use super::*;
     use crate::resource::{Agent, Operation};
     use crate::shared::history::tests::record;
-    use crate::shared::report::Done;
+    use crate::shared::report::ActionResult;
 
-    const TICKET: Ticket = Ticket {
+    const NONCE: RevocationNonce = RevocationNonce {
         secret: [8, 9],
         serial: 3,
     };
 
-    fn terms() -> LeaseTerms {
-        LeaseTerms {
+    fn policy() -> LeasePolicy {
+        LeasePolicy {
             limit: Duration::from_secs(5),
-            promise: Some(Duration::from_millis(460)),
+            length: Some(Duration::from_millis(460)),
             holds: true,
             unleased: ["source".into()].into(),
         }
@@ -258,18 +288,18 @@ mod tests {
     fn hello(view: &ViewId) -> Hello {
         Hello {
             view: view.clone(),
-            history: 9,
+            cluster_id: 9,
             term: 4,
             version: [0, 12, 3],
             last_quorate_ring: 4,
-            base_digest: 5,
+            config_digest: 5,
             digest: 6,
             quorate: true,
-            blind: false,
+            has_unmanaged_joiner: false,
             now: 1_700_000_000,
-            lease: terms(),
+            lease: policy(),
             lease_min: Duration::from_secs(2),
-            own: NodeStatus::new("primary", FEATURE),
+            own: NodeStatus::new("primary", PROTOCOL_VERSION),
             in_flight: BTreeMap::from([
                 (7, Some(("ClusterIP".to_string(), Operation::Stop))),
                 (8, None),
@@ -287,7 +317,7 @@ mod tests {
             members: vec![NodeId(1), NodeId(3)],
         };
         vec![
-            Message::Lease(terms()),
+            Message::Lease(policy()),
             Message::Hello(Box::new(hello(&view))),
             Message::Snapshot {
                 view,
@@ -309,7 +339,7 @@ mod tests {
                 attempt: 7,
                 step: Some((1, 2)),
                 carried_out: true,
-                done: Some(Done {
+                done: Some(ActionResult {
                     resource: "ClusterIP".into(),
                     agent: Agent::ocf("heartbeat", "IPaddr2"),
                     record: record(4, Operation::Start, 0),
@@ -322,10 +352,10 @@ mod tests {
                 target: NodeId(2),
                 failure: Some("no route".into()),
                 attempt: 5,
-                nobody: false,
+                no_device: false,
             },
             Message::Tick { now: 9 },
-            Message::Ticket(Some(TICKET)),
+            Message::RevocationNonce(Some(NONCE)),
             Message::FenceFailed {
                 target: NodeId(2),
                 why: "no route".into(),
@@ -356,7 +386,10 @@ mod tests {
             .map(|it| alloc::format!("{:x}\n", Bytes::from(it.encode())));
         insta::assert_snapshot!(lines.collect::<String>());
         let hello = messages()[1].encode();
-        assert_eq!(Message::feature_of_hello(&hello[..2]), Some(FEATURE));
+        assert_eq!(
+            Message::feature_of_hello(&hello[..2]),
+            Some(PROTOCOL_VERSION)
+        );
         assert_eq!(Message::feature_of_hello(&messages()[0].encode()), None);
     }
 
@@ -376,7 +409,7 @@ mod tests {
             view: ViewId::default(),
             state: vec![7; 2 * PART_MAX + 1].into(),
         };
-        let mut parts = Parts::default();
+        let mut parts = PartialMessages::default();
         let (a, b) = (NodeId(1), NodeId(2));
         let cut: Vec<_> = message.parts().collect();
         assert_eq!(cut.len(), 3);

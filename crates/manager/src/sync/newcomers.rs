@@ -1,10 +1,11 @@
-//! Waits until nodes that have just joined the ring could join the managers' group.
+//! Gives nodes that have just joined the ring the time to join the managers' group too.
 //!
-//! A node that starts votes before its manager is a member, so at first it looks like a corosync node, which stores and runs nothing.
-//! Without the wait, the members would put their old configuration in force, and start what still runs on that node. So they gain no
-//! quorum and start no service meanwhile.
+//! A node that starts has a vote before its manager is a member. So at first it looks like a corosync node, which stores no configuration
+//! and runs no resources. Without this wait, the members would put their old configuration in force, and start services that still run on
+//! the new node. So during the wait they don't become quorate, and start no service.
 //!
-//! A member doesn't introduce itself while it waits for quorum: another may have it already, and would stop its resources for one without.
+//! A member also delays its `Hello` while it waits for quorum. Another member may be quorate already, and would stop its resources if it
+//! saw a member without quorum.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;
@@ -13,27 +14,29 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Instant, NodeId};
 
-/// A manager joins at its node's next visit of the token. After this time and so many delays of the ring, the node counts as one
-/// without a manager.
+/// How long to wait for a newcomer's manager, which normally joins at its node's next visit of the token. After the wait, the node counts
+/// as a node without a manager.
 const WAIT: Duration = Duration::from_secs(1);
+/// The wait is extended by this many times the ring's measured delay.
 const DELAYS: u32 = 4;
 
 /// Nodes that have joined the ring, but not the group.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Newcomers {
+    /// The nodes that are waited for.
     nodes: BTreeSet<NodeId>,
-    /// The end of the wait for them.
+    /// When the wait ends; `None` if no node is waited for.
     until: Option<Instant>,
-    /// The delay of the ring when it was synchronised.
+    /// The ring's measured delay at the time it was synchronised.
     delay: Duration,
     /// True while the ring is quorate and the manager isn't yet.
     withholds_quorum: bool,
-    /// Changes aren't refused for lack of quorum before this time, by which all members have reported theirs.
+    /// Changes aren't refused for lack of quorum before this time, by which all members have reported whether they are quorate.
     defers_until: Option<Instant>,
 }
 
 impl Newcomers {
-    /// A ring was installed.
+    /// Starts the wait if nodes have joined with the new ring.
     pub(crate) fn on_ring(&mut self, now: Instant, members: &[NodeId], joined: &[NodeId]) {
         self.nodes.extend(joined);
         self.nodes.retain(|node| members.contains(node));
@@ -42,7 +45,7 @@ impl Newcomers {
         }
     }
 
-    /// The ring's services are synchronised: only now can managers join.
+    /// Restarts the wait, because managers can only join once the ring's services are synchronised.
     pub(crate) fn on_synchronised(&mut self, now: Instant, delay: Duration) {
         self.delay = delay;
         self.until = self.until.map(|_| now + WAIT + delay * DELAYS);
@@ -59,13 +62,14 @@ impl Newcomers {
         self.until.is_some()
     }
 
-    /// The ring is quorate or not. Returns true if a manager without quorum may gain it at once.
+    /// Handles votequorum's result. Returns true if the manager may become quorate at once.
     pub(crate) fn on_quorum(&mut self, quorate: bool) -> bool {
         self.withholds_quorum = quorate && self.are_awaited();
         self.defers_until = None;
         quorate && !self.withholds_quorum
     }
 
+    /// Returns true while the ring is quorate, but the manager still waits for newcomers.
     pub(crate) fn withholds_quorum(&self) -> bool {
         self.withholds_quorum
     }

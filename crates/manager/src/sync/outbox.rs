@@ -1,4 +1,5 @@
-//! Messages that wait for the ring, and outputs that wait for the caller.
+//! The manager's two outgoing queues: messages that wait for the ring, and outputs that wait for the caller. Every part of the manager acts
+//! through them.
 
 use alloc::collections::VecDeque;
 
@@ -11,10 +12,12 @@ use crate::io::{Event, Output};
 /// Maximum size of the waiting messages, in bytes. Above it, no more changes are accepted.
 const BYTES_MAX: usize = 16 << 20;
 
+/// The messages that the ring hasn't accepted yet, split into parts.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outbox {
-    /// The last part of a change comes with the change's id.
+    /// The parts, oldest first. The last part of a change comes with the id of that change.
     parts: VecDeque<(Bytes, Option<u64>)>,
+    /// The total size of the parts, in bytes.
     bytes: usize,
 }
 

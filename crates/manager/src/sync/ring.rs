@@ -1,4 +1,5 @@
-//! The manager's view of the ring below its group.
+//! What the manager knows about the Totem ring on which its process group runs. The ring may have more nodes than the group, such as nodes
+//! that run corosync.
 
 use alloc::vec::Vec;
 
@@ -7,18 +8,24 @@ use serde::{Deserialize, Serialize};
 use super::newcomers::Newcomers;
 use crate::{Instant, NodeId, RingId};
 
+/// The state of the installed ring.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RingState {
+    /// The id of the installed ring.
     pub(crate) id: RingId,
-    /// The time of the ring's installation. While this node is alone, that of its first singleton ring.
+    /// When the ring was installed. While this node is alone, this is the time of the first ring on which it was alone.
     pub(crate) since: Instant,
+    /// All nodes on the ring.
     pub(crate) members: Vec<NodeId>,
+    /// True once the ring's services have been synchronised.
     pub(crate) synchronised: bool,
+    /// True if the ring is quorate, and the wait for newcomers is over.
     pub(crate) quorate: bool,
-    /// Nodes that joined with this ring. One that isn't in the group may know other holders of resources.
+    /// The nodes that joined with this ring. A joining node without a manager may come from a ring with other holders of resources.
     pub(crate) joined: Vec<NodeId>,
+    /// The wait for the managers of nodes that have just joined.
     pub(crate) newcomers: Newcomers,
-    /// Ring of the last quorate membership in which this process settled.
+    /// The sequence number of the last ring on which this process was quorate; 0 if there was none.
     pub(crate) last_quorate: u64,
 }
 

@@ -1,4 +1,5 @@
-//! The calls that wait for a replica, and their deadlines.
+//! The program's calls that are waiting for one replica, with their deadlines. A call that reaches its deadline is answered with an error
+//! that says whether it may still take effect.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -26,7 +27,7 @@ pub(super) struct Change {
     pub(super) votes: bool,
 }
 
-/// A call that forces a replica to go on.
+/// An operator's call that forces a replica to continue with fewer voters, although no majority is left.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Force {
@@ -36,13 +37,13 @@ pub(super) struct Force {
     pub(super) deadline: Duration,
     /// The new voters.
     pub(super) voters: BTreeSet<u32>,
-    /// The earlier voters that aren't among the new ones.
+    /// The earlier voters that aren't among the new voters.
     pub(super) shut_out: BTreeSet<u32>,
     /// For the registry: the number of the command that tells it of the new voters, once that is issued.
     pub(super) command: Option<u64>,
 }
 
-/// All calls have the same timeout, so each queue is in the order of its deadlines.
+/// The waiting calls of one replica. All calls have the same timeout, so each queue is in the order of its deadlines.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Calls {
@@ -52,9 +53,9 @@ pub(super) struct Calls {
     pub(super) commands: VecDeque<(RangeInclusive<u64>, Duration)>,
     /// The numbers of the linearizable reads, with their deadlines.
     pub(super) reads: VecDeque<(u64, Duration)>,
-    /// The last read that the replica knows of. Later reads wait for this node's fences.
+    /// The number of the last read that was passed to the replica. Later reads wait until this node's fencing tokens are committed.
     pub(super) started_read: u64,
-    /// The numbers of the reads that only wait for a state, with their deadlines.
+    /// The numbers of the stale reads, which only wait until the replica has any state, with their deadlines.
     pub(super) peeks: VecDeque<(u64, Duration)>,
     /// The changes of voters.
     pub(super) changes: Vec<Change>,

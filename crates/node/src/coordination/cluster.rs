@@ -1,4 +1,5 @@
-//! This process's part in the cluster: it keeps the registry, brings it into line with the program's offers, and renews their lease.
+//! This process's part in the embedded cluster. It applies the registry's commands, tells the registry what the program wants to own, and
+//! passes lease datagrams and won items between the [`Member`] and the caller.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -15,15 +16,16 @@ use ringwright_map::VecMap;
 use ringwright_replica::{Consent, Creation, Failure, Fence, State, Voters};
 
 use super::calls::{Force, TIMEOUT_MAX};
-use super::instance::{Fences, Instance, Outbox};
+use super::instance::{Fences, Outbox, ReplicaInstance};
 use super::io::{ClusterInput, Output, Start, View};
 use super::wire::Topic;
 
 /// The number of times that a program says that it is alive within its [timeout](Start::hang_timeout).
 pub const HEARTBEATS: u32 = 4;
-/// A node that leaves waits this long for the others to take note. Otherwise they wait for its lease.
+/// A leaving node waits this long for the registry to record that it is leaving. If that fails, the other nodes wait for its lease to end.
 const LEAVE_TIME: Duration = Duration::from_secs(2);
-/// An empty node that a cluster has called waits this long for a ring with that cluster. Callers repeat their calls until then.
+/// An empty node that an existing cluster has pinged waits this long for a ring with that cluster, before it may found a cluster of its
+/// own.
 const CALL_TIME: Duration = Duration::from_secs(30);
 /// A majority waits this long for the other voters that run to open a new replica too. One of them may have a backup to restore.
 const CREATION_GRACE: Duration = Duration::from_secs(2);
@@ -47,8 +49,8 @@ fn encode(command: &Command) -> Vec<u8> {
     postcard::to_allocvec(command).expect("serialization to a vector never fails")
 }
 
-/// Issues the command that gives the registry the voters of each forcing call for which `is_due` holds, unless that was done before.
-pub(super) fn tell_forced_voters(registry: &mut Instance, is_due: impl Fn(&Force) -> bool) {
+/// Issues the command that gives the registry the new voters, for each forcing call that `is_due` selects and that has no such command yet.
+pub(super) fn tell_forced_voters(registry: &mut ReplicaInstance, is_due: impl Fn(&Force) -> bool) {
     for force in &mut registry.calls.forces {
         if force.command.is_none() && is_due(force) {
             let command = encode(&Command::Force(force.voters.clone()));
@@ -70,6 +72,7 @@ struct Founding {
 }
 
 impl Founding {
+    /// Returns what this node tells the other empty nodes about founding the cluster.
     fn consent(&self) -> Consent {
         match self {
             Self {
@@ -93,13 +96,14 @@ fn hang_deadline(now: Duration, timeout: Duration) -> Duration {
     // The program may have run on for most of a period after its last heartbeat.
     now + timeout + timeout / HEARTBEATS
 }
+/// This process's part in the embedded cluster.
 
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Cluster {
+pub(super) struct ClusterProcess {
     /// This node's id.
     me: u32,
-    /// This process, with its offers, its lease and its promises.
+    /// This process's candidacies, its lease, and the leases that it has granted.
     pub(super) member: Member,
     /// The registry with all commands that its replica has applied.
     pub(super) state: RegistryState,
@@ -109,7 +113,7 @@ pub(super) struct Cluster {
     pub(super) view: View,
     /// The voters for the replicas that follow the cluster: the first voters, until the registry is current.
     voters: BTreeSet<u32>,
-    /// The fences of the items that the program has.
+    /// The fencing tokens of the items that the program owns.
     pub(super) fences: Fences,
     /// The end of the lease, as the caller was last told.
     lease_end: Duration,
@@ -117,7 +121,7 @@ pub(super) struct Cluster {
     last_command: u64,
     /// The creations of replicas that are to be recorded, by name, each with the history whose record it replaces.
     creations: VecMap<String, (Option<u64>, Creation)>,
-    /// When to look again at a replica that waits for the last voters before it is created.
+    /// When to check again on a replica whose creation waits for the last voters.
     creation_at: Option<Duration>,
     /// The time of day at this node's time zero.
     zero_since_1970: Duration,
@@ -127,13 +131,18 @@ pub(super) struct Cluster {
     hang_deadline: Duration,
     /// Once the node is leaving: until when it waits for the others to take note.
     leaves_at: Option<Duration>,
-    /// The first of all its deadlines, as of its last outputs.
+    /// The earliest deadline, as computed after the last outputs.
     pub(super) due: Option<Duration>,
 }
 
-impl Cluster {
+impl ClusterProcess {
     /// Creates the cluster beside the registry's replica.
-    pub(super) fn new(now: Duration, me: u32, mut start: Start, registry: &mut Instance) -> Self {
+    pub(super) fn new(
+        now: Duration,
+        me: u32,
+        mut start: Start,
+        registry: &mut ReplicaInstance,
+    ) -> Self {
         start.profile.disk = registry
             .replica
             .identity()
@@ -167,17 +176,17 @@ impl Cluster {
 
     pub(super) fn handle_input(&mut self, now: Duration, input: ClusterInput, outbox: &mut Outbox) {
         match input {
-            ClusterInput::Offer {
+            ClusterInput::Candidacy {
                 group,
-                offer,
+                candidacy,
                 grace,
             } if self.leaves_at.is_none() => {
-                self.member.offer(group, offer, grace);
+                self.member.set_candidacy(group, candidacy, grace);
             }
             // A node that is leaving takes on nothing. The coordinator handles a retirement.
-            ClusterInput::Offer { .. } | ClusterInput::Retired => {}
+            ClusterInput::Candidacy { .. } | ClusterInput::Retired => {}
             ClusterInput::Resign(group) => self.member.resign(&group),
-            ClusterInput::LetGo(token) => self.member.let_go(token),
+            ClusterInput::Release(token) => self.member.release(token),
             ClusterInput::Data(data) => self.member.set_data(data),
             ClusterInput::Key(key) => self.member.set_key(key),
             ClusterInput::Alive(timeout) => {
@@ -196,22 +205,23 @@ impl Cluster {
         }
     }
 
-    /// Returns when the program is taken to hang, if that would cost it something.
+    /// Returns when the program counts as hung without another heartbeat; `None` if it wants to own nothing, or already counts as hung.
     fn hangs_at(&self) -> Option<Duration> {
-        (!self.member.is_hung() && self.member.has_offers()).then_some(self.hang_deadline)
+        (!self.member.is_hung() && self.member.is_candidate()).then_some(self.hang_deadline)
     }
 
     /// Handles the content of a datagram about a lease. Returns `None` if it can't be decoded.
     pub(super) fn on_datagram(&mut self, now: Duration, content: &[u8]) -> Option<()> {
         let (history, from, datagram) =
             postcard::from_bytes::<(Option<u64>, _, _)>(content).ok()?;
+        // A datagram from another cluster with the same key is ignored.
         if history == self.view.identity.history {
             self.member.on_datagram(now, from, datagram);
         }
         Some(())
     }
 
-    /// Handles the deadlines that have passed. Returns true if the replicas that wait for their creation need another look.
+    /// Handles the deadlines that have passed. Returns true if the replicas that wait for their creation have to be checked again.
     pub(super) fn on_timeout(&mut self, now: Duration, outbox: &mut Outbox) -> bool {
         if self.hangs_at().is_some_and(|at| at <= now) {
             self.set_hung(true, outbox);
@@ -245,18 +255,19 @@ impl Cluster {
         outbox.outputs.push_back(Output::View(Box::new(self.view)));
     }
 
-    /// Looks at the registry's replica after its outputs. Returns true if the view has changed.
+    /// Updates the caller's view of the cluster from the registry's replica. Returns true if the view has changed.
     pub(super) fn update_view(
         &mut self,
         now: Duration,
-        registry: &Instance,
+        registry: &ReplicaInstance,
         outbox: &mut Outbox,
     ) -> bool {
         let (replica, old) = (&registry.replica, &self.view);
         let (members, is_current) = (replica.related_members(), registry.serves);
         let voters = replica.voters().nodes();
-        let may_serve =
-            voters.intersection(&members).count() > voters.len() / 2 && registry.obstacle.is_none();
+        let may_serve = voters.intersection(&members).count() > voters.len() / 2
+            && registry.unavailability.is_none();
+        // Quorum is kept through an election, as long as a majority of the voters is still present.
         let is_quorate = is_current || old.is_quorate && may_serve;
         let has_new_quorum = (is_quorate, &members) != (old.is_quorate, &old.members);
         let has_new_state =
@@ -275,7 +286,7 @@ impl Cluster {
             self.member
                 .on_registry(now, self.state.0.clone(), members.clone());
         } else {
-            self.member.on_break();
+            self.member.on_registry_outdated();
         }
         let view = &mut self.view;
         (
@@ -299,11 +310,11 @@ impl Cluster {
     }
 
     /// Tells a replica what the registry says about it: its voters, and the record of its creation.
-    pub(super) fn instruct(&self, now: Duration, instance: &mut Instance) {
+    pub(super) fn instruct(&self, now: Duration, instance: &mut ReplicaInstance) {
         let replica = &mut instance.replica;
         if instance.follows_cluster {
             replica.set_first_voters(now, &self.voters);
-            // While this node may have missed a change, it would undo that change.
+            // A node whose registry is outdated requests no voters, since it might undo a change that it has missed.
             replica.follow_voters(now, self.view.is_current.then_some(&self.voters));
             for change in &instance.calls.changes {
                 replica.change_voter(now, change.node, change.votes);
@@ -321,11 +332,17 @@ impl Cluster {
         }
     }
 
-    /// Notes the creation that one of the program's replicas proposes, if it is time to record that. Returns true if there is news.
-    pub(super) fn note_creation(&mut self, now: Duration, instance: &Instance) -> bool {
+    /// Queues the creation that one of the program's replicas proposes, to be recorded in the registry. Returns true if the cluster has
+    /// something new to do.
+    pub(super) fn note_creation(&mut self, now: Duration, instance: &ReplicaInstance) -> bool {
         let replaces = instance.replica.recorded_history();
-        let has_room = replaces.is_some() || self.view.registry.replicas().len() < REPLICAS_MAX;
-        let Some(creation) = instance.replica.proposed_creation().filter(|_| has_room) else {
+        let is_below_limit =
+            replaces.is_some() || self.view.registry.replicas().len() < REPLICAS_MAX;
+        let Some(creation) = instance
+            .replica
+            .proposed_creation()
+            .filter(|_| is_below_limit)
+        else {
             self.creations.remove(&instance.name);
             return false;
         };
@@ -343,15 +360,15 @@ impl Cluster {
         true
     }
 
-    /// Issues the commands that the registry lacks, and passes on what the member has to say. Returns true if the registry's replica may
-    /// have new outputs.
+    /// Issues the commands that the registry lacks, and passes on the member's outputs. Returns true if the registry's replica may have new
+    /// outputs.
     pub(super) fn settle(
         &mut self,
         now: Duration,
-        registry: &mut Instance,
+        registry: &mut ReplicaInstance,
         outbox: &mut Outbox,
     ) -> bool {
-        // Terms end here before any command tells the others so.
+        // The program must lose its items before any command tells the other nodes that they are free.
         self.take_outputs(outbox);
         let before = registry.replica.last_command();
         let has_new_consent = registry.replica.set_consent(now, self.founding.consent());
@@ -379,8 +396,10 @@ impl Cluster {
     }
 
     fn commands(&mut self, now: Duration) -> Vec<Command> {
-        let floor = (self.zero_since_1970 + now).as_micros();
-        let mut commands = self.member.commands(now, u64::try_from(floor).unwrap_or(0));
+        let token_min = (self.zero_since_1970 + now).as_micros();
+        let mut commands = self
+            .member
+            .commands(now, u64::try_from(token_min).unwrap_or(0));
         for (name, (replaces, creation)) in take(&mut self.creations) {
             let replica = CreatedReplica {
                 history: creation.history,
@@ -425,7 +444,7 @@ impl Cluster {
                 }
             });
         }
-        // The lease comes last, because the terms that are over mustn't get it.
+        // The lease's new end comes last, so that it isn't applied to items that have just been lost.
         let (until, length) = (self.member.valid_until(), self.member.lease());
         if replace(&mut self.lease_end, until) != until {
             outbox.outputs.push_back(Output::Lease { until, length });

@@ -1,4 +1,5 @@
-//! One replica on this node: its protocol, its process group, and the calls that wait for it.
+//! One replica on this node. This wraps the sans-IO [`Replica`] with its process group, its datagram header, and the program's calls that
+//! wait for it.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::string::String;
@@ -7,34 +8,35 @@ use core::mem::replace;
 use core::time::Duration;
 
 use ringwright_map::VecMap;
-use ringwright_replica::{self as replica, Fence, Obstacle, Replica, Trust};
+use ringwright_replica::{self as replica, Fence, LogCondition, Replica, UnavailabilityReason};
 
 use super::calls::{Calls, Change, Force};
 use super::io::{Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report, RingRequest};
 use super::wire::Topic;
 use crate::GroupName;
 
-/// How long a replica must be unable to begin a term before the reason, an [`Obstacle`], is reported. After each change of the members, a
-/// majority seems to be missing until the members' hello messages have arrived.
-const OBSTACLE_TIME: Duration = Duration::from_secs(1);
+/// How long a replica must be unable to begin a term before the [reason](UnavailabilityReason) is reported. After each change of the
+/// members, a majority seems to be missing until the members' hello messages have arrived.
+const UNAVAILABILITY_REPORT_DELAY: Duration = Duration::from_secs(1);
 
-/// The fences of the items that this process has, by token.
+/// The fences of the items that this process owns, by fencing token.
 pub(super) type Fences = VecMap<u64, Fence>;
 
 /// The two queues that lead out of the coordinator.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Outbox {
-    /// For the caller.
+    /// The outputs for the caller.
     pub(super) outputs: VecDeque<Output>,
-    /// For the ring. It has one request for each replica that is opened or closed.
+    /// The requests to the ring: one for each replica that is opened or closed.
     pub(super) ring: VecDeque<RingRequest>,
 }
 
+/// One running replica.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
-pub(super) struct Instance {
+pub(super) struct ReplicaInstance {
     /// This node's id.
     me: u32,
     /// The caller's number for the replica.
@@ -51,11 +53,11 @@ pub(super) struct Instance {
     pub(super) members: BTreeSet<u32>,
     /// When `members` last changed.
     pub(super) members_since: Duration,
-    /// The beginning of each of its datagrams.
+    /// The bytes with which each datagram of this replica begins.
     header: Vec<u8>,
     /// The calls that wait.
     pub(super) calls: Calls,
-    /// The highest token whose fence was sent.
+    /// The highest fencing token that has been written to this replica's log.
     fence_token: u64,
     /// The number of the command that carries that fence.
     fence_command: u64,
@@ -63,17 +65,17 @@ pub(super) struct Instance {
     is_damaged: bool,
     /// True if the replica served after its last outputs.
     pub(super) serves: bool,
-    /// The obstacle that was reported last.
-    pub(super) obstacle: Option<Obstacle>,
-    /// When to look for another obstacle.
-    obstacle_at: Option<Duration>,
+    /// The reason for unavailability that was reported last.
+    pub(super) unavailability: Option<UnavailabilityReason>,
+    /// When to check whether the replica is unavailable, and report the reason.
+    unavailability_check_at: Option<Duration>,
     /// True from a request for a backup until its snapshot is made.
     wants_backup: bool,
-    /// The first of all its deadlines, as of its last outputs.
+    /// The earliest deadline, as computed after the last outputs.
     pub(super) due: Option<Duration>,
 }
 
-impl Instance {
+impl ReplicaInstance {
     pub(super) fn new(now: Duration, me: u32, id: ReplicaId, group: GroupName, open: Open) -> Self {
         let replica = Replica::new(open.config, open.log, now);
         let header = postcard::to_extend(&(me, group.as_bytes()), Topic::Replicas.header());
@@ -82,7 +84,7 @@ impl Instance {
             id,
             name: open.name,
             group,
-            is_damaged: replica.status().trust == Trust::Damaged,
+            is_damaged: replica.status().log_condition == LogCondition::Damaged,
             replica,
             follows_cluster: open.follows_cluster,
             members: BTreeSet::new(),
@@ -92,15 +94,15 @@ impl Instance {
             fence_token: 0,
             fence_command: 0,
             serves: false,
-            obstacle: None,
-            obstacle_at: None,
+            unavailability: None,
+            unavailability_check_at: None,
             wants_backup: false,
             due: None,
         }
     }
 
     pub(super) fn on_members(&mut self, now: Duration, members: BTreeSet<u32>) {
-        self.obstacle_at = Some(now + OBSTACLE_TIME);
+        self.unavailability_check_at = Some(now + UNAVAILABILITY_REPORT_DELAY);
         self.replica.on_members(now, &members);
         if replace(&mut self.members, members) != self.members {
             self.members_since = now;
@@ -110,7 +112,8 @@ impl Instance {
     /// Handles the datagram of another node's replica. Returns false if it can't be decoded.
     pub(super) fn on_datagram(&mut self, now: Duration, from: u32, datagram: &[u8]) -> bool {
         if !self.serves {
-            self.obstacle_at.get_or_insert(now + OBSTACLE_TIME);
+            self.unavailability_check_at
+                .get_or_insert(now + UNAVAILABILITY_REPORT_DELAY);
         }
         self.replica.on_datagram(now, from, datagram)
     }
@@ -120,10 +123,16 @@ impl Instance {
         self.replica.on_timeout(now);
         self.calls
             .expire(now, &mut self.replica, self.follows_cluster, &mut report);
-        if self.obstacle_at.take_if(|at| *at <= now).is_some() {
-            let obstacle = self.replica.obstacle();
-            if replace(&mut self.obstacle, obstacle) != obstacle && obstacle.is_some() {
-                report(Report::Obstacle);
+        if self
+            .unavailability_check_at
+            .take_if(|at| *at <= now)
+            .is_some()
+        {
+            let unavailability = self.replica.unavailability();
+            if replace(&mut self.unavailability, unavailability) != unavailability
+                && unavailability.is_some()
+            {
+                report(Report::Unavailable);
             }
         }
     }
@@ -201,7 +210,8 @@ impl Instance {
         outbox.outputs.push_back(Output::Report(self.id, report));
     }
 
-    /// Sends the fences of the items that this process has won since the last call, ahead of the program's next command or read.
+    /// Writes the fencing tokens that this process has won since the last call to the log, ahead of the program's next command or read.
+    /// From then on, the replica refuses the commands of earlier owners.
     fn send_fences(&mut self, fences: &Fences) {
         for (token, fence) in fences.range(self.fence_token + 1..) {
             self.fence_command = self.replica.command_as(fence.clone(), None);
@@ -220,7 +230,7 @@ impl Instance {
 
     fn force(&mut self, now: Duration, call: u64, voters: BTreeSet<u32>) -> Result<(), Refusal> {
         let (status, deadline) = (self.replica.status(), self.calls.deadline_from(now));
-        if status.obstacle.is_none() {
+        if status.unavailability.is_none() {
             return Err(Refusal::HasMajority);
         }
         self.await_forced(call, deadline, voters.clone(), &status.voters)?;
@@ -288,7 +298,7 @@ impl Instance {
                     return Some(output);
                 }
                 replica::Output::Diverged => {
-                    // The fences that were under way are lost.
+                    // The fencing tokens that were not yet committed are lost, so all of them are written again.
                     self.fence_token = 0;
                     return Some(output);
                 }
@@ -297,7 +307,7 @@ impl Instance {
         }
     }
 
-    /// Passes on the reads that have waited for this node's fences. Returns true if there were any.
+    /// Starts the reads that have waited for this node's fencing tokens to be committed. Returns true if there were any.
     fn start_reads(&mut self, now: Duration) -> bool {
         let calls = &mut self.calls;
         let last = calls.reads.back().map_or(0, |it| it.0);
@@ -317,10 +327,14 @@ impl Instance {
         let serves = self.replica.serves();
         if replace(&mut self.serves, serves) != serves {
             self.report(Report::Serves(serves), outbox);
-            self.obstacle_at = Some(now + OBSTACLE_TIME);
+            self.unavailability_check_at = Some(now + UNAVAILABILITY_REPORT_DELAY);
         }
         if serves {
-            (self.is_damaged, self.obstacle, self.obstacle_at) = (false, None, None);
+            (
+                self.is_damaged,
+                self.unavailability,
+                self.unavailability_check_at,
+            ) = (false, None, None);
         }
         let first_pending = self.replica.first_pending();
         let commands = &mut self.calls.commands;
@@ -344,11 +358,12 @@ impl Instance {
         let times = [
             self.replica.poll_timeout(),
             self.calls.deadline(),
-            self.obstacle_at,
+            self.unavailability_check_at,
         ];
         self.due = times.into_iter().flatten().min();
     }
 
+    /// Answers the forcing calls whose new voters now serve.
     fn answer_forces(&mut self, outbox: &mut Outbox) {
         let (status, first_pending) = (self.replica.status(), self.replica.first_pending());
         let is_done = |force: &mut Force| match force.command {

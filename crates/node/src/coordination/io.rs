@@ -1,4 +1,5 @@
-//! Inputs and outputs of the coordinator.
+//! The interface of the [`Coordinator`](super::Coordinator). Its inputs are the program's calls and the results of disk work. Its outputs
+//! are the work that the caller has to do, and the answers to calls.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -8,8 +9,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
-use ringwright_cluster::{Loss, Offer, Profile, Registry};
-use ringwright_replica::{self as replica, Applied, Fence, File, Identity, Log, Part};
+use ringwright_cluster::{Candidacy, Loss, Profile, Registry};
+use ringwright_replica::{self as replica, Applied, Fence, Identity, Log, Part, SnapshotFile};
 
 use crate::GroupName;
 
@@ -86,7 +87,7 @@ pub enum ReplicaInput {
     Commands(Vec<(Vec<u8>, Option<Fence>)>),
     /// Requests [`replica::Output::Read`] with this call's number, once the state has everything that is committed now.
     Read(u64),
-    /// The same as soon as the replica has any state that may be shown.
+    /// Like [`ReplicaInput::Read`], but answered as soon as the replica has any state, which may be stale.
     Peek(u64),
     /// Adds or removes a voter of a replica that has voters of its own.
     ChangeVoter {
@@ -97,7 +98,7 @@ pub enum ReplicaInput {
         /// True to add the voter, false to remove it.
         votes: bool,
     },
-    /// Lets these voters go on without a majority of the earlier ones.
+    /// Lets these voters continue without a majority of the earlier voters.
     Force {
         /// The number of the call.
         call: u64,
@@ -106,12 +107,12 @@ pub enum ReplicaInput {
     },
     /// Requests [`Report::Backup`]. A snapshot that fails cancels the request.
     Backup,
-    /// All records up to this one are stored.
+    /// All records up to the record with this number are stored.
     Saved(u64),
     /// A [`replica::Output::Apply`] is done.
     Applied(Box<Applied>),
     /// A snapshot is made, and this is its file if it needs one.
-    Compacted(Option<File>),
+    Compacted(Option<SnapshotFile>),
     /// A snapshot couldn't be made.
     CompactionFailed,
     /// A snapshot can't be made yet. Unlike a failure, this cancels no backup.
@@ -127,26 +128,26 @@ pub enum ReplicaInput {
     /// A [`replica::Output::WritePart`] is done; false if it has failed.
     PartWritten(bool),
     /// A snapshot's file is damaged.
-    FileDamaged(File),
+    FileDamaged(SnapshotFile),
 }
 
 /// Input for this process's part in the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum ClusterInput {
-    /// Offers to own items of a group, in place of an earlier offer.
-    Offer {
-        /// The leadership or the assignment.
+    /// Makes this process a candidate for items of a group, replacing an earlier candidacy.
+    Candidacy {
+        /// The name of the leadership or of the set of shards.
         group: String,
         /// The items.
-        offer: Offer,
-        /// The time that the program has to let go of an item that is recalled.
+        candidacy: Candidacy,
+        /// The time that the program has to release an item that is recalled.
         grace: Duration,
     },
-    /// Withdraws the offer in a group, and lets go of its items.
+    /// Withdraws the candidacy in a group, and releases the group's items.
     Resign(String),
-    /// The program no longer uses the item with this token.
-    LetGo(u64),
+    /// The program no longer uses the item with this fencing token.
+    Release(u64),
     /// Replaces the program's own data, which all members see.
     Data(Vec<u8>),
     /// The node's newest key has this fingerprint.
@@ -189,11 +190,11 @@ pub enum Output {
         /// The fence for the owner's commands, with the token.
         fence: Fence,
     },
-    /// The item with this token is to go elsewhere: answer with [`ClusterInput::LetGo`].
+    /// The item with this fencing token is to move to another node: answer with [`ClusterInput::Release`].
     Recalled(u64),
     /// The program must no longer use the item with this token.
     Lost(u64, Loss),
-    /// The lease on all items that the program has at this point of the outputs.
+    /// The lease that covers all items which the program owns at this point of the outputs.
     Lease {
         /// When the lease ends.
         until: Duration,
@@ -202,7 +203,8 @@ pub enum Output {
     },
     /// The program hangs (true), or runs again (false).
     Hung(bool),
-    /// This many datagrams past the ring couldn't be decoded so far, and were dropped. It is only reported when the number has doubled.
+    /// This many datagrams for the replicas or leases couldn't be decoded so far, and were dropped. The number is only reported each time
+    /// it has doubled.
     Undecodable(u64),
     /// What this node knows of its cluster has changed.
     View(Box<View>),
@@ -212,10 +214,10 @@ pub enum Output {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Report {
-    /// It has begun (true) or ceased (false) to take commands.
+    /// The replica has begun (true) or ceased (false) to take commands.
     Serves(bool),
-    /// An obstacle has kept it from serving for a while. Its status names the obstacle.
-    Obstacle,
+    /// The replica has been unavailable for a while. Its status gives the reason.
+    Unavailable,
     /// The time for this command is over. Unless it is withdrawn, it may still be applied, and then gets its answer.
     CommandExpired {
         /// The number of the command.
@@ -223,10 +225,10 @@ pub enum Report {
         /// True if the command will never be applied.
         is_withdrawn: bool,
     },
-    /// A call has ended; a read only ends this way if it fails.
+    /// The call with this number has ended. A read that succeeds ends with [`replica::Output::Read`] instead.
     Call(u64, Outcome),
     /// This snapshot, with this number of commands, is the backup that was requested.
-    Backup(File, u64),
+    Backup(SnapshotFile, u64),
 }
 
 /// How a call has ended.
@@ -244,7 +246,7 @@ pub enum Outcome {
     },
     /// The time is over, and nothing was changed.
     Unavailable,
-    /// The time is over, and the change may still come about. The call has waited for this node in particular, if there is one.
+    /// The call has timed out, and the change may still happen. The node is the voter that the call was waiting for, if any.
     Unknown(Option<u32>),
     /// The call makes no sense, and nothing was changed.
     Refused(Refusal),

@@ -3,7 +3,7 @@
 //! Joins the ring with replicated state, the registry of voters, and the leases of leaders and shards.
 //!
 //! ```text
-//!                members                   commands              offers, leases
+//!                members                   commands              candidacies, leases
 //!   ring ◄─────────────────────► replica ◄──────────► registry ◄──────────────► the program's leaderships and shards
 //!     ▲                        of the registry           │ voters, creations, fences
 //!     └────────────────────────► the program's replicas ◄┘──── batches of commands ───► the program's states
@@ -28,14 +28,14 @@ use core::time::Duration;
 pub use ringwright_cluster as registry;
 use ringwright_map::VecMap;
 pub use ringwright_replica as replica;
-use ringwright_replica::{Obstacle, Replica, Status, Stop};
+use ringwright_replica::{Replica, Status, Stop, UnavailabilityReason};
 use ringwright_totem::Rejected;
 use ringwright_totem::group::JoinError;
 
 use crate::GroupName;
-use cluster::Cluster;
+use cluster::ClusterProcess;
 pub use cluster::HEARTBEATS;
-use instance::{Fences, Instance, Outbox};
+use instance::{Fences, Outbox, ReplicaInstance};
 pub use io::{
     ClusterInput, Input, Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report,
     RingRequest, Start, View,
@@ -56,9 +56,9 @@ pub fn group_name(replica: &str) -> Option<GroupName> {
 enum Leaving {
     /// Nobody has asked the node to leave.
     No,
-    /// The cluster tells the others that this process owns nothing any more.
+    /// This process is telling the other nodes that it owns nothing any more.
     Resigning,
-    /// The cluster has ended, and the node hasn't been told yet.
+    /// This process has left the embedded cluster, and the node hasn't been told yet.
     Resigned,
     /// The node has been told, and leaves the ring.
     Done,
@@ -72,11 +72,11 @@ pub struct Coordinator {
     /// This node's id.
     me: u32,
     /// The replicas that run, the registry's included.
-    replicas: VecMap<ReplicaId, Instance>,
+    replicas: VecMap<ReplicaId, ReplicaInstance>,
     /// The replica of each process group.
     groups: VecMap<GroupName, ReplicaId>,
     /// `None` before the cluster has started, and after it has ended.
-    cluster: Option<Cluster>,
+    cluster: Option<ClusterProcess>,
     /// The highest token of the backups that were restored, for a cluster that starts later.
     restored_token: u64,
     /// The replicas that may have outputs.
@@ -138,7 +138,8 @@ impl Coordinator {
         };
         self.open(now, ReplicaId::REGISTRY, open)?;
         let registry = self.replicas.get_mut(&ReplicaId::REGISTRY);
-        let mut cluster = Cluster::new(now, self.me, start, registry.expect("it was just opened"));
+        let mut cluster =
+            ClusterProcess::new(now, self.me, start, registry.expect("it was just opened"));
         cluster.member.on_restore(self.restored_token);
         self.cluster = Some(cluster);
         Ok(())
@@ -158,7 +159,7 @@ impl Coordinator {
             return Err(Rejected::Join(JoinError::TooMany));
         }
         self.restored_token = self.restored_token.max(open.restored_token);
-        let mut instance = Instance::new(now, self.me, id, group.clone(), open);
+        let mut instance = ReplicaInstance::new(now, self.me, id, group.clone(), open);
         if let Some(cluster) = &mut self.cluster {
             cluster.instruct(now, &mut instance);
             cluster.member.on_restore(self.restored_token);
@@ -172,7 +173,7 @@ impl Coordinator {
     }
 
     fn close(&mut self, id: ReplicaId) {
-        let Some(Instance { group, .. }) = self.replicas.remove(&id) else {
+        let Some(ReplicaInstance { group, .. }) = self.replicas.remove(&id) else {
             return;
         };
         self.groups.remove(&group);
@@ -208,7 +209,7 @@ impl Coordinator {
             }
             // The registry's replica serves, but too few of the registry's own voters are left: a crash has interrupted an earlier call,
             // or a voter has died while another was being replaced.
-            (Some(Cluster { view, .. }), ReplicaInput::Force { call, voters })
+            (Some(ClusterProcess { view, .. }), ReplicaInput::Force { call, voters })
                 if is_registry && view.is_current && !view.registry.is_quorum(&view.members) =>
             {
                 let (deadline, earlier) =
@@ -252,13 +253,13 @@ impl Coordinator {
     }
 
     /// Returns the replica of a group, which may have outputs afterwards.
-    fn touch(&mut self, group: &GroupName) -> Option<&mut Instance> {
+    fn touch(&mut self, group: &GroupName) -> Option<&mut ReplicaInstance> {
         let id = *self.groups.get(group)?;
         self.touched.insert(id);
         self.replicas.get_mut(&id)
     }
 
-    /// A new ring is synchronised. The groups that have changed with it have got [`Coordinator::on_members`] before.
+    /// Reports that a new ring is synchronised. [`Coordinator::on_members`] has been called before for each group that has changed with it.
     pub fn on_ring(&mut self, now: Duration) {
         for (id, instance) in &mut self.replicas {
             instance.replica.on_members(now, &instance.members);
@@ -266,7 +267,7 @@ impl Coordinator {
         }
     }
 
-    /// These nodes are in a group now. Returns false if the group belongs to none of the replicas.
+    /// Sets the nodes that are in a process group now. Returns false if the group belongs to none of the replicas.
     pub fn on_members(&mut self, now: Duration, group: &GroupName, members: BTreeSet<u32>) -> bool {
         let instance = self.touch(group);
         instance.map(|it| it.on_members(now, members)).is_some()
@@ -316,7 +317,7 @@ impl Coordinator {
         }
     }
 
-    /// Returns true once: when the others have taken note that this process leaves, or can't be told.
+    /// Returns true once, when the other nodes have recorded that this process is leaving, or can't be told.
     pub fn finish_leaving(&mut self) -> bool {
         let has_resigned = self.leaving == Leaving::Resigned;
         if has_resigned {
@@ -325,7 +326,7 @@ impl Coordinator {
         has_resigned
     }
 
-    /// Returns true after [`Coordinator::finish_leaving`] has.
+    /// Returns true once [`Coordinator::finish_leaving`] has returned true.
     pub fn has_left(&self) -> bool {
         self.leaving == Leaving::Done
     }
@@ -344,6 +345,7 @@ impl Coordinator {
         self.outbox.outputs.pop_front()
     }
 
+    /// Takes a replica's outputs. The registry's commands are applied here; all other work goes to the caller.
     fn drain_replica(&mut self, now: Duration, id: ReplicaId) {
         let Some(instance) = self.replicas.get_mut(&id) else {
             return;
@@ -363,7 +365,7 @@ impl Coordinator {
                         .push_back(Output::SaveRegistry(cluster.state.0.clone()));
                 }
                 (output, cluster) => {
-                    // The voters change one at a time.
+                    // The voters change one at a time, so the next change can be requested now.
                     if let (replica::Output::Voters(_), Some(cluster)) = (&output, cluster) {
                         cluster.instruct(now, instance);
                     }
@@ -388,6 +390,7 @@ impl Coordinator {
         }
     }
 
+    /// Takes the outputs of this process's part in the cluster, and ends that part once a leaving node may go.
     fn drain_cluster(&mut self, now: Duration) {
         if let Some(cluster) = &mut self.cluster {
             let registry = self.replicas.get_mut(&ReplicaId::REGISTRY);
@@ -407,12 +410,12 @@ impl Coordinator {
         }
     }
 
-    /// Returns the next request to the ring. Call [`Coordinator::ring_request_taken`] once the ring has had room for it.
+    /// Returns the next request to the ring. Call [`Coordinator::ring_request_taken`] once the ring has accepted it.
     pub fn next_ring_request(&self) -> Option<&RingRequest> {
         self.outbox.ring.front()
     }
 
-    /// The ring has taken the [next request](Coordinator::next_ring_request).
+    /// Removes the [next request](Coordinator::next_ring_request), which the ring has accepted.
     pub fn ring_request_taken(&mut self) {
         self.outbox.ring.pop_front();
     }
@@ -430,12 +433,12 @@ impl Coordinator {
     /// Returns the condition of a replica that runs.
     pub fn status(&self, id: ReplicaId) -> Option<Status> {
         let mut status = self.replica(id)?.status();
-        // A replica that can't be created waits for whatever the cluster waits for.
-        if status.obstacle == Some(Obstacle::NotCreated)
+        // A replica can't be created while the registry is unavailable, so the registry's reason is the useful one.
+        if status.unavailability == Some(UnavailabilityReason::NotCreated)
             && let Some(registry) = self.replica(ReplicaId::REGISTRY).map(Replica::status)
-            && registry.obstacle.is_some()
+            && registry.unavailability.is_some()
         {
-            (status.obstacle, status.awaited) = (registry.obstacle, registry.awaited);
+            (status.unavailability, status.awaited) = (registry.unavailability, registry.awaited);
             (status.members, status.silent) = (registry.members, registry.silent);
         }
         Some(status)
@@ -446,10 +449,11 @@ impl Coordinator {
         self.cluster.as_ref().map(|it| &it.view)
     }
 
-    /// Returns true if each replica that follows the cluster has given a node its vote, or has taken it away, or can do nothing about that.
-    pub fn have_replicas_followed(&self, node: u32, should_vote: bool) -> bool {
-        let mut followers = self.replicas.values().filter(|it| it.follows_cluster);
-        followers.all(|instance| {
+    /// Returns true if all replicas that use the cluster's voters have added `node` as a voter, or have removed it if `should_vote` is
+    /// false. Replicas that can't make the change yet are left out.
+    pub fn have_replicas_applied(&self, node: u32, should_vote: bool) -> bool {
+        let mut replicas = self.replicas.values().filter(|it| it.follows_cluster);
+        replicas.all(|instance| {
             instance
                 .replica
                 .committed_voters()

@@ -1,4 +1,5 @@
-//! The coordinator's datagrams, which go past the ring.
+//! The header of the datagrams that nodes send to each other directly, outside the ring's total order. They share the ring's sockets, and
+//! carry leases, addresses and the replicas' messages.
 //!
 //! ```text
 //! 0  "rwdirect"   8  topic   9  zeros (4), into which knet writes the receiver   13  the content, in postcard
@@ -6,14 +7,14 @@
 
 use alloc::vec::Vec;
 
-/// Begins a datagram that isn't for the ring. No frame of Totem begins so.
+/// The bytes with which a direct datagram begins. No Totem frame begins with them.
 const DIRECT: &[u8; 8] = b"rwdirect";
 
 /// The subject of a datagram that isn't for the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Topic {
-    /// A request for a lease, or a voter's promise.
+    /// A request for a lease, or a voter's grant.
     Leases,
     /// The addresses of the members. This topic is for the node's caller, which knows the network.
     Addresses,

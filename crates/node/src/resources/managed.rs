@@ -1,4 +1,5 @@
-//! Pacemaker's resource manager as a part of a node.
+//! The implementation of [`ResourceManager`] for builds with the feature `resources`. It passes the ring's memberships, messages and token
+//! visits to the manager, and the manager's messages back to the ring.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -33,7 +34,7 @@ impl Managed {
         &self.manager
     }
 
-    /// Tells the ring why the manager needs patience. Returns true if a reason has changed.
+    /// Tells the ring whether the manager needs corosync's timeouts, and why. Returns true if a reason has changed.
     fn announce_needs(&mut self, now: Instant, engine: &mut Engine) -> bool {
         let mut has_changed = false;
         for (cause, applies, known) in [
@@ -49,14 +50,14 @@ impl Managed {
             ),
         ] {
             if core::mem::replace(known, applies) != applies {
-                let need = totem::Input::Need { cause, applies };
+                let need = totem::Input::NeedsPatience { cause, applies };
                 has_changed |= engine.handle_input(now, need).is_ok();
             }
         }
         has_changed
     }
 
-    /// Sends the manager's messages while the ring has room. Returns true if any were taken.
+    /// Sends the manager's messages as long as the send queue accepts them. Returns true if any were taken.
     fn send_messages(&mut self, now: Instant, engine: &mut Engine) -> bool {
         let mut sent = false;
         while let Some(payload) = self.manager.next_message() {
@@ -67,7 +68,7 @@ impl Managed {
                 payload,
             };
             match engine.handle_input(now, multicast) {
-                // There is room again after the next delivery.
+                // The message is sent again after the next delivery, which frees space in the queue.
                 Err(Rejected::QueueFull { .. }) => break,
                 // After another error the node is leaving, and the message is no longer needed.
                 Ok(()) | Err(_) => self.manager.message_taken(),
@@ -90,7 +91,7 @@ impl ResourceManager for Managed {
     }
 
     fn refuse(input: manager::Input) -> Option<manager::Output> {
-        input.unmanaged()
+        input.answer_without_manager()
     }
 
     fn join_group(&self, now: Instant, engine: &mut Engine) {

@@ -1,10 +1,11 @@
-//! Actions, orderings and probes of bundles.
+//! Creates the actions, implicit orderings and probes of bundles. Each replica's address starts before its container, and the bundle's
+//! pseudo actions enclose those of all replicas.
 
 use crate::arena::{NodeId, RscId};
 use crate::cib::INFINITY;
-use crate::state::{Cluster, Colocation, Endpoint, OrderFlags, Replica, Role};
+use crate::state::{Colocation, Endpoint, OrderFlags, Replica, Role, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn create_bundle_actions(&mut self, bundle: RscId) {
         for replica in self.rscs[bundle].replicas.clone() {
             let parts = [replica.ip, Some(replica.container), replica.remote];
@@ -24,6 +25,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Adds the orderings and colocations that a bundle implies between itself and its parts.
     pub(super) fn bundle_constraints(&mut self, bundle: RscId) {
         let (first, then) = (OrderFlags::FIRST_PRINTED, OrderFlags::THEN_PRINTED);
         let child = self.contained(bundle);
@@ -92,6 +94,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Creates the probes for a bundle's parts on a node. Returns true if any was created.
     pub(super) fn probe_bundle(&mut self, bundle: RscId, node: NodeId) -> bool {
         let mut any = false;
         let replicas = self.rscs[bundle].replicas.clone();
@@ -109,7 +112,7 @@ impl Cluster<'_> {
                 && let Some(probe) = self.first_action(remote, "monitor", Some(node))
             {
                 any = true;
-                // Find out where the container runs first.
+                // The connection's probe waits for the container's start, because it depends on where the container runs.
                 let start = Endpoint::task(replica.container, "start".into());
                 self.order(start, Endpoint::Action(probe), OrderFlags::PROBE);
             }

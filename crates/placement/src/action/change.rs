@@ -1,13 +1,17 @@
-//! Handles operations in the history that were run with an older configuration.
+//! Reacts to changes of the configuration since a resource was started.
+//!
+//! Each history entry has a digest of the parameters that it was run with. If they have changed, the resource is restarted or reloaded, or
+//! the monitor is rescheduled. Monitors that are no longer configured are cancelled.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
 use crate::cib::{HistoryEntry, HistoryResource, Text};
-use crate::state::{Cluster, Endpoint, OrderFlags, ParamChange, active_entries};
+use crate::state::{Endpoint, OrderFlags, ParamChange, WorkingSet, active_entries};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
+    /// Compares the history of every resource on every usable node with the current configuration.
     pub(crate) fn handle_changes(&mut self) {
         let histories = core::mem::take(&mut self.histories);
         let named = self.instances_by_name();
@@ -18,7 +22,7 @@ impl Cluster<'_> {
                 continue;
             }
             let history = &cib.status.nodes[state].history[index];
-            // Only instances share a name.
+            // Only the instances of a clone or bundle can share one name in a history.
             if self.rscs[rsc].orphan || !self.in_collective(rsc) {
                 self.handle_history(node, rsc, history);
                 continue;
@@ -30,7 +34,7 @@ impl Cluster<'_> {
         self.histories = histories;
     }
 
-    /// Returns instances by id, and by the name in the history that was read for them.
+    /// Returns the instances of clones and bundles, indexed both by their id and by their name in the history.
     fn instances_by_name(&self) -> BTreeMap<Text, Vec<RscId>> {
         let mut named: BTreeMap<Text, Vec<RscId>> = BTreeMap::new();
         let primitives = self.rscs.ids().filter(|r| self.rscs[*r].is_primitive());
@@ -44,6 +48,7 @@ impl Cluster<'_> {
         named
     }
 
+    /// Handles the history of one resource on one node.
     fn handle_history(&mut self, node: NodeId, rsc: RscId, history: &HistoryResource) {
         if history.ops.is_empty() {
             return;
@@ -68,7 +73,7 @@ impl Cluster<'_> {
         if !active {
             return;
         }
-        // The host is not known yet.
+        // The address of a bundle's connection is its container's host, which isn't assigned yet. `handle_late_changes` compares it.
         let later = self.awaits_host(rsc).is_some() && !self.assigned_all;
         if !later {
             for entry in active_entries(&history.ops) {
@@ -115,7 +120,7 @@ impl Cluster<'_> {
         );
     }
 
-    /// Returns true if the operation's definition has changed.
+    /// Schedules what a changed definition of this operation requires. Returns true if the definition has changed.
     fn check_entry(&mut self, rsc: RscId, node: NodeId, entry: &HistoryEntry) -> bool {
         let task = &*entry.operation;
         if entry.interval_ms > 0 && self.find_operation(rsc, task, entry.interval_ms).is_none() {
@@ -125,6 +130,7 @@ impl Cluster<'_> {
             return true;
         }
         let expired = self.expired_recurring(rsc, node, entry);
+        // These one-time operations show that the resource is running, so their parameters are compared with those of a start.
         let compared = match task {
             "monitor" | "promote" | "migrate_from" if entry.interval_ms == 0 => "start",
             other => other,

@@ -1,25 +1,31 @@
-//! Actions and orderings of clones.
+//! Creates the actions and implicit orderings of clones. Besides the actions of its instances, a clone has pseudo actions such as `start`
+//! and `running`, which mark when the first instance may begin and when all have finished.
 
 use alloc::vec::Vec;
 
 use crate::arena::RscId;
-use crate::state::{Cluster, OrderFlags, natural};
+use crate::state::{OrderFlags, WorkingSet, natural};
 
-/// Actions that the instances are about to perform.
+/// A summary of what the instances of a clone are about to do.
 #[expect(
     clippy::struct_excessive_bools,
     reason = "they are independent of each other"
 )]
 #[derive(Clone, Copy, Default)]
 struct PendingActions {
+    /// True if an instance will start.
     starting: bool,
+    /// True if an instance will stop.
     stopping: bool,
+    /// True if an instance is running now.
     active: bool,
+    /// True if an instance will be promoted.
     promoting: bool,
+    /// True if an instance will be demoted.
     demoting: bool,
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn create_clone_actions(&mut self, rsc: RscId) {
         for child in self.children(rsc) {
             self.create_actions(child);
@@ -30,6 +36,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Creates the pseudo actions for starting and stopping a clone or bundle as a whole, and the notifications around them.
     pub(super) fn create_collective_actions(&mut self, rsc: RscId, instances: &[RscId]) {
         let mut pending = PendingActions::default();
         for &i in instances {
@@ -106,6 +113,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Adds the orderings between a clone's pseudo actions and its instances, and among the instances of an ordered clone.
     pub(super) fn clone_constraints(&mut self, rsc: RscId) {
         self.order_known((rsc, "stopped"), (rsc, "start"), OrderFlags::OPTIONAL);
         self.order_known((rsc, "start"), (rsc, "running"), OrderFlags::RUNNABLE_LEFT);

@@ -1,4 +1,7 @@
-//! Creates actions: at most one of each kind per resource and node.
+//! Finds and creates individual actions.
+//!
+//! A resource has at most one action for each task, interval and node, so asking for an existing action returns it, and may make it
+//! required. Whether an action can run, given its node and the quorum, is decided here as well.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -6,9 +9,9 @@ use alloc::string::{String, ToString};
 
 use crate::arena::{ActionId, NodeId, RscId};
 use crate::cib::HistoryEntry;
-use crate::state::{Action, Cluster, Needs, NotifyKey, OrderFlags, Quorum, Reason, Role, task};
+use crate::state::{Action, Needs, NotifyKey, OrderFlags, Quorum, Reason, Role, WorkingSet, task};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Returns the newest action of a resource with this task and interval, on a node if one is given. An action that has no node
     /// yet is assigned to this one.
     pub(crate) fn find_action(
@@ -96,6 +99,7 @@ impl Cluster<'_> {
             id
         });
         let a = &self.actions[id];
+        // The cluster doesn't act on an unmanaged resource, apart from its recurring monitors.
         if a.node.is_some() && !a.pseudo && !self.rscs[rsc].managed && interval == 0 {
             self.actions[id].optional = true;
         } else if !optional {
@@ -140,7 +144,7 @@ impl Cluster<'_> {
             Quorum::Freeze => {
                 let r = &self.rscs[rsc];
                 if self.is_active(rsc, true) && r.next_role <= r.role {
-                    // Leave the resource as it is.
+                    // With `freeze`, a resource that is already running keeps its current role.
                     return;
                 }
                 (false, "quorum freeze")
@@ -216,7 +220,7 @@ impl Cluster<'_> {
         id
     }
 
-    /// Creates a pseudo action for a group or clone as a whole.
+    /// Returns the pseudo action with this task for a group, clone or bundle as a whole, creating it if necessary.
     pub(crate) fn collective(
         &mut self,
         rsc: RscId,
@@ -310,7 +314,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Removes the resource from a node's executor.
+    /// Schedules the deletion of a resource's history from a node, between its stop and its next start.
     pub(crate) fn lrm_delete(&mut self, rsc: RscId, node: NodeId, optional: bool, reason: &str) {
         if self.rscs[rsc].failed || self.nodes[node].unclean || !self.nodes[node].online {
             return;
@@ -356,7 +360,7 @@ impl Cluster<'_> {
             .any(|a| self.actions[*a].is("clear_failcount") && self.actions[*a].node == Some(node))
     }
 
-    /// Reschedules a recurring operation.
+    /// Schedules a recurring operation from the history to be started anew.
     pub(crate) fn reschedule(&mut self, rsc: RscId, node: NodeId, entry: &HistoryEntry) {
         if entry.digest.is_none() {
             return;

@@ -1,12 +1,15 @@
-//! Fencing, and its effects on resources on the fenced node.
+//! Schedules the fencing of unclean nodes, and orders the actions of resources relative to it.
+//!
+//! A fenced node runs nothing, so the stops on it become pseudo actions that are complete once the fencing is. Starts that require fencing
+//! wait for it.
 
 use alloc::format;
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
-use crate::state::{Action, Cluster, Endpoint, Needs, OrderFlags};
+use crate::state::{Action, Endpoint, Needs, OrderFlags, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Schedules fencing and shutdown of nodes.
     pub(crate) fn schedule_fencing_and_shutdowns(&mut self) {
         let managed = self.top.clone().into_iter().any(|r| self.any_managed(r));
@@ -14,6 +17,7 @@ impl Cluster<'_> {
         let mut shutdowns: Vec<ActionId> = Vec::new();
         let mut dc_down = None;
         for node in self.node_order.clone() {
+            // A guest node is fenced by stopping its container, not by a fence device.
             if self.is_guest(node)
                 || self.nodes[node]
                     .remote_rsc
@@ -46,7 +50,8 @@ impl Cluster<'_> {
             }
         }
         if let Some(dc) = dc_down {
-            // A shutdown may itself wait for the coordinator's fencing.
+            // The coordinator goes last. Other shutdowns are only ordered before its shutdown, because they may have to wait for its
+            // fencing.
             if self.actions[dc].is("do_shutdown") {
                 for s in shutdowns {
                     self.order_actions(s, dc, OrderFlags::OPTIONAL);
@@ -102,6 +107,7 @@ impl Cluster<'_> {
         id
     }
 
+    /// Orders the actions of a resource and its children relative to the fencing of `target`.
     fn order_vs_fence(&mut self, rsc: RscId, fence: ActionId, target: NodeId) {
         let children = self.children(rsc);
         if !children.is_empty() {
@@ -117,6 +123,8 @@ impl Cluster<'_> {
         self.order_stops_vs_fence(rsc, fence, target);
     }
 
+    /// Makes the actions that require fencing wait for it. So does a start that only requires quorum, if the resource was never probed on
+    /// `target` and might be running there.
     fn order_starts_vs_fence(&mut self, rsc: RscId, fence: ActionId, target: NodeId) {
         let r = &self.rscs[rsc];
         let unknown = r.allowed.get(target).is_some() && !r.known_on.contains(target);
@@ -133,6 +141,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Turns the stops and demotions on `target` into pseudo actions, because fencing the node implies them.
     fn order_stops_vs_fence(&mut self, rsc: RscId, fence: ActionId, target: NodeId) {
         let implicit = self.rscs[rsc].needs_fencing || self.is_guest(target);
         let bundled = self.is_bundled(rsc);
@@ -238,6 +247,7 @@ impl Cluster<'_> {
             .is_some_and(|v| v != "0")
     }
 
+    /// Orders the unfencing of each allowed node after the resource's stop and before its start on that node.
     pub(super) fn unfencing_constraints(&mut self, rsc: RscId) {
         for node in self.rscs[rsc].allowed.nodes() {
             let unfence = self.unfence_op(node);

@@ -1,10 +1,11 @@
-//! Actions and orderings of groups.
+//! Creates the actions and implicit constraints of groups. By default, each member runs on the same node as the previous member, starts
+//! after it, and stops before it.
 
 use crate::arena::RscId;
 use crate::cib::INFINITY;
-use crate::state::{Cluster, Colocation, OrderFlags, Role};
+use crate::state::{Colocation, OrderFlags, Role, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn create_group_actions(&mut self, rsc: RscId) {
         for member in self.children(rsc) {
             self.create_actions(member);
@@ -33,6 +34,8 @@ impl Cluster<'_> {
             self.internal_constraints(member);
             self.member_constraints(rsc, member, previous);
             if !self.rscs[member].running_on.is_empty() {
+                // The previous member isn't running, so the chain of stops has a gap. Order this stop before that of the last active
+                // member.
                 if let (Some(p), Some(l)) = (previous, last_active)
                     && self.rscs[rsc].group_ordered
                     && self.rscs[p].running_on.is_empty()
@@ -45,6 +48,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Adds the orderings and the colocation between a member, its group, and the `previous` member.
     fn member_constraints(&mut self, group: RscId, member: RscId, previous: Option<RscId>) {
         let ordered = self.rscs[group].group_ordered;
         let promotable = self.group_promotable(group);

@@ -1,9 +1,13 @@
-//! Live migration.
+//! Live migration, which moves a resource without stopping it.
+//!
+//! The agent runs `migrate_to` on the source and `migrate_from` on the target. The stop on the source then cleans up, and the start becomes
+//! a pseudo action. If the migration turns out to be impossible, propagation falls back to a real stop and start.
 
 use crate::arena::{NodeId, RscId};
-use crate::state::{Cluster, Endpoint, OrderFlags};
+use crate::state::{Endpoint, OrderFlags, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
+    /// Returns true if the resource may migrate live from `current` to its assigned node.
     pub(super) fn can_migrate(&self, rsc: RscId, current: Option<NodeId>) -> bool {
         let r = &self.rscs[rsc];
         let clean = |n: Option<NodeId>| n.is_some_and(|n| !self.nodes[n].unclean);
@@ -19,6 +23,7 @@ impl Cluster<'_> {
         let (Some(current), Some(target)) = (current, self.rscs[rsc].assigned) else {
             return;
         };
+        // If a migration is already in progress, its `migrate_to` has been done.
         let partial = self.rscs[rsc].migrating.is_some();
         let start = self.start_action(rsc, Some(target), true);
         let stop = self.stop_action(rsc, current, true);

@@ -1,11 +1,15 @@
-//! Notifications around a clone's actions.
+//! Schedules notifications for clones with `notify=true`.
+//!
+//! The agent of each instance is called with `notify` before ("pre") and after ("post") any instance starts, stops, or changes its role.
+//! Four pseudo actions of the clone mark the beginning and the end of these two phases.
 
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
-use crate::state::{Action, Cluster, NotifyActions, NotifyKey, OrderFlags, Role};
+use crate::state::{Action, NotifyActions, NotifyKey, OrderFlags, Role, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
+    /// Orders two actions if both exist.
     pub(super) fn order_maybe(
         &mut self,
         first: Option<ActionId>,
@@ -17,6 +21,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Returns the pseudo action for the notification phase `kind` of the action `of`. It is required if `of` is.
     fn boundary(
         &mut self,
         rsc: RscId,
@@ -37,7 +42,8 @@ impl Cluster<'_> {
         id
     }
 
-    /// Creates the notifications: "pre" before the action, "post" after all instances have completed it. Each is confirmed.
+    /// Creates the pseudo actions for the "pre" phase before `action`, and for the "post" phase after `complete`. Returns `None` if the
+    /// clone has no notifications.
     pub(super) fn notify_boundaries(
         &mut self,
         rsc: RscId,
@@ -80,7 +86,7 @@ impl Cluster<'_> {
             if self.rscs[clone].clone.is_none() {
                 continue;
             }
-            // Orderings may have required actions that were optional when the notifications around them were planned.
+            // An action that was optional when its notifications were planned may have become required since. Refresh the flags.
             for id in self.rscs[clone].actions.clone() {
                 self.flags(id, None);
             }
@@ -98,7 +104,7 @@ impl Cluster<'_> {
                     let mut actions = self.rscs[*rsc].actions.iter().map(|id| &self.actions[*id]);
                     actions.any(|a| a.is(task) && !a.optional && a.node.is_some())
                 };
-                // Stops may be implied by fencing.
+                // Stops are never skipped here, because fencing may imply one.
                 if task != "stop" && !instances.iter().any(is_due) {
                     continue;
                 }
@@ -122,7 +128,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// An instance that runs hears before and after others stop or are demoted; one that stops hears only before.
+    /// Notifies an instance of stops or demotions. An instance that keeps running is notified before and after; one that stops itself is
+    /// only notified before.
     fn notify_departure(&mut self, rsc: RscId, task: &'static str, around: NotifyActions) {
         if self.rscs[rsc].role == Role::Stopped {
             return;
@@ -144,7 +151,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// An instance that runs hears before and after others start or are promoted; one that starts hears only after.
+    /// Notifies an instance of starts or promotions. An instance that is already running is notified before and after; one that starts
+    /// itself is only notified after.
     fn notify_arrival(&mut self, rsc: RscId, task: &'static str, around: NotifyActions) {
         let r = &self.rscs[rsc];
         let Some(node) = r.assigned.filter(|_| r.next_role != Role::Stopped) else {
@@ -158,6 +166,7 @@ impl Cluster<'_> {
         self.notify_after(rsc, node, task, around);
     }
 
+    /// Creates an instance's "post" notification, and makes its recurring operations wait until that phase is complete.
     fn notify_after(
         &mut self,
         rsc: RscId,

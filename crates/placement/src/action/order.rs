@@ -1,12 +1,16 @@
-//! Orderings between actions, both from constraints and implied by resources, and their effects on the actions.
+//! Records orderings, and turns them into dependencies between actions.
+//!
+//! An ordering may name a task of a resource ("start of A before start of B") before any action exists. Once all actions have been created,
+//! `apply_orderings` resolves each ordering to pairs of actions, and starts the propagation of their effects.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, RscId};
-use crate::state::{Cluster, Endpoint, NotifyKey, OrderFlags, Ordering, Role, Task, Wait, task};
+use crate::state::{Endpoint, NotifyKey, OrderFlags, Ordering, Role, Task, Wait, WorkingSet, task};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
+    /// Records an ordering, and its equivalents for live migrations.
     pub(crate) fn order(&mut self, first: Endpoint, then: Endpoint, flags: OrderFlags) {
         let order = Ordering { first, then, flags };
         let equivalents = self.for_migration(&order);
@@ -14,7 +18,8 @@ impl Cluster<'_> {
         self.orderings.extend(equivalents);
     }
 
-    /// Returns what an ordering of two resources means for their live migrations, which start and stop them by other actions.
+    /// Returns the additional orderings that keep `order` in force if one of its resources migrates live, using `migrate_to` and
+    /// `migrate_from` instead of a stop and a start.
     fn for_migration(&self, order: &Ordering) -> Vec<Ordering> {
         let (
             Endpoint::Task {
@@ -79,7 +84,7 @@ impl Cluster<'_> {
         );
     }
 
-    /// Orders two well-known tasks.
+    /// Orders two tasks whose names are constants.
     pub(crate) fn order_known(
         &mut self,
         first: (RscId, &'static str),
@@ -180,6 +185,8 @@ impl Cluster<'_> {
         self.order_actions(first, then, flags);
     }
 
+    /// Returns the actions for the first side of an ordering. If there is none, an optional action is created so that the ordering can
+    /// still block the second side, unless the resource is already in the state that the task leads to.
     fn first_actions(
         &mut self,
         rsc: RscId,
@@ -215,7 +222,8 @@ impl Cluster<'_> {
         alloc::vec![self.rsc_action(rsc, task, interval, None, true)]
     }
 
-    /// For a resource with children, returns the action that marks the task as completed by all of them.
+    /// For an action of a group or clone, returns the pseudo action that marks its completion, such as `running` for `start`. Other
+    /// resources must wait for that. Any other action is returned unchanged.
     pub(crate) fn expand_first(&self, id: ActionId) -> ActionId {
         let a = &self.actions[id];
         let Some(rsc) = a.rsc.filter(|r| !self.rscs[*r].is_primitive()) else {

@@ -1,10 +1,13 @@
-//! Actions that take a primitive from its current role and node to the next.
+//! Creates the actions that take a primitive from its current node and role to its assigned ones, and its implicit orderings.
+//!
+//! Every running primitive also gets an optional stop and start. Propagation makes them required if, for example, a resource that it
+//! depends on restarts.
 
 use crate::arena::{NodeId, RscId};
 use crate::cib::INFINITY;
-use crate::state::{Cluster, Colocation, Endpoint, Kind, Multiple, OrderFlags, Role, Strategy};
+use crate::state::{Colocation, Endpoint, Kind, Multiple, OrderFlags, Role, Strategy, WorkingSet};
 
-/// Returns the next step from one role towards another.
+/// Returns the next role on the way from the role `from` to the role `to`.
 fn step(from: Role, to: Role) -> Role {
     use Role::{Promoted, Started, Stopped, Unknown, Unpromoted};
     match (from, to) {
@@ -18,7 +21,7 @@ fn step(from: Role, to: Role) -> Role {
     }
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Creates the actions of a resource of any kind.
     pub(crate) fn create_actions(&mut self, rsc: RscId) {
         match self.rscs[rsc].kind {
@@ -42,6 +45,7 @@ impl Cluster<'_> {
             );
         }
         let current = self.current_node(rsc);
+        // A completed live migration still needs a stop on its source, to clean up.
         for node in self.rscs[rsc].dangling.clone() {
             let stop = self.stop_action(rsc, node, false);
             self.actions[stop].dangle = true;
@@ -109,6 +113,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Abandons a live migration in progress, unless it is still heading for the assigned node and the resource is active nowhere else.
     fn check_partial(
         &mut self,
         rsc: RscId,
@@ -132,7 +137,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// Stops the resource on the current node and starts it again in the same role; optional unless something requires it.
+    /// Creates the actions that stop the resource and bring it back to its current role. They are optional unless `need_stop` or
+    /// `need_promote` is set.
     fn restart_actions(
         &mut self,
         rsc: RscId,
@@ -159,6 +165,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Creates the required actions that take the resource from its current role to the next one.
     fn transition_actions(&mut self, rsc: RscId) {
         let (mut role, last) = (self.rscs[rsc].role, self.rscs[rsc].next_role);
         let assigned = self.rscs[rsc].assigned;
@@ -172,6 +179,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Creates the action that changes the resource's role from `from` to the adjacent role `to`.
     fn do_step(
         &mut self,
         rsc: RscId,
@@ -196,7 +204,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Returns true if the resource is supposed to be active on this node, when it is active on several.
+    /// With `multiple-active=stop_unexpected`, returns true for the one node on which the resource is left running.
     fn is_expected(&self, rsc: RscId, node: Option<NodeId>, restarting: bool) -> bool {
         let r = &self.rscs[rsc];
         restarting
@@ -318,7 +326,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Frees capacity on a node before the resource starts there.
+    /// Orders the stops on a node before the starts on it, so that their capacity is free in time.
     fn load_constraints(&mut self, rsc: RscId) {
         for node in self.rscs[rsc].running_on.clone() {
             let load = self.load_stopped(node);
@@ -343,6 +351,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Returns the pseudo action that marks that all stops on the node have freed their capacity.
     fn load_stopped(&mut self, node: NodeId) -> crate::arena::ActionId {
         let name = alloc::format!("load_stopped_{}", self.nodes[node].uname);
         let id = self.pseudo(&name);
@@ -351,6 +360,7 @@ impl Cluster<'_> {
         id
     }
 
+    /// Ties a resource to the container in which it runs, by location or by colocation and order.
     fn container_constraints(&mut self, rsc: RscId) {
         let container = self.rscs[rsc].container.expect("just seen");
         let mut remote = None;

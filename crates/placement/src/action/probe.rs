@@ -1,11 +1,13 @@
-//! Probes: determine what runs where before anything is started.
+//! Schedules probes. A probe is a one-time `monitor` that finds out whether a resource is already running on a node.
+//!
+//! A resource is probed on every node that has no history for it, and only starts after these probes, so that it never runs twice.
 
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
-use crate::state::{Cluster, Discovery, Endpoint, Kind, OrderFlags, Role, Wait, natural};
+use crate::state::{Discovery, Endpoint, Kind, OrderFlags, Role, Wait, WorkingSet, natural};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(crate) fn schedule_probes(&mut self) {
         if !self.config.startup_probes {
             return;
@@ -46,6 +48,7 @@ impl Cluster<'_> {
         }
         let mut children = self.children(rsc);
         children.sort_by(|a, b| natural(&self.rscs[*a].id, &self.rscs[*b].id));
+        // The instances of a unique clone are probed individually. For an anonymous clone, one probe per node is enough.
         if self.rscs[rsc].unique {
             let mut any = false;
             for c in children {
@@ -68,6 +71,7 @@ impl Cluster<'_> {
         chosen.is_some_and(|c| self.create_probe(c, node))
     }
 
+    /// Returns true if the resource's state on the node is unknown, and `resource-discovery` allows a probe there.
     fn needs_probe(&self, rsc: RscId, node: NodeId) -> bool {
         let r = &self.rscs[rsc];
         if self.nodes[node].is_remote() {
@@ -98,7 +102,8 @@ impl Cluster<'_> {
         mode != Discovery::Never
     }
 
-    /// Returns true for a guest that is down or about to be stopped. It needs no probe: the resource waits until it is known to be down.
+    /// Returns true if `node` is a guest node that is down or about to be stopped, so that no probe is needed on it. The resource's start
+    /// then waits until the guest is known to be down.
     fn await_guest(&mut self, rsc: RscId, node: NodeId) -> bool {
         let n = &self.nodes[node];
         let Some(container) = n.remote_rsc.and_then(|r| self.rscs[r].container) else {
@@ -151,7 +156,7 @@ impl Cluster<'_> {
         } else {
             rsc
         };
-        // Don't stop an active resource because a probe can't run.
+        // If the probe can't run, block the start only if the resource is inactive. Otherwise a running resource would be stopped.
         if !self.actions[probe].runnable && self.rscs[active].running_on.is_empty() {
             flags |= OrderFlags::RUNNABLE_LEFT;
         }

@@ -1,13 +1,16 @@
-//! Orders probes before what their results may change: dependents that restart, and what follows a stop.
+//! Orders probes before the actions that their results could make unnecessary or wrong.
+//!
+//! For example, a dependent shouldn't be stopped for a restart before a probe has shown whether its primary is already running.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, RscId};
 use crate::cib::value::is_true;
-use crate::state::{Cluster, Endpoint, OrderFlags, Role};
+use crate::state::{Endpoint, OrderFlags, Role, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
+    /// Orders each probe before the stops and demotions of the resources that would restart after it.
     pub(super) fn order_dependents_after_probes(&mut self) {
         for rsc in self.rscs.ids().collect::<Vec<_>>() {
             if !self.rscs[rsc].is_primitive() {
@@ -19,7 +22,7 @@ impl Cluster<'_> {
                 for then in self.actions[probe].after.clone() {
                     let undone = known
                         .entry(then)
-                        .or_insert_with(|| self.undone_in_restarts(rsc, then));
+                        .or_insert_with(|| self.stops_of_restarts_after(rsc, then));
                     for id in undone.clone() {
                         self.order_actions(probe, id, OrderFlags::OPTIONAL);
                     }
@@ -29,8 +32,9 @@ impl Cluster<'_> {
         self.order_probes_as_stops();
     }
 
-    /// Returns the stops and demotes that come first if an action after a probe, or anything that must follow it, is part of a restart.
-    fn undone_in_restarts(&self, probed: RscId, then: ActionId) -> Vec<ActionId> {
+    /// Follows the chain of actions that must come after `then`, and returns the stop or demotion that belongs to each start or promotion
+    /// in it.
+    fn stops_of_restarts_after(&self, probed: RscId, then: ActionId) -> Vec<ActionId> {
         let (mut next, mut seen) = (alloc::vec![then], BTreeSet::from([then]));
         let mut undone = Vec::new();
         while let Some(then) = next.pop() {
@@ -43,27 +47,27 @@ impl Cluster<'_> {
                 };
                 undone.extend(undo.into_iter().filter(|id| !self.actions[*id].pseudo));
             }
-            // Of an interleaved clone, only the instance beside the probed resource matters.
+            // In an interleaved clone, only the instance on the same node as the probed resource is affected.
             let interleaved = whole.filter(|r| {
                 self.rscs[*r].is_collective() && is_true(self.rscs[*r].meta("interleave"))
             });
             let beside = interleaved
                 .and_then(|clone| self.compatible_instance(probed, clone, Role::Unknown, false));
-            for &follower in &self.actions[then].after {
-                let mut waits = self.actions[follower].before.iter();
+            for &successor in &self.actions[then].after {
+                let mut waits = self.actions[successor].before.iter();
                 let must = waits.any(|w| w.action == then && w.flags.has(OrderFlags::IMPLIES_THEN));
-                let part = self.actions[follower].rsc;
+                let part = self.actions[successor].rsc;
                 let is_part = whole.is_some_and(|whole| self.is_part(part, whole, probed))
                     && (interleaved.is_none() || beside == part);
-                if (must || is_part) && seen.insert(follower) {
-                    next.push(follower);
+                if (must || is_part) && seen.insert(successor) {
+                    next.push(successor);
                 }
             }
         }
         undone
     }
 
-    /// Returns true for a part of a group or clone that the probed resource is no part of.
+    /// Returns true if `part` is a child of the group or clone `whole`, and the probed resource isn't.
     fn is_part(&self, part: Option<RscId>, whole: RscId, probed: RscId) -> bool {
         self.rscs[probed].parent != Some(whole)
             && part.is_some_and(|part| {
@@ -71,7 +75,7 @@ impl Cluster<'_> {
             })
     }
 
-    /// Orders a resource's probes before all that follows its stop, as they may find that it has to be stopped.
+    /// Orders a resource's probes before everything that is ordered after its stop, because a probe may find that it must be stopped.
     fn order_probes_as_stops(&mut self) {
         for place in 0..self.orderings.len() {
             let order = &self.orderings[place];
@@ -114,7 +118,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// A node is probed after it is unfenced, and shuts down whatever probes find on others.
+    /// Returns true if `then` must not wait for the probe. Unfencing comes before the probes on its node, and a shutdown doesn't depend on
+    /// probes on other nodes.
     fn is_independent(&self, probe: ActionId, then: ActionId) -> bool {
         let (probe, then) = (&self.actions[probe], &self.actions[then]);
         let unfences = then.fence_how.as_deref() == Some("on");

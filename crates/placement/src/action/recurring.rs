@@ -1,11 +1,14 @@
-//! Recurring operations: starts, keeps, reschedules or cancels them.
+//! Schedules recurring operations, which are normally monitors.
+//!
+//! A monitor is started after its resource, is left alone if it already runs, and is cancelled if it is meant for a role that the resource
+//! no longer has.
 
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
-use crate::state::{Action, Cluster, Endpoint, OpSpec, OrderFlags, Role, task};
+use crate::state::{Action, Endpoint, OpSpec, OrderFlags, Role, WorkingSet, task};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn create_recurring(&mut self, rsc: RscId) {
         let r = &self.rscs[rsc];
         if r.blocked || r.maintenance {
@@ -37,6 +40,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Returns the actions that the history has for this operation on the node. If there is one, the operation is already running.
     fn recorded(&self, rsc: RscId, op: &OpSpec, node: NodeId) -> Vec<ActionId> {
         self.actions_of(rsc, &op.name, op.interval_ms)
             .into_iter()
@@ -44,6 +48,7 @@ impl Cluster<'_> {
             .collect()
     }
 
+    /// Schedules or cancels a recurring operation on the node where the resource will be active.
     fn recur_active(&mut self, rsc: RscId, start: ActionId, node: NodeId, op: &OpSpec) {
         if op.role == Some(Role::Stopped) {
             return;
@@ -90,7 +95,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// On nodes where the resource is not active, a monitor checks that it stays that way.
+    /// Schedules a monitor with `role=Stopped`, which checks that the resource stays stopped on all nodes but `active`.
     fn recur_inactive(&mut self, rsc: RscId, active: Option<NodeId>, op: &OpSpec) {
         for node in self.node_order.clone() {
             if Some(node) == active {
@@ -138,6 +143,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Cancels a recurring operation before the change of role that makes it obsolete.
     fn cancel(&mut self, rsc: RscId, op: &OpSpec, node: NodeId) {
         let cancel = self.cancel_action(rsc, &op.name, op.interval_ms, node);
         let (role, next) = (self.rscs[rsc].role, self.rscs[rsc].next_role);

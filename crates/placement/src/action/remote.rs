@@ -1,30 +1,38 @@
-//! Orders actions on remote and guest nodes relative to the connections to them.
+//! Orders the actions on remote and guest nodes relative to the connections to these nodes.
+//!
+//! Such a node isn't a cluster member. It is reached through a connection resource, so that resource must be running while anything is
+//! executed on the node.
 
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
-use crate::state::{Cluster, Endpoint, OrderFlags, Role};
+use crate::state::{Endpoint, OrderFlags, Role, WorkingSet};
 
 /// State of the connection to a remote node.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Connection {
+    /// The connection is running on a healthy host.
     Alive,
-    /// The host is lost, or the connection is being migrated: it must first come up elsewhere.
-    Resting,
+    /// The connection's host is lost, or the connection is migrating. It must first be established elsewhere.
+    Relocating,
+    /// It isn't known yet whether the connection can be established.
     Unknown,
+    /// The connection is stopped, or will be stopped cleanly.
     Stopped,
+    /// The connection has failed, and can't be recovered.
     Failed,
 }
 
-/// An action's dependency on a connection.
+/// A class of actions that are ordered in the same way relative to the connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Need {
-    /// start, promote
+    /// A start or a promotion.
     Up,
-    /// stop, and both sides of a migration
+    /// A stop, or either half of a live migration.
     Stop,
+    /// A demotion.
     Demote,
-    /// monitors and everything else
+    /// A monitor, or any other action.
     Other,
 }
 
@@ -39,7 +47,7 @@ impl Need {
     }
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Orders all actions on remote and guest nodes relative to their connections. May mark nodes for fencing.
     pub(crate) fn order_remote_actions(&mut self) {
         if !self.have_remote_nodes {
@@ -84,6 +92,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Makes `action` wait for the start of `rsc`.
     fn start_first(&mut self, rsc: RscId, action: ActionId, more: OrderFlags) {
         let flags = OrderFlags::PRESERVE | OrderFlags::RUNNABLE_LEFT | more;
         self.order(
@@ -93,6 +102,7 @@ impl Cluster<'_> {
         );
     }
 
+    /// Makes the stop of `rsc` wait for `action`.
     fn stop_after(&mut self, action: ActionId, rsc: RscId, more: OrderFlags) {
         let stop = Endpoint::task(rsc, "stop".into());
         self.order(Endpoint::Action(action), stop, OrderFlags::PRESERVE | more);
@@ -140,7 +150,7 @@ impl Cluster<'_> {
                 }
             }
             Need::Demote => {
-                if matches!(state, Connection::Resting | Connection::Unknown) {
+                if matches!(state, Connection::Relocating | Connection::Unknown) {
                     self.start_first(connection, id, OrderFlags::NONE);
                 }
             }
@@ -185,7 +195,7 @@ impl Cluster<'_> {
             Some(h) => {
                 let migrates = r.running_on.len() > 1 && r.migrating.is_some();
                 if h.unclean || !h.online || migrates {
-                    Connection::Resting
+                    Connection::Relocating
                 } else {
                     Connection::Alive
                 }

@@ -1,12 +1,12 @@
-//! Shuts down a node on request, once nothing runs there any more.
+//! Schedules the shutdown of a node that has asked to leave. The shutdown waits until the node's resources have stopped.
 
 use alloc::format;
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId};
-use crate::state::{Action, Cluster, OrderFlags};
+use crate::state::{Action, OrderFlags, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn shutdown_action(&mut self, node: NodeId) -> ActionId {
         let name = format!("do_shutdown-{}", self.nodes[node].uname);
         let id = self.actions.push(Action {
@@ -22,7 +22,7 @@ impl Cluster<'_> {
             .running
             .clone()
             .into_iter()
-            // A resource that is configured as unmanaged may still run when the node leaves.
+            // The node doesn't wait for resources that are configured as unmanaged. It does wait for those that a failure has blocked.
             .filter(|r| {
                 !self.rscs[*r].maintenance && (self.rscs[*r].managed || self.rscs[*r].blocked)
             })

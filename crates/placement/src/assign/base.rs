@@ -1,13 +1,15 @@
-//! Initial scores before assignment: locations, stickiness, failures and discovery.
+//! Computes the initial scores of each resource, before any colocations are applied.
+//!
+//! They come from location constraints, stickiness, fail counts, shutdown locks and `resource-discovery`.
 
 use alloc::vec::Vec;
 
 use crate::arena::{NodeId, RscId};
 use crate::cib::{INFINITY, Score};
 use crate::reason::Cause;
-use crate::state::{Cluster, Discovery, Kind, Location, Role};
+use crate::state::{Discovery, Kind, Location, Role, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Adds to a node's score for a resource and its children; adds the node to the table if it is missing.
     pub(crate) fn add_location_score(&mut self, rsc: RscId, node: NodeId, score: Score) {
         for child in self.children(rsc) {
@@ -21,6 +23,7 @@ impl Cluster<'_> {
         r.allowed.add(node, score);
     }
 
+    /// Gives a resource and its children a score of `-INFINITY` on all nodes.
     pub(crate) fn ban_everywhere(&mut self, rsc: RscId) {
         for child in self.children(rsc) {
             self.ban_everywhere(child);
@@ -85,12 +88,12 @@ impl Cluster<'_> {
                 && !r.orphan
         };
         if lock.is_some() && !self.rscs[rsc].running_on.is_empty() {
-            // It has been started elsewhere in the meantime.
+            // The resource has been started again in the meantime, so the lock no longer applies.
             self.rscs[rsc].lock_node = None;
             return;
         }
         if lock.is_none() && lockable {
-            // It is active on a node that is shutting down cleanly.
+            // A resource gets a lock if it is active on a node that is shutting down cleanly.
             let r = &self.rscs[rsc];
             if let [node] = r.running_on[..] {
                 let n = &self.nodes[node];
@@ -127,7 +130,7 @@ impl Cluster<'_> {
             Kind::Primitive => self.apply_location_here(rsc, l, true),
             Kind::Group => {
                 self.apply_location_here(rsc, l, true);
-                // Only the first member gets the scores, on behalf of the group; the others just get the nodes.
+                // In a colocated group, only the first member gets the scores; otherwise they would be counted once per member.
                 let colocated = self.rscs[rsc].group_colocated;
                 for (i, member) in self.children(rsc).into_iter().enumerate() {
                     self.apply_location_here(member, l, i == 0 || !colocated);
@@ -150,7 +153,7 @@ impl Cluster<'_> {
                 self.apply_location_here(part, l, true);
             }
         }
-        // Promotion is decided by the instances inside.
+        // A location for a role concerns the clone inside the bundle, because its instances are what gets promoted.
         let child = self.contained(rsc);
         if let Some(child) = child.filter(|_| matches!(l.role, Role::Promoted | Role::Unpromoted)) {
             let index = self.rscs[rsc].promoted_locations.clone();
@@ -158,6 +161,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Applies a location to this resource's own table. Without `with_scores`, the nodes only become allowed.
     pub(super) fn apply_location_here(&mut self, rsc: RscId, l: &Location, with_scores: bool) {
         if l.role != Role::Unknown && l.role != self.rscs[rsc].next_role {
             return;
@@ -179,7 +183,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Makes a healthy resource stay where it is, other things being equal.
+    /// Adds a running resource's stickiness to the score of its current node, so that it only moves for a good enough reason.
     fn apply_stickiness(&mut self, rsc: RscId) {
         let children = self.children(rsc);
         if !children.is_empty() {
@@ -223,6 +227,7 @@ impl Cluster<'_> {
     }
 }
 
+/// Orders the discovery modes. If several locations set a mode for one node, the highest wins.
 fn rank(mode: Discovery) -> u8 {
     match mode {
         Discovery::Always => 0,

@@ -1,12 +1,13 @@
-//! Assigns a bundle: its containers like instances of a clone, then the other resources of each replica.
+//! Assigns a bundle. Its containers are distributed like the instances of a clone, and each replica's address, connection and inner
+//! resource follow their container.
 
 use alloc::vec::Vec;
 
 use crate::arena::{ColocationId, RscId};
 use crate::cib::{INFINITY, Score, score};
-use crate::state::{Cluster, Colocation, Replica, Role};
+use crate::state::{Colocation, Replica, Role, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn assign_bundle(&mut self, bundle: RscId) {
         if !self.rscs[bundle].provisional || self.rscs[bundle].allocating {
             return;
@@ -22,7 +23,7 @@ impl Cluster<'_> {
             self.assign_replica(&replica);
         }
         if let Some(child) = self.contained(bundle) {
-            // It may only run on the nodes of the replicas.
+            // The clone inside may only run on the guest nodes of the bundle's replicas.
             for node in self.rscs[child].allowed.nodes() {
                 let own = |r: &Replica| r.node == Some(node);
                 let score = if self.rscs[bundle].replicas.iter().any(own) {
@@ -76,6 +77,7 @@ impl Cluster<'_> {
         self.rscs[clone].allocating = false;
     }
 
+    /// Applies a colocation whose primary is a bundle. Returns what it adds to the dependent's promotion priority.
     pub(super) fn apply_bundle_as_primary(
         &mut self,
         dependent: RscId,

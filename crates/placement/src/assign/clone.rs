@@ -1,4 +1,5 @@
-//! Assigns the instances of a clone, and applies colocations with it.
+//! Assigns the instances of a clone, and applies colocations whose primary is a clone. The module `distribution` spreads the instances over
+//! the nodes, and `promotable` chooses their roles.
 
 use alloc::vec::Vec;
 
@@ -7,10 +8,11 @@ use super::preferences::MergeOptions;
 use crate::arena::{ColocationId, NodeId, RscId};
 use crate::cib::{INFINITY, Score, score};
 use crate::reason::Cause;
-use crate::state::{Cluster, Kind, Role};
+use crate::state::{Kind, Role, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn assign_clone(&mut self, clone: RscId) {
+        // The clone is already assigned, or a cycle of colocations has led back to it.
         if !self.rscs[clone].provisional || self.rscs[clone].allocating {
             return;
         }
@@ -54,6 +56,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Applies a colocation whose primary is a clone. Returns what it adds to the dependent's promotion priority.
     pub(super) fn apply_clone_as_primary(
         &mut self,
         dependent: RscId,
@@ -88,6 +91,7 @@ impl Cluster<'_> {
             }
             return 0;
         }
+        // A mandatory colocation is satisfied on any node that has an instance.
         if mandatory {
             let mut nodes = Vec::new();
             for instance in self.children(primary) {
@@ -141,6 +145,7 @@ impl Cluster<'_> {
         sorted.into_iter().find_map(|(node, _)| beside(node))
     }
 
+    /// Returns an unblocked instance that has `role` on `node`, either now (`current`) or as planned. `Role::Unknown` matches any role.
     pub(crate) fn instance_on(
         &self,
         node: NodeId,

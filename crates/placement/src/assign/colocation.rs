@@ -1,21 +1,28 @@
-//! Applies colocations to the dependent.
+//! Records colocations, and applies them to the dependent once its primary has been placed.
+//!
+//! In "A with B", A is the dependent and B is the primary. The opposite direction, in which the dependent's preferences influence the
+//! primary, is in the module `preferences`.
 
 use alloc::borrow::Cow;
 
 use super::inherited::Side;
 use crate::arena::{ColocationId, NodeId, RscId};
 use crate::cib::{INFINITY, Score, score};
-use crate::state::{ABSENT, Cluster, Colocation, Kind, OrderFlags, Role};
+use crate::state::{ABSENT, Colocation, Kind, OrderFlags, Role, WorkingSet};
 
-/// The aspect that a colocation affects.
+/// What a colocation can still change for its dependent.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Affects {
+    /// The colocation doesn't apply, or it is too early or too late for it.
     Nothing,
+    /// The dependent's node.
     Location,
+    /// Whether the dependent, which already has a node, is promoted.
     Role,
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
+    /// Registers a colocation with both its resources. A score of 0 has no effect, and is dropped.
     pub(crate) fn new_colocation(&mut self, c: Colocation) {
         if c.score == 0 {
             return;
@@ -43,7 +50,7 @@ impl Cluster<'_> {
         self.rscs[rsc].with_this = list;
     }
 
-    /// On the same node, the first must stop before the second starts.
+    /// For two resources that must not run together: on any one node, `first` must leave its role before `then` takes on its own.
     fn order_anti_colocated(
         &mut self,
         first: RscId,
@@ -83,6 +90,7 @@ impl Cluster<'_> {
         c.influence || r.running_on.is_empty()
     }
 
+    /// Determines what a colocation can change for `dependent`. With `preview`, it doesn't matter whether either resource is assigned yet.
     pub(crate) fn affects(
         &self,
         dependent: RscId,
@@ -127,7 +135,7 @@ impl Cluster<'_> {
             .unwrap_or(rsc)
     }
 
-    /// Returns the node to compare in a colocation: for one that a container provides, the host of the container.
+    /// Returns the node that counts in a colocation. For the guest node of a bundle, that is the host of its container.
     pub(super) fn host_of(&self, node: NodeId) -> NodeId {
         if !self.nodes[node].of_bundle || !self.rules.containers_have_roles() {
             return node;
@@ -171,6 +179,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Adjusts the dependent's scores according to the node of its primary.
     fn colocation_to_scores(&mut self, dependent: RscId, primary: RscId, id: ColocationId) {
         let c = &self.colocations[id];
         let at = self.rscs[primary].assigned;
@@ -191,6 +200,7 @@ impl Cluster<'_> {
                 Some(_) => {}
             }
         }
+        // An optional colocation is ignored if it would leave the dependent without a node.
         if by.abs() >= INFINITY || self.any_available(&work) {
             self.rscs[dependent].allowed = work;
         }
@@ -208,6 +218,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Adjusts the promotion priority of an instance according to the node and role of its primary. Returns the adjustment.
     fn colocation_to_priority(
         &mut self,
         dependent: RscId,

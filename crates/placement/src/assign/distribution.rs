@@ -1,14 +1,17 @@
-//! Distributes the instances of a clone, or the containers of a bundle, among the nodes.
+//! Spreads the instances of a clone, or the containers of a bundle, over the nodes.
+//!
+//! Running instances get the first chance to stay where they are, so that adding or losing a node doesn't restart the others.
 
 use alloc::vec::Vec;
 
 use crate::arena::{NodeId, RscId};
 use crate::cib::INFINITY;
 use crate::reason::Cause;
-use crate::state::{Cluster, Role, Table};
+use crate::state::{Role, Table, WorkingSet};
 
-impl Cluster<'_> {
-    /// Keeps instances on their current nodes first, then assigns the rest to the best nodes, up to the limits.
+impl WorkingSet<'_> {
+    /// Assigns at most `max` instances, and at most `node_max` per node. A first pass keeps running instances on their nodes, and a second
+    /// pass places the others.
     pub(super) fn distribute(
         &mut self,
         clone: RscId,
@@ -53,7 +56,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Returns the node of a healthy instance, unless it has its share of instances.
+    /// Returns the node on which a healthy instance runs, unless that node is unavailable or already has `share` instances.
     fn node_to_keep(&self, clone: RscId, instance: RscId, share: i32) -> Option<NodeId> {
         let r = &self.rscs[instance];
         if r.running_on.is_empty() || !r.provisional || r.failed {
@@ -65,7 +68,8 @@ impl Cluster<'_> {
         (self.available(node) && whole.allowed.get(node).is_some() && count < share).then_some(node)
     }
 
-    /// Keeps an instance on its node, unless the nodes it prefers take all the places that are `left`. Returns true if it stays.
+    /// Tries to keep an instance on `node`, and returns true if it stays. `left` is the number of instances that may still be placed. The
+    /// instance has to leave if nodes that it prefers can take all of them.
     fn keep_instance(
         &mut self,
         clone: RscId,
@@ -83,7 +87,7 @@ impl Cluster<'_> {
         let tables: Vec<Table> = tables.collect();
         let counts = self.rscs[clone].counts.clone();
         let mut stays = false;
-        // Each round reserves a place on a node that the instance prefers.
+        // Assign the instance tentatively. If it chooses another node, count one instance there, undo the assignment, and try again.
         for _ in 0..left {
             let mark = self.reasons_mark();
             self.ban_full_instances(clone, instance, node_max);
@@ -115,7 +119,7 @@ impl Cluster<'_> {
         stays
     }
 
-    /// Assigns an instance to a node. Returns true if it was placed.
+    /// Assigns an instance, and returns true if it got a node. With `prefer`, the assignment is undone unless it chose that node.
     fn place_instance(
         &mut self,
         clone: RscId,
@@ -155,7 +159,7 @@ impl Cluster<'_> {
         chosen.is_some()
     }
 
-    /// Reverts an assignment. A group keeps the nodes of its members, but isn't counted there.
+    /// Undoes the assignment of an instance by restoring its scores. The members of a group instance keep their nodes.
     fn restore(&mut self, instance: RscId, table: Table) {
         self.rscs[instance].allowed = table;
         if !self.rscs[instance].is_primitive() {
@@ -168,6 +172,8 @@ impl Cluster<'_> {
         }
     }
 
+    /// Copies the clone's colocations to an instance. Unless `all` is set, which means that some nodes get no instance, positive
+    /// preferences are left out.
     fn inherit_colocations(&mut self, clone: RscId, instance: RscId, all: bool) {
         for id in self.rscs[clone].this_with.clone() {
             let score = self.colocations[id].score;

@@ -1,10 +1,11 @@
-//! Assigns a group: its members in order.
+//! Assigns the members of a group in order, and applies colocations that involve a group. The first member chooses the node, and the others
+//! follow through their implicit colocations.
 
 use crate::arena::{ColocationId, NodeId, RscId};
 use crate::cib::{INFINITY, Score, score};
-use crate::state::Cluster;
+use crate::state::WorkingSet;
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn assign_group(&mut self, rsc: RscId, prefer: Option<NodeId>) -> Option<NodeId> {
         if !self.rscs[rsc].provisional {
             return self.group_node(rsc);
@@ -39,7 +40,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// The group's own colocations apply to its first member, those with the group to its last.
+    /// Hands the group's colocations to its members. The first member gets those in which the group is the dependent, and the last member
+    /// gets those in which it is the primary.
     fn copy_colocations_to_members(&mut self, group: RscId, members: &[RscId]) {
         if let (Some(&first), Some(&last)) = (members.first(), members.last()) {
             for id in self.rscs[group].this_with.clone() {
@@ -109,7 +111,8 @@ impl Cluster<'_> {
         let members = self.children(primary);
         let mandatory = self.colocations[id].score >= INFINITY;
         if self.rscs[primary].group_colocated {
-            // A mandatory dependent needs the whole group to be up; for others a part is enough.
+            // A mandatory dependent needs the whole group to run, so it follows the last member. For other dependents, the first member is
+            // enough.
             let end = if mandatory {
                 members.last()
             } else {

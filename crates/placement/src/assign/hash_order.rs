@@ -1,8 +1,11 @@
-//! The order in which Pacemaker goes through a table of nodes. It decides between nodes that are equal in all else.
+//! Reproduces the iteration order of the `GLib` hash table in which Pacemaker keeps a resource's nodes.
+//!
+//! When nodes are compared by capacity, this order breaks ties, so matching Pacemaker's decisions requires it.
 
 use alloc::vec::Vec;
 
-/// Returns the places of the ids in the order of a hash table of `GLib`. With more than seven ids, it may differ where they collide.
+/// Returns the indices of `ids` in the order in which a `GLib` hash table would iterate over them. With more than seven ids, the result may
+/// differ from the real order if hashes collide.
 pub(super) fn hash_order(ids: &[&str]) -> Vec<usize> {
     let count = ids.len();
     let (size, prime) = SIZES

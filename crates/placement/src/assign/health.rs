@@ -1,11 +1,12 @@
-//! Node health: converts `#health…` attributes to scores.
+//! Applies node health. Health agents set node attributes whose names start with `#health` to `red`, `yellow`, `green` or a score.
+//! Depending on `node-health-strategy`, their sum is added to every resource's score on that node.
 
 use crate::arena::NodeId;
 use crate::cib::{INFINITY, Score, score};
 use crate::reason::Cause;
-use crate::state::Cluster;
+use crate::state::WorkingSet;
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(crate) fn apply_health(&mut self) {
         let strategy = self.config.health.to_ascii_lowercase();
         match strategy.as_str() {
@@ -47,7 +48,7 @@ impl Cluster<'_> {
         self.add_location_score(rsc, node, health);
     }
 
-    /// Returns the worst or the sum of a node's health scores.
+    /// Returns the sum of a node's health attributes, as a score.
     fn health(&self, node: NodeId, strategy: &str) -> Score {
         let base = if strategy == "progressive" {
             self.config.health_base

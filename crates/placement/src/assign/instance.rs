@@ -1,4 +1,7 @@
-//! Determines the order in which instances of a clone are placed.
+//! Sorts the instances of a clone into the order in which they are placed.
+//!
+//! If fewer instances can run than before, those at the end of this order are stopped. Healthy instances on good nodes therefore come
+//! first.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -8,9 +11,9 @@ use super::preferences::{MergeOptions, PreferencePath};
 use crate::arena::{NodeId, RscId};
 use crate::cib::{INFINITY, Score};
 use crate::sort::merge_sort;
-use crate::state::{Cluster, Table};
+use crate::state::{Table, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn sort_instances(&mut self, clone: RscId) {
         let children = core::mem::take(&mut self.rscs[clone].children);
         self.rscs[clone].children = self.sorted_instances(clone, children);
@@ -27,6 +30,7 @@ impl Cluster<'_> {
         instances
     }
 
+    /// Orders the instance first that has the better claim to keep running.
     pub(super) fn compare_instances(&mut self, clone: RscId, a: RscId, b: RscId) -> Ordering {
         let active = |r: RscId| self.rscs[r].running_on.len();
         let (m, n) = (active(a), active(b));
@@ -100,8 +104,8 @@ impl Cluster<'_> {
             clone
         };
         let with = self.colocations_of(holder, Side::Dependent);
-        let followers = self.colocations_of(holder, Side::Primary);
-        if with.is_empty() && followers.is_empty() {
+        let dependents = self.colocations_of(holder, Side::Primary);
+        if with.is_empty() && dependents.is_empty() {
             return 0;
         }
         let mut table = Table::filled(self.nodes.len(), crate::state::ABSENT);
@@ -111,7 +115,7 @@ impl Cluster<'_> {
             let path = PreferencePath::new(id, c.score, MergeOptions::default());
             self.add_preferences(c.primary, &mut table, path);
         }
-        for id in followers {
+        for id in dependents {
             let c = &self.colocations[id];
             if !self.has_influence(c, Some(instance)) {
                 continue;

@@ -1,4 +1,8 @@
-//! Assigns resources to nodes.
+//! Chooses a node and a role for every resource.
+//!
+//! Each resource has a table of scores, one per allowed node. Locations, stickiness and failures set the initial scores. Colocations then
+//! adjust them: a colocation's primary is placed first, and its dependent follows. The node with the highest score wins, and a node with a
+//! negative score is never used.
 
 mod base;
 mod bundle;
@@ -21,9 +25,9 @@ pub(crate) use inherited::Side;
 use alloc::vec::Vec;
 
 use crate::arena::{NodeId, RscId};
-use crate::state::{Cluster, Kind, Strategy};
+use crate::state::{Kind, Strategy, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Assigns all resources: remote connections first, then by priority.
     pub(crate) fn assign_all(&mut self) {
         if self.config.strategy != Strategy::Default {

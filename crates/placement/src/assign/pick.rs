@@ -1,4 +1,7 @@
-//! Chooses a node among those allowed.
+//! Chooses the best node for a primitive from its table of scores, and records the assignment.
+//!
+//! The highest score wins. Ties are broken by free capacity, the number of resources already assigned, the current node, and the name,
+//! depending on `placement-strategy`.
 
 use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
@@ -7,9 +10,9 @@ use crate::arena::{NodeId, RscId};
 use crate::cib::{INFINITY, Score};
 use crate::reason::Cause;
 use crate::sort::merge_sort;
-use crate::state::{Cluster, Role, Strategy, Table};
+use crate::state::{Role, Strategy, Table, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Returns the nodes of a table, best first.
     pub(crate) fn sorted_nodes(
         &self,
@@ -18,7 +21,7 @@ impl Cluster<'_> {
     ) -> Vec<(NodeId, Score)> {
         let mut nodes: Vec<(NodeId, Score)> = table.iter().collect();
         if self.config.strategy == Strategy::Balanced {
-            // Each node may have more of a different resource, so the result depends on which pairs are compared.
+            // Nodes may each have more of a different capacity, so the comparison isn't transitive. Start from Pacemaker's order.
             let order = self.in_table_order(table).into_iter().rev();
             nodes = order.filter_map(|n| Some((n, table.get(n)?))).collect();
         }
@@ -26,6 +29,7 @@ impl Cluster<'_> {
         nodes
     }
 
+    /// Orders the better node first.
     fn compare_nodes(
         &self,
         a: (NodeId, Score),
@@ -96,6 +100,7 @@ impl Cluster<'_> {
             .min_by(|a, b| self.compare_nodes(*a, *b, current))
     }
 
+    /// Assigns the resource to the chosen node, unless that node has a negative score or is unavailable.
     fn assign_if_usable(&mut self, rsc: RscId, chosen: Option<(NodeId, Score)>) {
         let node = match chosen {
             Some((node, score)) => {
@@ -129,6 +134,7 @@ impl Cluster<'_> {
                 return;
             }
             self.set_next_role(rsc, Role::Stopped);
+            // The resource has nowhere to run, so its existing stops become required, and its starts and monitors can't run.
             for a in self.rscs[rsc].actions.clone() {
                 let action = &mut self.actions[a];
                 if action.is("stop") {

@@ -1,36 +1,41 @@
-//! Adds the preferences of dependents to the scores of the resource that they follow.
+//! Lets dependents influence where their primary is placed.
+//!
+//! Before a primary is assigned, the scores of its dependents are added to its own, scaled by the colocation's score as a fraction of
+//! `INFINITY`. The primary thus prefers a node on which its dependents can run too.
 
 use super::inherited::Side;
 use crate::arena::{ColocationId, NodeId, RscId};
 use crate::cib::{INFINITY, Score, score};
-use crate::state::{Cluster, Kind, Table};
+use crate::state::{Kind, Table, WorkingSet};
 
-/// Placeholder for a score that "would have become negative".
+/// A temporary marker for a positive score that a dependent's preference would have made negative. It is later replaced by 1.
 const WOULD_BE_NEGATIVE: Score = -INFINITY * 100;
 
 /// Options for adding preferences.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct MergeOptions {
-    /// Marks a score that would turn from positive to negative instead of changing it.
+    /// If true, a dependent can't make a score negative. It can lower a positive score to 1, but not ban the node.
     pub(crate) nonnegative: bool,
-    /// Skips preferences that would leave no available node.
+    /// If true, a dependent's preferences are ignored when they would leave no available node.
     pub(crate) revocable: bool,
 }
 
 impl MergeOptions {
+    /// The options with which a dependent can never prevent its primary from running.
     pub(crate) const CONSERVATIVE: Self = Self {
         nonnegative: true,
         revocable: true,
     };
 }
 
-/// How the preferences of a resource reach another one.
+/// The chain of colocations through which a dependent's preferences reach the resource that is being placed.
 #[derive(Clone, Copy)]
 pub(crate) struct PreferencePath {
-    /// The last colocation on the path to the resource that has them.
+    /// The last colocation in the chain, which leads to the dependent whose scores are added.
     colocation: ColocationId,
-    /// The share that arrives, −1 … 1.
+    /// The weight of the dependent's scores, from −1 to 1.
     factor: f32,
+    /// How the scores are added.
     options: MergeOptions,
 }
 
@@ -53,8 +58,8 @@ impl PreferencePath {
     }
 }
 
-impl Cluster<'_> {
-    /// Adds preferences to the scores of their target; later additions see the result.
+impl WorkingSet<'_> {
+    /// Adds the preferences of `other` to the scores of `primary`.
     pub(super) fn add_preferences_to(
         &mut self,
         primary: RscId,
@@ -68,6 +73,7 @@ impl Cluster<'_> {
 
     /// Adds the preferences of a dependent, and of its own dependents, to its primary's table.
     pub(crate) fn add_preferences(&mut self, rsc: RscId, table: &mut Table, path: PreferencePath) {
+        // A cycle of colocations has led back to this resource.
         if self.rscs[rsc].merging {
             return;
         }
@@ -87,7 +93,7 @@ impl Cluster<'_> {
         if self.rules.colocations_are_inherited() {
             return;
         }
-        // Add those of the last member again: once the group is being assigned, they include the group's dependents.
+        // Also add the dependents of the last member, which include the group's own dependents once the group is being assigned.
         if let Some(&last) = self.rscs[rsc].children.last()
             && self.any_available(table)
         {
@@ -124,13 +130,15 @@ impl Cluster<'_> {
                 path.factor.signum()
             };
             let factor = before * fraction(c.score);
-            // A dependent that can run nowhere takes no node from the others, however strict the first colocation of the chain is.
+            // In 2.1.5, an indirect dependent that can run nowhere never bans a node, even if the first colocation of the chain is
+            // mandatory.
             let mut path = path.through(id, factor);
             path.options.revocable |= !self.rules.chains_weaken_preferences();
             self.add_preferences(c.dependent, table, path);
         }
     }
 
+    /// Adds the scores of `rsc`, weighted by the path's factor, to the matching nodes in `work`.
     pub(super) fn add_matching(&self, rsc: RscId, work: &mut Table, path: PreferencePath) {
         let c = &self.colocations[path.colocation];
         let own = self.with_group_locations(rsc, path.colocation);
@@ -140,7 +148,7 @@ impl Cluster<'_> {
                 continue;
             }
             let best = self.best_matching(scores, node, c.attribute.as_deref());
-            if path.factor < 0.0 && best < 0 && !self.makes_room(path, best) {
+            if path.factor < 0.0 && best < 0 && !self.should_yield_node(path, best) {
                 continue;
             }
             let by = scaled(path.factor, best);
@@ -153,18 +161,18 @@ impl Cluster<'_> {
         }
     }
 
-    /// Returns true if a resource should leave a node to a dependent that avoids it and has no other node.
-    fn makes_room(&self, path: PreferencePath, avoided: Score) -> bool {
+    /// Returns true if the primary should give up a node for a dependent that must stay apart from it and has no other node.
+    fn should_yield_node(&self, path: PreferencePath, avoided: Score) -> bool {
         let c = &self.colocations[path.colocation];
         let usable = self.rscs[c.dependent].allowed.iter();
-        self.rules.makes_room_for_dependents()
+        self.rules.yields_node_to_dependents()
             && self.rscs[c.primary].stickiness < -avoided
             && self.has_influence(c, None)
             && usable.filter(|(_, score)| *score >= 0).count() == 1
     }
 
-    /// Returns the scores of a group's member including those that only the first one has on behalf of the group; `None` if it
-    /// is not a member that a configured colocation names.
+    /// If the colocation `id` explicitly names `rsc`, a later member of a group, returns its scores plus the group's locations, which
+    /// normally only the first member gets. Otherwise returns `None`.
     fn with_group_locations(&self, rsc: RscId, id: ColocationId) -> Option<Table> {
         let c = &self.colocations[id];
         let group = self.rscs[rsc].parent?;

@@ -1,18 +1,21 @@
-//! Assigns a primitive.
+//! Assigns a primitive: applies its colocations, limits its role, and lets the module `pick` choose its node.
+//!
+//! The primaries of its colocations are assigned first, by recursion. The flag `allocating` breaks cycles.
 
 use super::inherited::Side;
 use super::preferences::{MergeOptions, PreferencePath};
 use crate::arena::{ColocationId, NodeId, RscId};
 use crate::cib::{INFINITY, Score};
 use crate::reason::Cause;
-use crate::state::{Cluster, Quorum, Role, Table};
+use crate::state::{Quorum, Role, Table, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn assign_primitive(
         &mut self,
         rsc: RscId,
         prefer: Option<NodeId>,
     ) -> Option<NodeId> {
+        // A member or instance is only assigned as part of its parent.
         if let Some(parent) = self.rscs[rsc].parent.filter(|p| !self.rscs[*p].allocating) {
             self.assign(parent, prefer);
         }
@@ -26,6 +29,7 @@ impl Cluster<'_> {
         self.apply_colocations(rsc);
         self.with_cause(rsc, |_| Cause::Stopped, |c| c.limit_next_role(rsc));
         self.record_scores("pcmk__primitive_assign", rsc);
+        // Without a fence device a failure couldn't be recovered safely, so nothing is started or stopped.
         if self.config.stonith && !self.have_fence_device {
             self.rscs[rsc].managed = false;
         }
@@ -46,7 +50,7 @@ impl Cluster<'_> {
         self.rscs[rsc].assigned
     }
 
-    /// Applies the colocations with others, then those of others with this resource.
+    /// Applies the colocations in which the resource is the dependent, and then adds the preferences of its own dependents.
     fn apply_colocations(&mut self, rsc: RscId) {
         let all: fn(Score) -> bool = |_| true;
         let mandatory: fn(Score) -> bool = |score| score.abs() >= INFINITY;
@@ -85,12 +89,13 @@ impl Cluster<'_> {
         let tentative = core::mem::take(&mut self.tentative);
         self.assign(primary, None);
         self.tentative = tentative;
-        let cause = |c: &Self| Cause::With {
+        let cause = |c: &Self| Cause::ColocatedWith {
             constraint: c.colocations[id].id.clone(),
             primary: c.rscs[primary].id.clone(),
         };
         self.with_cause(rsc, cause, |c| {
             c.apply_colocation(rsc, primary, id, true);
+            // An optional anti-colocation, or one that only concerns promotion, must not keep the resource from running.
             if let Some(saved) = saved
                 && !c.any_available(&c.rscs[rsc].allowed)
             {
@@ -103,13 +108,14 @@ impl Cluster<'_> {
     pub(super) fn add_dependent(&mut self, rsc: RscId, id: ColocationId, options: MergeOptions) {
         let c = &self.colocations[id];
         let (dependent, path) = (c.dependent, PreferencePath::new(id, c.score, options));
-        let cause = |c: &Self| Cause::Followed {
+        let cause = |c: &Self| Cause::DependentPreference {
             constraint: c.colocations[id].id.clone(),
             dependent: c.rscs[dependent].id.clone(),
         };
         self.with_cause(rsc, cause, |c| c.add_preferences_to(rsc, dependent, path));
     }
 
+    /// Bans a resource that must be stopped from all nodes, and keeps a frozen resource from taking a higher role.
     fn limit_next_role(&mut self, rsc: RscId) {
         let r = &self.rscs[rsc];
         if r.next_role == Role::Stopped {

@@ -1,4 +1,7 @@
 //! Decides which instances of a promotable clone are promoted.
+//!
+//! The agent on each node sets a promotion score as the node attribute `master-NAME`. Constraints on the promoted role adjust it, and the
+//! instances with the highest results are promoted, up to `promoted-max`.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -10,10 +13,10 @@ use crate::arena::{ColocationId, NodeId, RscId};
 use crate::cib::value::parse_score;
 use crate::cib::{INFINITY, Score, score};
 use crate::sort::merge_sort;
-use crate::state::{Cluster, Colocation, Quorum, Role};
+use crate::state::{Colocation, Quorum, Role, WorkingSet};
 
-impl Cluster<'_> {
-    /// A positive promotion score makes an instance prefer its node.
+impl WorkingSet<'_> {
+    /// Adds each positive promotion score to the node's score, so that instances prefer nodes on which they can be promoted.
     pub(super) fn add_promotion_scores(&mut self, clone: RscId) {
         for child in self.children(clone) {
             for node in self.rscs[child].allowed.nodes() {
@@ -56,12 +59,12 @@ impl Cluster<'_> {
             if r.unique {
                 None
             } else {
-                value(crate::state::strip(&r.id))
+                value(crate::state::strip_instance_number(&r.id))
             }
         })
     }
 
-    /// Returns an attribute of a node, or of a guest's host if the resource asks for that.
+    /// Returns an attribute of a node. With `container-attribute-target=host`, a guest node uses the attributes of its host.
     fn node_attribute(&self, node: NodeId, rsc: RscId, name: &str) -> Option<&str> {
         let on_host = self.rscs[rsc].meta("container-attribute-target") == Some("host");
         if on_host {
@@ -76,6 +79,7 @@ impl Cluster<'_> {
         self.nodes[node].attr(name)
     }
 
+    /// Returns true if the node's promotion score applies to this instance.
     fn promotion_counts(&self, rsc: RscId, node: NodeId) -> bool {
         let r = &self.rscs[rsc];
         let allowed = r.allowed.get(node).is_some_and(|s| s >= 0);
@@ -93,11 +97,12 @@ impl Cluster<'_> {
         allowed && (r.known_on.contains(node) || r.running_on.contains(&node))
     }
 
+    /// Returns the primitives in all instances of the clone that have the same name as `rsc`.
     fn siblings(&self, clone: RscId, rsc: RscId) -> Vec<RscId> {
-        let base = crate::state::strip(&self.rscs[rsc].id);
+        let base = crate::state::strip_instance_number(&self.rscs[rsc].id);
         self.primitives(clone)
             .into_iter()
-            .filter(|p| crate::state::strip(&self.rscs[*p].id) == base)
+            .filter(|p| crate::state::strip_instance_number(&self.rscs[*p].id) == base)
             .collect()
     }
 
@@ -113,6 +118,7 @@ impl Cluster<'_> {
             .any(|p| self.rscs[p].known_on.contains(node))
     }
 
+    /// Chooses the next role of every instance, after all have been assigned to nodes.
     pub(super) fn set_promoted_roles(&mut self, clone: RscId) {
         self.rscs[clone].counts.clear();
         for child in self.children(clone) {
@@ -164,7 +170,7 @@ impl Cluster<'_> {
         let placed = !self.locations_of(rsc, false).is_empty();
         let next = &mut self.rscs[rsc].next_role;
         match role {
-            // Keep a role that is already known.
+            // A role that has already been decided, for example by `target-role`, is kept.
             Role::Promoted if *next == Role::Unknown => *next = Role::Promoted,
             Role::Promoted => {}
             _ if placed => *next = Role::Unpromoted,
@@ -185,7 +191,7 @@ impl Cluster<'_> {
         if !r.managed {
             return (self.role(child, true) == Role::Promoted).then_some(node);
         }
-        // Members of a group follow its instance.
+        // The priority is checked for the instance as a whole, not for the members of a group instance.
         let unfit = r.parent == Some(clone) && (r.priority < 0 || r.sort_index < 0);
         if unfit || !self.available(node) {
             return None;
@@ -205,6 +211,7 @@ impl Cluster<'_> {
         container.is_some_and(|c| self.location(c, false).is_none())
     }
 
+    /// Computes an instance's priority for promotion from its promotion score, locations and colocations.
     fn set_promotion_priority(&mut self, clone: RscId, child: RscId) {
         let node = self.location(child, false);
         let next = self.role(child, false);
@@ -244,6 +251,7 @@ impl Cluster<'_> {
         };
     }
 
+    /// Sorts the instances so that the best candidates for promotion come first.
     fn sort_promotable(&mut self, clone: RscId) {
         if self.rscs[clone].merging {
             return;
@@ -338,7 +346,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Places the dependent where an instance has the role.
+    /// Applies a colocation with a role of a promotable clone to the scores of a dependent that has no node yet.
     pub(super) fn colocate_with_role(
         &mut self,
         dependent: RscId,
@@ -382,6 +390,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Applies a colocation between two roles to the dependent's promotion priority. Returns the adjustment.
     pub(super) fn colocate_role_with_role(
         &mut self,
         dependent: RscId,

@@ -1,4 +1,6 @@
-//! Node capacity and resource requirements.
+//! Placement by capacity. Nodes have capacities such as memory, and resources need amounts of them.
+//!
+//! Unless `placement-strategy` is `default`, a node without enough free capacity for a resource and those that must run with it is banned.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -10,11 +12,12 @@ use super::inherited::Side;
 use super::preferences::{MergeOptions, PreferencePath, fraction};
 use crate::arena::{NodeId, RscId};
 use crate::cib::{INFINITY, Text};
-use crate::state::{Cluster, Kind, Strategy, Table};
+use crate::state::{Kind, Strategy, Table, WorkingSet};
 
+/// Amounts of capacity, by name.
 type Amounts = BTreeMap<Text, i64>;
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn consume_capacity(&mut self, rsc: RscId, node: NodeId) {
         let need = self.rscs[rsc].utilization.clone();
         for (name, amount) in need {
@@ -49,14 +52,14 @@ impl Cluster<'_> {
         balance.cmp(&0)
     }
 
-    fn has_room(&self, node: NodeId, need: &Amounts) -> bool {
+    fn has_capacity(&self, node: NodeId, need: &Amounts) -> bool {
         let capacity = &self.nodes[node].utilization;
         need.iter()
             .all(|(name, amount)| *amount <= capacity.get(name).copied().unwrap_or(0))
     }
 
-    /// Bans nodes without enough capacity. Returns the node with the most capacity if none has enough for all colocated
-    /// resources.
+    /// Bans the nodes that lack the capacity for the resource and all resources that must run with it. If no node has that much, only the
+    /// resource's own needs count, and the node with the most free capacity is returned as the preferred one.
     pub(super) fn ban_full_nodes(&mut self, rsc: RscId) -> Option<NodeId> {
         if self.config.strategy == Strategy::Default {
             return None;
@@ -73,9 +76,9 @@ impl Cluster<'_> {
             .filter(|(n, s)| *s >= 0 && self.available(*n))
             .map(|(n, _)| n)
             .collect();
-        if candidates.iter().any(|n| self.has_room(*n, &sum)) {
+        if candidates.iter().any(|n| self.has_capacity(*n, &sum)) {
             for n in candidates {
-                if !self.has_room(n, &sum) {
+                if !self.has_capacity(n, &sum) {
                     self.add_location_score(rsc, n, -INFINITY);
                 }
             }
@@ -91,14 +94,14 @@ impl Cluster<'_> {
         }
         let alone = self.rscs[rsc].utilization.clone();
         for n in candidates {
-            if !self.has_room(n, &alone) {
+            if !self.has_capacity(n, &alone) {
                 self.add_location_score(rsc, n, -INFINITY);
             }
         }
         most
     }
 
-    /// Returns the nodes of a table in the order in which Pacemaker compares their capacity: the first of equal ones wins.
+    /// Returns the nodes of a table in the order in which Pacemaker compares their capacities. Among equal nodes, the first wins.
     pub(super) fn in_table_order(&self, table: &Table) -> Vec<NodeId> {
         let nodes = table.nodes();
         let ids: Vec<&str> = nodes.iter().map(|n| &*self.nodes[*n].id).collect();

@@ -1,21 +1,24 @@
-//! Unpacks colocation constraints.
+//! Expands a configured colocation constraint, which may have resource sets or tags, into colocations between pairs of resources.
 
 use alloc::vec::Vec;
 
 use crate::arena::RscId;
 use crate::cib::value::{parse_bool, parse_score};
 use crate::cib::{self, Attrs, ResourceSet, Score, Text};
-use crate::state::{Cluster, Colocation, Role};
+use crate::state::{Colocation, Role, WorkingSet};
 
 /// Settings shared by all pairs of one constraint.
 #[derive(Clone, Copy)]
 struct Shared<'c> {
+    /// The id of the constraint.
     id: &'c Text,
+    /// The constraint's `node-attribute`, if any.
     attribute: Option<&'c Text>,
+    /// The constraint's `influence`. If `None`, the dependent's `critical` decides.
     influence: Option<bool>,
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn unpack_colocation(&mut self, c: &cib::Colocation) {
         let score = c.attrs.get("score").map_or(0, parse_score);
         let id = Text::from(c.attrs.id());
@@ -85,6 +88,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Colocates the members of a sequential set: each with its neighbour if the score is positive, and otherwise every pair.
     fn colocate_within(&mut self, set: &ResourceSet, score: Score, shared: Shared<'_>) {
         if !sequential(set) {
             return;
@@ -111,6 +115,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Colocates the set `one` with the set `two`. A sequential set is represented by one member, and any other set by all.
     fn colocate_between(
         &mut self,
         one: &ResourceSet,
@@ -151,7 +156,7 @@ fn sequential(set: &ResourceSet) -> bool {
         .unwrap_or(true)
 }
 
-/// Parses a role; Started is no restriction.
+/// Parses the role of a colocation. `Started` applies to every role, so it becomes `Unknown`.
 fn role_of(name: Option<&str>) -> Role {
     match name.and_then(Role::parse) {
         Some(Role::Started) | None => Role::Unknown,

@@ -1,4 +1,7 @@
-//! Finds constraints without effect, and the reasons.
+//! Finds the constraints that have no effect, and explains why.
+//!
+//! Pacemaker silently ignores a constraint that, for example, names an unknown resource. This module expands each constraint as the
+//! scheduler would, and examines the result. `ringwright place` and `ringwright constraint list` show the findings.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -11,7 +14,7 @@ use crate::cib::value::{parse_bool, parse_score};
 use crate::cib::{self, Cib, Constraint, Expression, INFINITY, ResourceSet, Rule, Text};
 use crate::placement::{Options, UnsupportedFeatures};
 use crate::state::{
-    Cluster, Colocation, Discovery, Endpoint, Kind, Location, OrderFlags, Ordering, Role,
+    Colocation, Discovery, Endpoint, Kind, Location, OrderFlags, Ordering, Role, WorkingSet,
 };
 
 /// A constraint without effect.
@@ -19,11 +22,11 @@ use crate::state::{
 pub struct IneffectiveConstraint {
     /// The constraint's id.
     pub constraint: Text,
-    /// The reason.
+    /// Why it has no effect, as text for the operator.
     pub reason: String,
-    /// Only one member of its sets is ignored; the others take effect.
+    /// True if only one member of its resource sets is ignored, while the others take effect.
     pub partial: bool,
-    /// This can change without a configuration change: it depends on the time, the nodes or the history.
+    /// True if the constraint may take effect later without being changed, because it depends on the time, the nodes or the history.
     pub transient: bool,
 }
 
@@ -43,7 +46,7 @@ pub fn ineffective_constraints(
     cib: &Cib,
     options: &Options,
 ) -> Result<Vec<IneffectiveConstraint>, UnsupportedFeatures> {
-    let mut cluster = Cluster::new(cib, options.rules(cib), options.time(cib), false);
+    let mut cluster = WorkingSet::new(cib, options.rules(cib), options.time(cib), false);
     if !cluster.unsupported.is_empty() {
         return Err(UnsupportedFeatures {
             features: cluster.unsupported,
@@ -69,8 +72,11 @@ pub fn ineffective_constraints(
     Ok(found)
 }
 
+/// Why a constraint has no effect.
 struct Explanation {
+    /// The text for the operator.
     reason: String,
+    /// True if the reason may go away without a change to the configuration.
     transient: bool,
 }
 
@@ -99,7 +105,7 @@ fn sets(constraint: &Constraint) -> &[ResourceSet] {
     }
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Unpacks a constraint, and explains why it has no effect.
     fn explain_ineffective(&mut self, c: &Constraint) -> Option<Explanation> {
         if !self.is_in_force(c) {
@@ -167,7 +173,7 @@ impl Cluster<'_> {
         if self.constraint_rsc(name).is_some() {
             return None;
         }
-        let plain = crate::state::strip(name);
+        let plain = crate::state::strip_instance_number(name);
         let mut resources = self.cib.resources.iter();
         let Some(outer) = resources.find(|outer| outer.ids().contains(&plain)) else {
             return Some(Explanation::permanent(format!(
@@ -178,7 +184,7 @@ impl Cluster<'_> {
             "{name} is part of {}, which must be named instead",
             outer.attrs().id()
         );
-        // The name of a primitive is known once an instance has run.
+        // The primitive's name starts to work once an instance appears in a history; see `constraint_rsc`.
         let mut transient = false;
         outer.visit_primitives(&mut |primitive| transient |= primitive.attrs.id() == plain);
         Some(Explanation { reason, transient })
@@ -210,7 +216,7 @@ impl Cluster<'_> {
         let attrs = &l.attrs;
         match attrs.get("node") {
             _ if self.node_order.is_empty() => None,
-            Some(node) if self.node_any(None, Some(node)).is_none() => {
+            Some(node) if self.node_by_id_or_name(None, Some(node)).is_none() => {
                 Some(Explanation::transient(format!("no node is called {node}")))
             }
             _ if !l.rules.is_empty() => Some(Explanation::transient(self.failing_rules(&l.rules))),
@@ -276,7 +282,7 @@ impl Cluster<'_> {
             return Some(self.role_unreachable(l.rsc, l.role));
         }
         let free = l.nodes.iter().all(|(_, score)| *score == 0);
-        // In an asymmetric cluster, it allows the node.
+        // With `symmetric-cluster=false`, even a score of 0 has an effect, because it allows the node.
         let ineffective = free && l.discovery == Discovery::Always && self.config.symmetric;
         ineffective.then(|| Explanation::permanent("its score is 0"))
     }
@@ -304,7 +310,7 @@ impl Cluster<'_> {
             return None;
         };
         let mut explanation = self.role_unreachable(rsc, role);
-        // Pacemaker ignores the role here.
+        // Pacemaker still lets the dependent's preferences influence the primary, whatever the role.
         let (primary, dependent) = (&self.rscs[c.primary].id, &self.rscs[c.dependent].id);
         let more = format!("; at most, {primary} prefers the nodes that {dependent} prefers");
         explanation.reason.push_str(&more);
@@ -377,7 +383,8 @@ fn nonsequential_sets(sets: &[ResourceSet], otherwise: &'static str) -> &'static
     }
 }
 
-/// Returns the first reason if every part has one, or `None` without parts.
+/// Combines the verdicts on the parts that a constraint expands to. Returns `None` if there are no parts, `Some(None)` if any part has an
+/// effect, and otherwise the first explanation.
 #[expect(clippy::option_option, reason = "no parts, or parts that count")]
 fn all(parts: impl Iterator<Item = Option<Explanation>>) -> Option<Option<Explanation>> {
     let mut first = None;

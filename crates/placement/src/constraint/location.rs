@@ -1,4 +1,5 @@
-//! Unpacks location constraints.
+//! Expands a configured location constraint into a list of nodes with scores for each resource that it names. Rules are evaluated here,
+//! once per node.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -9,9 +10,9 @@ use crate::arena::{NodeId, RscId};
 use crate::cib::value::{is_score, parse_score};
 use crate::cib::{self, Attrs, Expression, INFINITY, Rule, Score, Text};
 use crate::rule::RuleContext;
-use crate::state::{Cluster, Discovery, Location, Role};
+use crate::state::{Discovery, Location, Role, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn unpack_location(&mut self, l: &cib::Location) {
         if let Some(name) = l.attrs.get("rsc") {
             match self.tagged(name) {
@@ -39,7 +40,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Bans everything from nodes of the type `ping`, which are ordinary ones in schema 4.0.
+    /// Bans all resources from nodes of the type `ping`. Schema 4.0 turns such nodes into ordinary members, which must still run nothing.
     pub(super) fn ban_ping_nodes(&mut self) {
         let nodes = &self.cib.nodes;
         for node in nodes.iter().filter(|n| n.attrs.get("type") == Some("ping")) {
@@ -94,7 +95,7 @@ impl Cluster<'_> {
         };
         let score = extra.get("score").or_else(|| l.attrs.get("score"));
         if let (Some(name), Some(score)) = (l.attrs.get("node"), score) {
-            if let Some(node) = self.node_any(None, Some(name)) {
+            if let Some(node) = self.node_by_id_or_name(None, Some(name)) {
                 let nodes = vec![(node, self.score_word(score))];
                 let role = if role == Role::Promoted {
                     role
@@ -106,8 +107,8 @@ impl Cluster<'_> {
             return;
         }
         for rule in &l.rules {
-            // Unlike the role of a constraint, that of a rule can also restrict it to Started, which no resource has at this
-            // point.
+            // A rule with `role=Started` keeps that role, unlike a constraint. No resource has that next role yet, so the rule has no
+            // effect.
             let rule_role = match rule.attrs.get("role").and_then(Role::parse) {
                 None | Some(Role::Unpromoted) => Role::Unknown,
                 Some(role) => role,
@@ -129,6 +130,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Returns the nodes on which a rule passes, each with its score.
     fn rule_nodes(&self, rule: &Rule, rsc: RscId, matched: &[String]) -> Vec<(NodeId, Score)> {
         let by_params = compares_params(rule);
         let mut out = Vec::new();

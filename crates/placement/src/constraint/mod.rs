@@ -1,4 +1,7 @@
-//! Converts configured constraints to locations, colocations, orderings and tickets.
+//! Expands the configured constraints into the simple forms that the scheduler works with.
+//!
+//! Tags, templates, patterns, resource sets and rules are resolved here. What remains are locations for single resources, and colocations
+//! and orderings between pairs.
 
 mod colocation;
 mod ineffective;
@@ -12,11 +15,11 @@ use alloc::vec::Vec;
 
 use crate::arena::RscId;
 use crate::cib::{Attrs, Constraint, Resource, ResourceSet, Text};
-use crate::state::Cluster;
+use crate::state::WorkingSet;
 pub use ineffective::{IneffectiveConstraint, ineffective_constraints};
 pub use pattern::matches_pattern;
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Unpacks constraints in document order, which determines what is created first.
     pub(crate) fn unpack_constraints(&mut self) {
         for c in &self.cib.constraints {
@@ -52,8 +55,10 @@ impl Cluster<'_> {
         lifetime.is_none_or(|rule| context.passes(rule))
     }
 
-    /// Returns the resource that a constraint refers to. The name of an anonymous clone's instances refers to the clone, but only
-    /// once one of them is in a node's history, as with Pacemaker: until then the constraint has no effect.
+    /// Returns the resource that the name `id` in a constraint refers to.
+    ///
+    /// The name of the primitive inside an anonymous clone refers to the clone, but only once an instance appears in some node's history.
+    /// Until then the constraint has no effect, as in Pacemaker.
     pub(crate) fn constraint_rsc(&self, id: &str) -> Option<RscId> {
         if let Some(&rsc) = self.rsc_ids.get(id) {
             if self.rscs[rsc].orphan && self.rscs[rsc].parent.is_none() {
@@ -108,7 +113,7 @@ impl Cluster<'_> {
         out
     }
 
-    /// Converts two names to sets if at least one of them is a tag or template.
+    /// If `first` or `second` is a tag or template, returns the two sides of the constraint as resource sets.
     fn tag_sets(
         &self,
         first: &str,
@@ -140,15 +145,15 @@ impl Cluster<'_> {
 }
 
 fn users_of(r: &Resource, template: &str, out: &mut Vec<Text>) {
-    let mut look = |p: &crate::cib::Primitive| {
+    let mut visit = |p: &crate::cib::Primitive| {
         if p.attrs.get("template") == Some(template) {
             out.push(Text::from(p.attrs.id()));
         }
     };
     match r {
-        Resource::Primitive(p) => look(p),
-        Resource::Group(g) => g.members.iter().for_each(look),
+        Resource::Primitive(p) => visit(p),
+        Resource::Group(g) => g.members.iter().for_each(visit),
         Resource::Clone(c) => users_of(&c.child, template, out),
-        Resource::Bundle(b) => b.primitive.iter().for_each(look),
+        Resource::Bundle(b) => b.primitive.iter().for_each(visit),
     }
 }

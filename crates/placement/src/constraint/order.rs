@@ -1,4 +1,6 @@
-//! Unpacks ordering constraints.
+//! Expands a configured order constraint, which may have resource sets or tags, into orderings between pairs of tasks.
+//!
+//! A symmetrical constraint also yields the inverse ordering: if A starts before B, then B stops before A.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -7,18 +9,23 @@ use alloc::vec::Vec;
 use crate::arena::RscId;
 use crate::cib::value::{is_true, leading_integer, parse_bool, parse_score};
 use crate::cib::{self, Attrs, ResourceSet};
-use crate::state::{Cluster, Endpoint, Kind, OrderFlags, Task, task};
+use crate::state::{Endpoint, Kind, OrderFlags, Task, WorkingSet, task};
 
+/// The `kind` of an order constraint.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum OrderKind {
+    /// The order only applies if both actions happen anyway.
     Optional,
+    /// The second action can only happen after the first.
     Mandatory,
+    /// The actions must not run at the same time.
     Serialize,
 }
 
+/// Which direction of a constraint an ordering is for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Symmetry {
-    /// Only this direction.
+    /// The only direction of a constraint that isn't symmetrical.
     None,
     /// The configured direction; the inverse is added too.
     Forward,
@@ -26,7 +33,7 @@ enum Symmetry {
     Inverse,
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn unpack_order(&mut self, o: &cib::Order) {
         let kind = kind_of(&o.attrs, None);
         let symmetrical = o
@@ -81,7 +88,7 @@ impl Cluster<'_> {
         kind: OrderKind,
         symmetry: Symmetry,
     ) {
-        // Deprecated option of the second resource: it is restarted even if the ordering is optional.
+        // With the deprecated `restart-type=restart`, the second resource restarts with the first even if the ordering is optional.
         let restarts = kind == OrderKind::Optional && self.rscs[then.0].restart_type;
         let mut flags = flags_of(kind, &first.1, symmetry);
         if restarts {
@@ -113,7 +120,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Returns how many instances of the first resource are enough, or 0 if all are needed.
+    /// Returns how many instances of the clone `first` must have run before the second action, or 0 if all are needed.
     fn needed_instances(&self, first: RscId, attrs: &Attrs) -> u32 {
         let r = &self.rscs[first];
         if r.kind != Kind::Clone {
@@ -129,6 +136,7 @@ impl Cluster<'_> {
         u32::from(!all)
     }
 
+    /// Orders `then` after at least `needed` instances of the clone `first`, by means of a pseudo action that counts them.
     fn order_some_instances(
         &mut self,
         id: &str,
@@ -305,7 +313,8 @@ fn kind_of(attrs: &Attrs, default: Option<OrderKind>) -> OrderKind {
     }
 }
 
-/// Returns the flags of an ordering. All include the sequence, so the first of several orderings for the same two actions wins.
+/// Returns the flags for an ordering whose first task is `first`. They always include `OPTIONAL`, so `order_actions` treats a later
+/// constraint on the same two actions as a duplicate.
 fn flags_of(kind: OrderKind, first: &str, symmetry: Symmetry) -> OrderFlags {
     let more = match (kind, symmetry) {
         (OrderKind::Optional, _) => OrderFlags::NONE,

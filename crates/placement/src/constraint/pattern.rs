@@ -41,7 +41,7 @@ pub(super) fn compile(pattern: &str) -> Result<Regex, &'static str> {
                 translated.push(c);
                 item = None;
             }
-            // Without an open group, it is an ordinary character.
+            // Without an open group, `)` is an ordinary character.
             ')' if !open_groups.is_empty() => {
                 translated.push(c);
                 item = open_groups.pop();
@@ -60,7 +60,7 @@ pub(super) fn compile(pattern: &str) -> Result<Regex, &'static str> {
     Regex::new(&translated).map_err(|_| INVALID)
 }
 
-/// Returns an escaped letter that has a meaning in Perl's expressions, but stands for itself here.
+/// Returns a letter that the pattern escapes as if it were a Perl class or anchor, such as `\d`. In POSIX it only matches itself.
 pub(super) fn perl_escape(pattern: &str) -> Option<char> {
     let mut escapes = ['d', 'D', 'A', 'z', 'Z'].into_iter();
     escapes.find(|letter| pattern.contains(&format!("\\{letter}")))
@@ -116,7 +116,7 @@ fn bracket(chars: &mut Chars<'_>) -> Option<String> {
                 list.extend(["[", class, ":]"]);
                 *chars = rest.chars();
             }
-            // Between two characters, it makes a range.
+            // A `-` between two characters makes a range.
             '-' if !is_first && !rest.starts_with(']') => list.push(c),
             _ => list += &literal(c),
         }

@@ -1,11 +1,12 @@
-//! Unpacks ticket constraints.
+//! Applies ticket constraints. A resource that needs a ticket is banned from all nodes while the ticket isn't granted, and `loss-policy`
+//! says what happens if it is already running.
 
 use crate::arena::RscId;
 use crate::cib::{self, Text};
 use crate::reason::Cause;
-use crate::state::{Cluster, LossPolicy, Role, TicketConstraint, TicketState};
+use crate::state::{LossPolicy, Role, TicketConstraint, TicketState, WorkingSet};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn unpack_ticket(&mut self, t: &cib::Ticket) {
         let Some(ticket) = t.attrs.text("ticket").cloned() else {
             return;
@@ -85,6 +86,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Applies the loss policy to a running resource. `fits` is true if the resource has the role that the constraint is about.
     fn ticket_lost(&mut self, rsc: RscId, t: &TicketConstraint, fits: bool) {
         match t.policy {
             LossPolicy::Stop => self.ban_everywhere(rsc),

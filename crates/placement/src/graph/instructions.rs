@@ -1,4 +1,4 @@
-//! Instructions for the agent that carries out an action.
+//! Computes what the executor needs to run the agent for a step: its parameters, meta attributes and timeout.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -9,7 +9,7 @@ use crate::arena::{ActionId, RscId};
 use crate::cib::Text;
 use crate::cib::value::parse_ms;
 use crate::rule::date;
-use crate::state::{Cluster, digest};
+use crate::state::{WorkingSet, digest};
 
 /// Instructions for an agent to carry out one action; created if [`Options::instructions`](crate::Options::instructions) is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -19,11 +19,11 @@ pub struct Instructions {
     /// Meta attributes by their configured names: those of the operation, and those of the resource that an agent may need.
     /// `start-delay` is in milliseconds, and `interval-origin` in seconds since 1970.
     pub meta: BTreeMap<Text, Text>,
-    /// The operation's timeout in milliseconds. Unless configured it is 20 s, and 100 s for a unit, as systemd waits 90 s itself.
+    /// The operation's timeout in milliseconds. The default is 20 s, or 100 s for a systemd unit, because systemd itself waits 90 s.
     pub timeout_ms: u32,
     /// The digest recorded in the history as `op-digest`.
     pub digest: Text,
-    /// The operation that a `cancel` stops.
+    /// For a `cancel` step, the name of the recurring operation to stop.
     pub cancels: Option<Text>,
 }
 
@@ -40,7 +40,7 @@ const SEEN: [&str; 9] = [
     "ringwright-lease",
 ];
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Returns the agent's instructions, or `None` if no agent is involved.
     pub(super) fn instructions_for(
         &self,
@@ -79,7 +79,7 @@ impl Cluster<'_> {
         for name in ["name", "interval", "enabled"] {
             meta.remove(name);
         }
-        // A probe only borrows the monitor's timeout.
+        // A probe uses only the monitor's timeout, not its start delay.
         if spec.is_some() || index.is_none() {
             let delay = delay
                 .filter(|ms| *ms > 0)

@@ -1,4 +1,7 @@
-//! The graph of actions to carry out and their dependencies.
+//! The transition graph: the actions to execute, and which of them wait for which.
+//!
+//! This is the scheduler's main output. It contains only the actions that are required and can run, and refers to nodes and resources by
+//! name, so that the caller needs nothing else to execute it.
 
 mod instructions;
 mod notify_vars;
@@ -9,18 +12,18 @@ use alloc::vec::Vec;
 
 use crate::arena::ActionId;
 use crate::cib::Text;
-use crate::state::{Cluster, OrderFlags};
+use crate::state::{OrderFlags, WorkingSet};
 
 pub use instructions::Instructions;
 
-/// Steps in the order they were planned.
+/// The steps to execute and their dependencies. A step may run as soon as all steps in its [`waits_for`](Step::waits_for) are complete.
 #[derive(Clone, Debug, Default)]
 pub struct Graph {
-    /// The steps.
+    /// The steps, in the order in which they were planned. Use [`Graph::sequence`] for an order in which they can be executed.
     pub steps: Vec<Step>,
 }
 
-/// One action.
+/// One action in a [`Graph`], such as starting a resource on a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Step {
     /// `RSC_TASK_INTERVAL`, or the name of a cluster action.
@@ -31,19 +34,19 @@ pub struct Step {
     pub interval_ms: u32,
     /// The resource, including the instance number.
     pub resource: Option<Text>,
-    /// The name in a new history, without the number of an anonymous instance.
+    /// The id under which a new history record for the resource is created. For an anonymous instance, it has no instance number.
     pub history: Option<Text>,
-    /// The name in existing histories.
+    /// The id under which the resource appears in the existing history.
     pub recorded_id: Option<Text>,
     /// Class, provider and type of the resource's agent.
     pub agent: Option<(Text, Option<Text>, Text)>,
-    /// The node.
+    /// The node on which the action runs, or the node to fence.
     pub node: Option<Text>,
-    /// The fencing method: `reboot`, `off` or `on`.
+    /// For a fencing step, the method: `reboot`, `off` or `on`.
     pub fence: Option<String>,
-    /// A pseudo action: nothing is executed.
+    /// True for a pseudo action, which executes nothing and only exists for other steps to wait for.
     pub pseudo: bool,
-    /// The expected exit code, for a monitor that should not find the resource running.
+    /// The exit code that the agent is expected to return: 0, or for a monitor 7 (not running) or 8 (promoted).
     pub expects: i32,
     /// Digest of the agent's parameters, if it is recorded to detect later changes.
     pub digest: Option<Text>,
@@ -51,8 +54,9 @@ pub struct Step {
     pub peer: Option<Text>,
     /// Indices in [`Graph::steps`] of the steps that must come first.
     pub waits_for: Vec<usize>,
-    /// Keys of actions that Pacemaker also waits for, although they can't run: it never carries out this step.
-    pub waits_in_vain_for: Vec<String>,
+    /// The keys of actions that this step waits for, but that aren't in the graph because they can't run. If there are any, Pacemaker never
+    /// executes this step.
+    pub waits_for_unrunnable: Vec<String>,
     /// Instructions for the agent, if requested.
     pub instructions: Option<Instructions>,
 }
@@ -61,10 +65,10 @@ impl Graph {
     /// Returns the indices of all steps, each after the steps it waits for. Cycles are broken at their first step.
     pub fn sequence(&self) -> Vec<usize> {
         let mut waiting: Vec<usize> = self.steps.iter().map(|s| s.waits_for.len()).collect();
-        let mut followers: Vec<Vec<usize>> = alloc::vec![Vec::new(); self.steps.len()];
+        let mut successors: Vec<Vec<usize>> = alloc::vec![Vec::new(); self.steps.len()];
         for (i, s) in self.steps.iter().enumerate() {
             for w in &s.waits_for {
-                followers[*w].push(i);
+                successors[*w].push(i);
             }
         }
         let mut ready: BTreeSet<usize> =
@@ -78,7 +82,7 @@ impl Graph {
                 continue;
             }
             out.push(next);
-            for f in &followers[next] {
+            for f in &successors[next] {
                 waiting[*f] = waiting[*f].saturating_sub(1);
                 if waiting[*f] == 0 && !done[*f] {
                     ready.insert(*f);
@@ -90,10 +94,10 @@ impl Graph {
 }
 
 impl Graph {
-    /// Returns steps that wait for each other in a circle, each for the next one and the last for the first; empty if there are none.
-    pub fn circle(&self) -> Vec<usize> {
+    /// Returns the indices of steps that form a cycle: each waits for the next, and the last for the first. Empty if there is no cycle.
+    pub fn cycle(&self) -> Vec<usize> {
         let places = self.places();
-        // A circle was broken where a step comes before one that it waits for.
+        // `sequence` broke a cycle wherever a step comes before a step that it waits for.
         let waits_from = |step: usize, from: usize| {
             let mut waits = self.steps[step].waits_for.iter().copied();
             waits.find(|first| places[*first] >= from)
@@ -112,30 +116,34 @@ impl Graph {
         circle
     }
 
-    /// Returns the steps that Pacemaker doesn't carry out, as they wait for each other, for an action that can't run, or for such a step.
-    /// It carries out the other steps and plans again; the next plan may get stuck as well, or not.
+    /// Returns the indices of the steps that Pacemaker would never execute, because they are in a cycle, wait for an action that can't run,
+    /// or wait for another such step.
+    ///
+    /// Pacemaker executes the other steps and then plans again. The next plan may or may not get stuck too.
     pub fn stuck(&self) -> Vec<usize> {
         let places = self.places();
         let mut stuck = alloc::vec![false; self.steps.len()];
         for index in self.sequence() {
             let step = &self.steps[index];
             let waits = |first: &usize| stuck[*first] || places[*first] > places[index];
-            stuck[index] = !step.waits_in_vain_for.is_empty() || step.waits_for.iter().any(waits);
+            stuck[index] =
+                !step.waits_for_unrunnable.is_empty() || step.waits_for.iter().any(waits);
         }
         (0..self.steps.len()).filter(|step| stuck[*step]).collect()
     }
 
-    /// Lets all steps be carried out, as ringwright's resource manager does: none waits in vain, and circles end at their first step.
+    /// Removes the dependencies that make steps [`stuck`](Self::stuck), as ringwright's resource manager does. Each cycle is broken at its
+    /// first step, and no step waits for an action that can't run.
     pub fn unstick(&mut self) {
         let places = self.places();
         for (place, step) in self.steps.iter_mut().enumerate() {
             step.waits_for
                 .retain(|first| places[*first] < places[place]);
-            step.waits_in_vain_for.clear();
+            step.waits_for_unrunnable.clear();
         }
     }
 
-    /// Returns the place of each step in the sequence.
+    /// Returns each step's position in [`sequence`](Self::sequence).
     fn places(&self) -> Vec<usize> {
         let mut places = alloc::vec![0; self.steps.len()];
         for (place, step) in self.sequence().into_iter().enumerate() {
@@ -156,10 +164,11 @@ impl Graph {
     }
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
+    /// Builds the graph from the actions that are required and can run.
     pub(crate) fn graph(&mut self, instructions: bool) -> Graph {
         self.notify_instances();
-        self.cut_load_circles();
+        self.break_load_cycles();
         let mut places: BTreeMap<ActionId, usize> = BTreeMap::new();
         for id in self.actions.ids().collect::<Vec<_>>() {
             if self.is_executed(id) {
@@ -172,7 +181,7 @@ impl Cluster<'_> {
             .keys()
             .map(|id| {
                 let mut step = self.step_of(*id);
-                (step.waits_for, step.waits_in_vain_for) = self.waits(*id, &places);
+                (step.waits_for, step.waits_for_unrunnable) = self.waits(*id, &places);
                 step.instructions = instructions
                     .then(|| self.instructions_for(*id, &mut notify_vars))
                     .flatten();
@@ -182,8 +191,8 @@ impl Cluster<'_> {
         Graph { steps }
     }
 
-    /// Resources that migrate to each other's nodes don't wait until the capacity there is free, where that would be a circle.
-    fn cut_load_circles(&mut self) {
+    /// Drops a migration's wait for free capacity if it would create a cycle, as when two resources migrate to each other's nodes.
+    fn break_load_cycles(&mut self) {
         for id in self.actions.ids().rev().collect::<Vec<_>>() {
             if !self.actions[id].is("migrate_to") {
                 continue;
@@ -200,7 +209,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Returns true if an action waits for another one, directly or not.
+    /// Returns true if `then` waits for `first`, directly or indirectly.
     fn follows(&self, then: ActionId, first: ActionId) -> bool {
         let (mut next, mut seen) = (alloc::vec![then], BTreeSet::from([then]));
         while let Some(at) = next.pop() {
@@ -222,7 +231,7 @@ impl Cluster<'_> {
         if let Some(rsc) = a.rsc {
             let recurring = a.interval_ms != 0;
             let r = &self.rscs[rsc];
-            // This includes the pseudo actions of an unmanaged group or clone, which a managed member then waits for in vain.
+            // This also drops the pseudo actions of an unmanaged group or clone, so that a managed member gets stuck waiting for them.
             if !r.managed && !recurring && !a.is("monitor") && !a.is("cancel") {
                 return false;
             }
@@ -240,23 +249,24 @@ impl Cluster<'_> {
         n.online && (!n.unclean || n.pending)
     }
 
-    /// Returns the steps that an action waits for, and the keys of those that it waits for in vain.
+    /// Returns the indices of the steps that an action waits for, and the keys of the actions that it waits for but that aren't in the
+    /// graph.
     fn waits(&self, id: ActionId, places: &BTreeMap<ActionId, usize>) -> (Vec<usize>, Vec<String>) {
         let mut inputs: BTreeMap<ActionId, OrderFlags> = BTreeMap::new();
         for wait in &self.actions[id].before {
             *inputs.entry(wait.action).or_default() |= wait.flags;
         }
-        let (mut waits, mut in_vain) = (Vec::new(), Vec::new());
+        let (mut waits, mut unrunnable) = (Vec::new(), Vec::new());
         for (first, flags) in inputs {
             if !self.ordering_applies(first, flags, id) {
                 continue;
             }
             match places.get(&first) {
                 Some(place) => waits.push(*place),
-                None => in_vain.push(self.action_key(first)),
+                None => unrunnable.push(self.action_key(first)),
             }
         }
-        (waits, in_vain)
+        (waits, unrunnable)
     }
 
     /// Returns true if an action waits for another one, given all orderings between the two.
@@ -277,7 +287,7 @@ impl Cluster<'_> {
                 return false;
             }
         }
-        // A failed resource that is left as it is holds up no clone.
+        // A clone doesn't wait for the stop of a failed resource that has become unmanaged.
         let is_left = f.is("stop")
             && f.rsc != t.rsc
             && f.rsc
@@ -324,7 +334,7 @@ impl Cluster<'_> {
                 } else if r.unique {
                     r.id.clone()
                 } else {
-                    Text::from(crate::state::strip(&r.id))
+                    Text::from(crate::state::strip_instance_number(&r.id))
                 }
             }),
             recorded_id: rsc.map(|r| {
@@ -341,10 +351,10 @@ impl Cluster<'_> {
             fence: a.fence_how.clone(),
             pseudo: a.pseudo,
             expects: a.expects.unwrap_or(0),
-            digest: self.kept_digest(id),
+            digest: self.digest_to_record(id),
             peer: peer.map(|n| self.nodes[n].uname.clone()),
             waits_for: Vec::new(),
-            waits_in_vain_for: Vec::new(),
+            waits_for_unrunnable: Vec::new(),
             instructions: None,
         }
     }

@@ -1,4 +1,5 @@
-//! Creates the `notify_…` variables for the agents of a clone with `notify`: active instances and pending changes.
+//! Computes the `notify_…` variables for the agents of a clone with `notify=true`. They list which instances are active on which nodes, and
+//! which are about to start, stop, or change their role.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -7,7 +8,7 @@ use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
 use crate::cib::Text;
-use crate::state::{Cluster, Role, natural};
+use crate::state::{Role, WorkingSet, natural};
 
 /// The `notify_…` attributes of a clone, the same for all of its instances.
 pub(super) type NotifyVars = BTreeMap<Text, Text>;
@@ -18,7 +19,7 @@ type Entries = Vec<(Text, Option<NodeId>)>;
 /// The tasks that trigger notifications.
 const CHANGES: [&str; 4] = ["start", "stop", "promote", "demote"];
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Returns the clone that contains a resource, if it has `notify`.
     fn notifying_clone(&self, rsc: RscId) -> Option<RscId> {
         let mut at = Some(rsc);
@@ -40,9 +41,9 @@ impl Cluster<'_> {
         meta: &mut BTreeMap<Text, Text>,
     ) {
         let a = &self.actions[id];
-        let is_told = CHANGES.contains(&&*a.task) || a.notify.is_some();
+        let gets_notify_vars = CHANGES.contains(&&*a.task) || a.notify.is_some();
         let clone = a.rsc.and_then(|rsc| self.notifying_clone(rsc));
-        if let Some(clone) = clone.filter(|_| is_told) {
+        if let Some(clone) = clone.filter(|_| gets_notify_vars) {
             let told = notify_vars
                 .entry(clone)
                 .or_insert_with(|| self.notify_vars(clone));
@@ -138,7 +139,7 @@ impl Cluster<'_> {
     }
 }
 
-/// An empty list is a blank.
+/// Joins words with spaces. An empty list becomes a single space.
 fn joined<'a>(words: impl Iterator<Item = &'a str>) -> Text {
     let words: Vec<&str> = words.collect();
     let text = if words.is_empty() {

@@ -1,4 +1,5 @@
-//! Blocks mandatory dependents of a resource that cannot reach its role.
+//! Propagates a failure to start along mandatory colocations: if a primary can't be started or promoted, neither can the resources that
+//! must run with it.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -7,19 +8,21 @@ use super::Step;
 use crate::arena::{ActionId, RscId};
 use crate::assign::Side;
 use crate::cib::INFINITY;
-use crate::state::{Cluster, Kind, Role};
+use crate::state::{Kind, Role, WorkingSet};
 
-/// A resource that is prevented from being started or promoted.
+/// A dependent that must not be started or promoted, because its primary can't be.
 #[derive(Clone, Copy)]
 pub(super) struct Block {
-    /// The resource that causes it.
+    /// The primary, which is named in the reason.
     primary: RscId,
+    /// The dependent.
     rsc: RscId,
+    /// The dependent's task that is blocked: `start` or `promote`.
     task: &'static str,
 }
 
-impl Cluster<'_> {
-    /// Returns the mandatory dependents of a resource that an action cannot start or promote.
+impl WorkingSet<'_> {
+    /// If the action is a start or promotion that can't run, returns the mandatory dependents of its resource.
     pub(super) fn dependents_to_block(&self, id: ActionId) -> Vec<Block> {
         let mut blocks = Vec::new();
         let a = &self.actions[id];
@@ -36,11 +39,11 @@ impl Cluster<'_> {
         };
         let r = &self.rscs[whole];
         let spared = r.kind == Kind::Group && !self.rules.blocked_groups_block_dependents();
-        let followers = self.colocations_of(whole, Side::Primary);
-        if spared || followers.is_empty() || !r.children.iter().all(unable) {
+        let dependents = self.colocations_of(whole, Side::Primary);
+        if spared || dependents.is_empty() || !r.children.iter().all(unable) {
             return blocks;
         }
-        for c in followers {
+        for c in dependents {
             let c = &self.colocations[c];
             if c.score < INFINITY || promotes && c.primary_role != Role::Promoted {
                 continue;

@@ -1,4 +1,7 @@
-//! Orderings of groups and clones: derives the state of the whole from its parts, and vice versa.
+//! Propagation for the pseudo actions of groups, clones and bundles.
+//!
+//! The flags of such an action are derived from those of the members or instances, and an ordering's effect on it is passed down to them.
+//! Interleaved clones are ordered instance by instance instead.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -6,9 +9,9 @@ use alloc::vec::Vec;
 use super::effect::Effect;
 use super::{Changed, Flags};
 use crate::arena::{ActionId, NodeId, RscId};
-use crate::state::{Cluster, Kind, OrderFlags, Role, task};
+use crate::state::{Kind, OrderFlags, Role, WorkingSet, task};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Returns an action's flags for an ordering; for a clone, those on the node of the other action.
     pub(super) fn flags_for_order(&mut self, id: ActionId, node: Option<NodeId>) -> Flags {
         let Some(rsc) = self.actions[id].rsc else {
@@ -45,7 +48,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// Returns an action's flags, on a node if one is given. Without one, those of a group's or clone's action follow from its parts.
+    /// Returns an action's flags, considering only `node` if one is given. For a group, clone or bundle, the flags are derived from the
+    /// actions of its parts, and the action itself is updated to match.
     pub(crate) fn flags(&mut self, id: ActionId, node: Option<NodeId>) -> Flags {
         let Some(rsc) = self.actions[id].rsc else {
             return self.own_flags(id);
@@ -74,6 +78,7 @@ impl Cluster<'_> {
         self.collective_flags(&containers, id, node)
     }
 
+    /// A group's action is required if any member's is. Its completion can't run if any member's action can't.
     fn group_flags(&mut self, group: RscId, id: ActionId, node: Option<NodeId>) -> Flags {
         let mut flags = Flags {
             optional: true,
@@ -104,6 +109,7 @@ impl Cluster<'_> {
         flags
     }
 
+    /// A clone's action is required if any instance's is, and can run if any instance's can.
     fn collective_flags(
         &mut self,
         instances: &[RscId],
@@ -217,6 +223,7 @@ impl Cluster<'_> {
         crate::cib::value::is_true(self.rscs[decides].meta("interleave"))
     }
 
+    /// Orders each instance of the second clone after the instance of the first clone on the same node.
     fn update_interleaved(&mut self, effect: Effect, next: &mut Vec<ActionId>) -> Changed {
         let Effect {
             first,
@@ -263,7 +270,8 @@ impl Cluster<'_> {
                 flags: self.flags(a, node),
                 ..effect
             };
-            // Pacemaker doesn't follow up a change of the partner's action, so a migration that it has already settled stays one.
+            // Like Pacemaker, don't revisit the partner's action if it changes here. A live migration that is already planned thus stays
+            // one.
             changed.merge(self.update_part(step, next));
         }
         changed

@@ -1,24 +1,29 @@
-//! Effects of an ordering on its two actions.
+//! Applies one ordering to its two actions. Each of its [`OrderFlags`] has its own effect, such as making the second action required or
+//! unrunnable.
 
 use alloc::vec::Vec;
 
 use super::{Changed, Flags};
 use crate::arena::{ActionId, NodeId};
-use crate::state::{Cluster, Kind, OrderFlags, Reason, Role};
+use crate::state::{Kind, OrderFlags, Reason, Role, WorkingSet};
 
 /// One effect of an ordering on its two actions.
 #[derive(Clone, Copy)]
 pub(super) struct Effect {
+    /// The action that comes first.
     pub(super) first: ActionId,
+    /// The action that waits.
     pub(super) then: ActionId,
     /// The node to consider, if the resource runs on several.
     pub(super) node: Option<NodeId>,
     /// Flags of `first` for this ordering.
     pub(super) flags: Flags,
+    /// The flag whose effect is applied.
     pub(super) kind: OrderFlags,
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
+    /// Applies all effects of the ordering at `index` among those that end in `then`.
     pub(super) fn take_effect(
         &mut self,
         (first, first_flags): (ActionId, Flags),
@@ -128,6 +133,7 @@ impl Cluster<'_> {
         changed
     }
 
+    /// Keeps an optional action in the graph if the other action is required and the ordering has a `*_PRINTED` flag.
     fn print_effects(
         &mut self,
         first: ActionId,
@@ -256,6 +262,7 @@ impl Cluster<'_> {
         [a.optional, a.runnable, a.migrate_runnable, a.pseudo]
     }
 
+    /// Records that the action `cause` has changed the action `id`, unless `id` already has a reason.
     fn record_cause(&mut self, id: ActionId, change: &'static str, cause: ActionId) {
         let same =
             self.actions[id].rsc.is_some() && self.actions[id].rsc == self.actions[cause].rsc;
@@ -270,6 +277,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Makes the action `id` required because of `cause`.
     fn require(&mut self, id: ActionId, cause: ActionId) {
         if self.actions[id].optional {
             self.actions[id].optional = false;
@@ -277,6 +285,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Makes the action `id` unrunnable because of `cause`.
     fn forbid(&mut self, id: ActionId, cause: ActionId) {
         self.forbid_because(id, "unrunnable", cause);
     }
@@ -288,6 +297,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Rules out that the action `id` is part of a live migration, because of `cause`.
     fn clear_migrate(&mut self, id: ActionId, cause: ActionId) {
         if self.actions[id].migrate_runnable {
             self.actions[id].migrate_runnable = false;
@@ -295,6 +305,8 @@ impl Cluster<'_> {
         }
     }
 
+    /// Applies a one-way ordering: if `first` can't run, `then` is blocked, unless its resource is already in the state that `then` leads
+    /// to.
     fn asymmetric(&mut self, first: ActionId, then: ActionId) {
         let Some(rsc) = self.actions[then].rsc else {
             return;
@@ -319,7 +331,7 @@ impl Cluster<'_> {
         self.forbid(then, first);
     }
 
-    /// The first action can only run if the second one can migrate.
+    /// Ties a step of a live migration to the next: `first` can only run if `then` can be part of the migration.
     fn migrate_with(&mut self, first: ActionId, then: ActionId) {
         let t = &self.actions[then];
         let (runnable, required) = (t.runnable, !t.optional);

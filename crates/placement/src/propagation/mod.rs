@@ -1,4 +1,8 @@
-//! Propagates the required and runnable states along the orderings until nothing changes.
+//! Works out which actions are required and which can run, by propagating both properties along the orderings until nothing changes.
+//!
+//! For example, if a database must restart, a mandatory ordering makes the restart of its web server required too. If the database can't
+//! start, the web server's start becomes unrunnable. The traversal is depth first, with an explicit stack so that long chains can't
+//! overflow the call stack.
 
 mod block;
 mod collective;
@@ -9,19 +13,23 @@ use alloc::vec::Vec;
 use block::Block;
 
 use crate::arena::{ActionId, NodeId};
-use crate::state::{Cluster, Kind, OrderFlags};
+use crate::state::{Kind, OrderFlags, WorkingSet};
 
-/// State of an action, overall or on one node.
+/// The two properties of an action that are propagated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Flags {
+    /// True if nothing requires the action so far. An optional action isn't executed.
     pub(crate) optional: bool,
+    /// True if nothing prevents the action from running.
     pub(crate) runnable: bool,
 }
 
-/// Which of two actions has changed.
+/// Which of an ordering's two actions have changed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Changed {
+    /// True if the earlier action has changed.
     pub(crate) first: bool,
+    /// True if the later action has changed.
     pub(crate) then: bool,
 }
 
@@ -32,27 +40,34 @@ impl Changed {
     }
 }
 
-/// Exceeding this number of rounds for one action means that two orderings contradict each other.
+/// The limit on the steps of one propagation. It is only reached if orderings contradict each other, so that the flags never settle.
 const ROUNDS_MAX: usize = 2_000_000;
 
 /// An action whose orderings are being processed.
 struct Visit {
+    /// The action whose incoming orderings are applied.
     then: ActionId,
-    /// Number of orderings left to process: the newest comes first, and ones added in the meantime have to wait.
+    /// The number of orderings still to apply. They are applied from the newest to the oldest; those added during the visit are left out.
     left: usize,
+    /// True if an ordering has changed the action during this visit.
     changed: bool,
+    /// The action's flags before the visit.
     was: Flags,
 }
 
-/// Pending steps, processed last to first.
+/// An item on the stack of pending work.
 enum Step {
+    /// Start to visit this action.
     Begin(ActionId),
+    /// Continue a visit with its next ordering.
     Follow(Visit),
+    /// Block a dependent resource and its children.
     Block(Block),
+    /// Make one action of a blocked resource unrunnable.
     BlockAction(Block, ActionId),
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Applies all orderings that end in an action, and then everything affected by the changes, depth first.
     pub(crate) fn update(&mut self, start: ActionId) {
         self.work(alloc::vec![Step::Begin(start)]);
@@ -64,6 +79,7 @@ impl Cluster<'_> {
         self.work(blocks.into_iter().rev().map(Step::Block).collect());
     }
 
+    /// Processes the stack until it is empty.
     fn work(&mut self, mut steps: Vec<Step>) {
         let mut next = Vec::new();
         for _ in 0..ROUNDS_MAX {
@@ -97,7 +113,7 @@ impl Cluster<'_> {
         let was = self.own_flags(then);
         let a = &mut self.actions[then];
         if a.requires_any {
-            // Recount the runnable actions of which only some are needed.
+            // This action only needs some of its predecessors, so count the runnable ones anew.
             a.runnable_before = 0;
             a.required_before = a.required_before.max(1);
             a.runnable = false;
@@ -120,6 +136,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Completes a visit. If the action has changed, everything that waits for it is visited again.
     fn end(&mut self, visit: &Visit, steps: &mut Vec<Step>) {
         let is = self.own_flags(visit.then);
         let any = self.actions[visit.then].requires_any;
@@ -141,7 +158,7 @@ impl Cluster<'_> {
         next.extend(self.actions[action].after.iter().rev().copied());
     }
 
-    /// Returns the location of the whole group when it starts, otherwise the action's node.
+    /// Returns the node of an action. For the start of a group, which has none itself, returns the node to which the group is assigned.
     fn place_of(&self, id: ActionId) -> Option<NodeId> {
         let a = &self.actions[id];
         match a.rsc {
@@ -150,6 +167,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Applies the ordering at `index` among those that end in `then`. Actions that need another visit are added to `next`.
     fn follow(&mut self, then: ActionId, index: usize, next: &mut Vec<ActionId>) -> Changed {
         let wait = self.actions[then].before[index];
         if wait.flags == OrderFlags::NONE {
@@ -181,6 +199,7 @@ impl Cluster<'_> {
         {
             first = self.expand_first(first);
         }
+        // The first action belongs to a group or clone, so wait for its completion instead, and disable the original ordering.
         if first != wait.action {
             let new = self.order_actions(first, then, wait.flags);
             if new {

@@ -1,4 +1,4 @@
-//! Compares node attributes.
+//! Evaluates the expressions that test a node attribute, such as `#uname eq n1` or `memory gt 4096`.
 
 use core::cmp::Ordering;
 
@@ -38,14 +38,20 @@ pub(super) fn test(context: &RuleContext<'_>, e: &Attrs) -> bool {
     }
 }
 
+/// The type as which two values are compared.
 #[derive(Clone, Copy)]
 enum Kind {
+    /// As text, ignoring case.
     Text,
+    /// As whole numbers.
     Integer,
+    /// As floating-point numbers.
     Number,
+    /// As versions such as `1.2.10`.
     Version,
 }
 
+/// Returns the type of a comparison: the one that is `written`, or else the one that Pacemaker infers from the operator and the values.
 fn kind(written: Option<&str>, op: &str, left: Option<&str>, right: Option<&str>) -> Kind {
     let fraction = |v: Option<&str>| v.is_some_and(|v| v.contains('.'));
     match written {
@@ -96,6 +102,7 @@ fn number(s: &str) -> Option<f64> {
     ends.find_map(|end| s.get(..end)?.parse().ok())
 }
 
+/// Compares two texts, ignoring ASCII case.
 fn fold(l: &str, r: &str) -> Ordering {
     let lower = |s: &str| {
         s.bytes()

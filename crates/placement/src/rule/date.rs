@@ -1,4 +1,5 @@
-//! Dates: the ISO 8601 formats used in configurations, and comparisons with the time.
+//! Parses the ISO 8601 dates in rules, and evaluates date expressions. [`next_date`] tells the resource manager when a rule may change its
+//! result, so that it can plan again then.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -7,7 +8,7 @@ use super::RuleContext;
 use crate::cib::value::Period;
 use crate::cib::{Attrs, Cib, Constraint, DateExpression, Expression, NvSet, Resource, Rule};
 
-/// Returns the start and the end.
+/// Returns the start and the end of a date expression, in seconds since the Unix epoch.
 fn range(e: &DateExpression) -> (Option<i64>, Option<i64>) {
     let start = e.attrs.get("start").and_then(parse);
     let mut end = e.attrs.get("end").and_then(parse);
@@ -32,7 +33,8 @@ pub(super) fn test(context: &RuleContext<'_>, e: &DateExpression) -> bool {
     }
 }
 
-/// Returns when the next date in a rule has passed: a second after it, in seconds since 1970. `now` is in the same unit.
+/// Returns the next time after `now` at which a date in a rule will have passed, which is one second after that date. Both times are in
+/// seconds since the Unix epoch. Returns `None` if no date is in the future.
 #[must_use]
 pub fn next_date(cib: &Cib, now: i64) -> Option<i64> {
     let mut dates = Vec::new();
@@ -72,7 +74,7 @@ fn add_sets<'a>(resource: &'a Resource, sets: &mut Vec<&'a NvSet>) {
     }
 }
 
-/// Adds the dates of a rule. Parts of dates (`date_spec`) aren't looked at.
+/// Adds the start and end dates in a rule to `dates`. Recurring patterns (`date_spec`) are ignored.
 fn collect(rule: &Rule, dates: &mut Vec<i64>) {
     for expression in &rule.expressions {
         match expression {
@@ -117,6 +119,7 @@ fn month_length(year: i64, month: i64) -> i64 {
     days(y, m, 1) - days(year, month, 1)
 }
 
+/// Adds a duration to a time. If the resulting month is too short for the day, its last day is used.
 fn add(time: i64, d: Period) -> i64 {
     let (year, month, day) = civil(time.div_euclid(86_400));
     let months = (year.saturating_mul(12) + month - 1)
@@ -199,6 +202,7 @@ fn parse_clock(s: &str) -> Option<i64> {
     Some(part(0)? * 3600 + part(2)? * 60 + part(4)?)
 }
 
+/// Returns true if the time `now` matches every field of a `date_spec`.
 fn spec_holds(now: i64, spec: &Attrs) -> bool {
     let day = now.div_euclid(86_400);
     let second = now.rem_euclid(86_400);

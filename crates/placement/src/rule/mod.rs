@@ -1,4 +1,6 @@
-//! Evaluates rules for a node, resource, operation and time.
+//! Evaluates rules, and merges sets of name-value pairs whose rules pass.
+//!
+//! A rule tests node attributes, the date, the resource's agent, or the operation. The [`RuleContext`] supplies these values.
 
 mod attribute;
 pub(crate) mod date;
@@ -17,7 +19,7 @@ pub(crate) type Values = BTreeMap<Text, Text>;
 /// The context in which a rule is evaluated. Missing values are unknown, and comparisons with them fail.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct RuleContext<'a> {
-    /// The release whose rules decide.
+    /// The Pacemaker release whose behaviour is reproduced.
     pub(crate) rules: Release,
     /// Time in seconds since the epoch.
     pub(crate) now: i64,
@@ -83,16 +85,17 @@ impl RuleContext<'_> {
         out
     }
 
-    /// Merges the pairs of several sets into `values`. Only sets whose rule passes are used: `first_id` first, then by descending
-    /// score, and of equal ones the later first. Existing values are kept, unless the new value is `#default`, which removes
-    /// them.
+    /// Merges the pairs of all sets whose rule passes into `values`.
+    ///
+    /// The first value for a name wins. The set with the id `first_id` comes first, then the others by descending score, and among equal
+    /// scores the later set. The value `#default` removes a name.
     pub(crate) fn merge(&self, values: &mut Values, sets: &[NvSet], first_id: Option<&str>) {
         let applies = |set: &&NvSet| set.rule.as_ref().is_none_or(|r| self.passes(r));
         let sets = sorted(sets, first_id).filter(applies);
         add(values, sets.flat_map(|set| &set.pairs));
     }
 
-    /// Merges like [`Self::merge`], but the last value wins, and that of the lowest score.
+    /// Merges like [`Self::merge`], but in the opposite order of precedence.
     pub(crate) fn merge_last(&self, values: &mut Values, sets: &[NvSet]) {
         let applies = |set: &&NvSet| set.rule.as_ref().is_none_or(|r| self.passes(r));
         let sets = sorted(sets, None).rev().filter(applies);
@@ -130,6 +133,7 @@ fn sorted<'s>(
     order.into_iter()
 }
 
+/// Returns true if the expression has no attribute `key`, or if that attribute equals `actual`, ignoring case.
 fn fits(e: &Attrs, key: &str, actual: Option<&str>) -> bool {
     match e.get(key) {
         None => true,

@@ -1,10 +1,13 @@
-//! Bundles: a container, an address, a connection and the resource inside, for each replica.
+//! Expands a bundle into ordinary resources.
+//!
+//! Each replica gets a container and optionally an IP address. If the bundle has a resource inside, the replica also gets a guest node, a
+//! connection to that node, and an instance of a generated clone.
 
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::ToString;
 
-use super::cluster::Cluster;
+use super::cluster::WorkingSet;
 use super::container::Layout;
 use super::resource::Replica;
 use super::setup::expand;
@@ -12,14 +15,14 @@ use super::{Def, Discovery, Kind, NodeKind, Rsc, Table};
 use crate::arena::{NodeId, RscId};
 use crate::cib::{self, Attrs, INFINITY, Primitive, Text};
 
-/// Preference of the resource inside for its own replica.
+/// The initial score of an inner instance on the guest node of its own replica.
 const OWN_REPLICA: i32 = 500;
 
-impl<'a> Cluster<'a> {
+impl<'a> WorkingSet<'a> {
     pub(super) fn unpack_bundle(&mut self, b: &'a cib::Bundle) -> RscId {
         let layout = Layout::new(b);
         let id = b.attrs.id();
-        let bundle = self.common(
+        let bundle = self.init_resource(
             Rsc::default(),
             Kind::Bundle,
             id,
@@ -61,7 +64,7 @@ impl<'a> Cluster<'a> {
             meta.push(("promotable", "true".to_string()));
             meta.push(("promoted-max", layout.promoted_max.to_string()));
         }
-        let clone = self.common(
+        let clone = self.init_resource(
             Rsc::default(),
             Kind::Clone,
             &id,
@@ -132,6 +135,7 @@ impl<'a> Cluster<'a> {
         self.rscs[bundle].replicas.push(replica);
     }
 
+    /// Adds a generated primitive as a child of the bundle.
     fn unpack_part(&mut self, bundle: RscId, p: Primitive) -> RscId {
         let id = p.attrs.id().to_string();
         let part = self.unpack_primitive(Def::Generated(Rc::new(p)), &id, Some(bundle), None);
@@ -143,7 +147,7 @@ impl<'a> Cluster<'a> {
     fn bundle_node(&mut self, name: &str) -> NodeId {
         self.have_remote_nodes = true;
         let node = self
-            .node_any(Some(name), Some(name))
+            .node_by_id_or_name(Some(name), Some(name))
             .unwrap_or_else(|| self.add_node(name, name, NodeKind::Remote));
         self.nodes[node].score = -INFINITY;
         self.nodes[node].of_bundle = true;

@@ -1,4 +1,6 @@
-//! The settings of a bundle, and the definitions derived from them: containers, addresses and connections.
+//! Reads the settings of a bundle, and generates the primitives for its containers, IP addresses and connections.
+//!
+//! Their parameters must match Pacemaker's exactly, because a different digest would look like a changed configuration and restart them.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -11,7 +13,7 @@ use crate::cib::{Bundle, Element, Operation, Primitive};
 
 /// Directory on the hosts for container logs.
 const LOGS: &str = "/var/log/pacemaker/bundles";
-/// The key for connections, with the same path inside and outside.
+/// The path of the key that authenticates connections. It is the same on the host and in the container.
 const AUTH_KEY: &str = "/etc/pacemaker/authkey";
 /// Default command in a container with a resource.
 const REMOTE_DAEMON: &str = "/usr/sbin/pacemaker-remoted";
@@ -20,34 +22,53 @@ const REMOTE_PORT: &str = "3121";
 /// Maximum number of replicas.
 const REPLICAS_MAX: i64 = 1_000;
 
+/// A directory or file of the host that is mounted in the containers.
 struct Mount {
+    /// The path on the host.
     source: String,
+    /// The path in the container.
     target: String,
+    /// The mount options.
     options: Option<String>,
-    /// Each replica has its own directory.
+    /// True if each replica mounts its own subdirectory of `source`.
     own: bool,
 }
 
 /// A bundle's settings.
 pub(super) struct Layout<'b> {
+    /// The bundle's id, with which the generated ids begin.
     prefix: &'b str,
+    /// The container technology: `docker`, `podman` or `rkt`.
     agent: &'b str,
+    /// The container image.
     image: &'b str,
+    /// The network mode of the containers, such as `host`.
     network: Option<&'b str>,
+    /// The command to run in each container.
     command: Option<&'b str>,
+    /// Additional options for starting a container.
     options: Option<&'b str>,
+    /// The port of the connection to the resource inside.
     control_port: Option<&'b str>,
+    /// The IP address of the first replica. The others count up from it.
     first_ip: Option<&'b str>,
+    /// The host's interface for these addresses.
     interface: Option<&'b str>,
+    /// The prefix length of these addresses.
     netmask: Option<&'b str>,
+    /// True if each container gets the names and addresses of all replicas in its hosts file.
     add_host: bool,
+    /// The mounts of each container.
     mounts: Vec<Mount>,
-    /// Port mappings: outside, inside.
+    /// The port mappings, each as the port on the host and the port in the container.
     ports: Vec<(String, String)>,
+    /// The number of containers.
     pub(super) replicas: u32,
+    /// The most containers on one host.
     pub(super) per_host: i32,
+    /// The number of inner instances to promote.
     pub(super) promoted_max: u32,
-    /// A resource runs inside the bundle.
+    /// True if the bundle has a resource inside, and a port or addresses by which to reach it.
     pub(super) filled: bool,
 }
 
@@ -290,6 +311,7 @@ fn mount(e: &Element) -> Option<Mount> {
     })
 }
 
+/// Creates a primitive with the agent `ocf:heartbeat:{agent}` and a monitor every 60 s.
 fn implicit(id: &str, agent: &str, params: &[(&str, String)]) -> Primitive {
     let mut p = Primitive::default();
     for (k, v) in [

@@ -1,11 +1,14 @@
-//! Parameter digests: detect whether an operation was run with the current configuration.
+//! Parameter digests, which reveal whether an operation was run with the current configuration.
+//!
+//! A history entry doesn't store the parameters, but an MD5 hash of them. This module computes the same hashes as Pacemaker, and compares
+//! them.
 
 use alloc::format;
 use alloc::string::String;
 
 use md5::{Digest as _, Md5};
 
-use super::cluster::Cluster;
+use super::cluster::WorkingSet;
 use crate::arena::{ActionId, NodeId, RscId};
 use crate::cib::value::parse_ms;
 use crate::cib::{HistoryEntry, Text};
@@ -24,7 +27,7 @@ pub(crate) enum ParamChange {
     Restart,
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Compares the parameters of an operation with the recorded digests.
     pub(crate) fn params_change(
         &self,
@@ -73,8 +76,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// Returns true if only private parameters have changed. Secrets may be masked when a file is inspected, so such a difference
-    /// alone is ignored.
+    /// Returns true if the parameters differ only in secrets. Secrets are often masked in a file that is shared for inspection, so such a
+    /// difference alone is ignored.
     fn only_private_changed(
         &self,
         rsc: RscId,
@@ -126,7 +129,7 @@ impl Cluster<'_> {
     }
 
     /// Returns the digest that is recorded when an action is carried out.
-    pub(crate) fn kept_digest(&self, id: ActionId) -> Option<Text> {
+    pub(crate) fn digest_to_record(&self, id: ActionId) -> Option<Text> {
         let a = &self.actions[id];
         let (rsc, node) = (a.rsc?, a.node?);
         let is_once = a.interval_ms == 0;
@@ -142,7 +145,8 @@ impl Cluster<'_> {
         Some(Text::from(digest(&params)))
     }
 
-    /// Returns the container of a connection that uses the address of the container's host.
+    /// If the resource is a bundle's connection whose address is that of the container's host, returns the container. Its parameters aren't
+    /// known until the container has been assigned.
     pub(crate) fn awaits_host(&self, rsc: RscId) -> Option<RscId> {
         let r = &self.rscs[rsc];
         r.remote_node?;

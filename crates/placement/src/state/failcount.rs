@@ -1,11 +1,12 @@
-//! Fail counts, their expiry, and bans after too many failures.
+//! Reads fail counts from the node attributes, lets them expire after `failure-timeout`, and bans a resource from a node on which it has
+//! reached its `migration-threshold`.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::cluster::Cluster;
+use super::cluster::WorkingSet;
 use super::history::{HistoryScan, Outcome};
-use super::named::strip;
+use super::named::strip_instance_number;
 use super::result::rc;
 use crate::arena::{NodeId, RscId};
 use crate::cib::value::{leading_integer, parse_score};
@@ -13,7 +14,7 @@ use crate::cib::{HistoryEntry, INFINITY, Score, score};
 use crate::reason::Cause;
 use crate::rule::Values;
 
-impl<'a> Cluster<'a> {
+impl<'a> WorkingSet<'a> {
     /// Returns the resource's name in fail counts.
     fn fail_name(&self, rsc: RscId) -> String {
         let r = &self.rscs[rsc];
@@ -21,15 +22,17 @@ impl<'a> Cluster<'a> {
         if r.unique {
             name.to_string()
         } else {
-            strip(name).to_string()
+            strip_instance_number(name).to_string()
         }
     }
 
-    /// Returns the fail count and the time of the last failure; with `effective`, expired failures are excluded.
+    /// Returns the resource's fail count on the node, and the time of its last failure in seconds since the Unix epoch. With `effective`,
+    /// expired failures aren't counted.
     pub(crate) fn fail_count(&self, rsc: RscId, node: NodeId, effective: bool) -> (Score, i64) {
         let attrs = &self.nodes[node].attrs;
         let name = self.fail_name(rsc);
         let (mut count, mut last): (Score, i64) = (0, 0);
+        // `.` follows `-` in ASCII, so this range has exactly the names with the prefix.
         for (key, value) in attrs.range::<str, _>((
             core::ops::Bound::Included("fail-count-"),
             core::ops::Bound::Excluded("fail-count."),
@@ -63,7 +66,7 @@ impl<'a> Cluster<'a> {
         {
             for f in &self.rscs[rsc].fillers {
                 let r = &self.rscs[*f];
-                // A container's fail count includes those of its fillers, but not those of its children.
+                // A container's fail count includes those of the resources that run in it, but not those of its children.
                 if r.parent == Some(rsc) {
                     continue;
                 }
@@ -75,8 +78,10 @@ impl<'a> Cluster<'a> {
         (count, last)
     }
 
-    /// Returns true if a key names the resource: `PREFIX` NAME [`:N`] `#OPERATION_INTERVAL`. Before Pacemaker 1.1.17 the key had no
-    /// operation. The document's feature set says which of the two forms counts.
+    /// Returns true if the attribute name `key` is about this resource.
+    ///
+    /// The name consists of `prefix`, the resource's `name`, an optional `:N`, and `#OPERATION_INTERVAL`. Before Pacemaker 1.1.17 it had no
+    /// operation; the document's feature set decides which form counts.
     fn names_resource(&self, rsc: RscId, key: &str, prefix: &str, name: &str) -> bool {
         let Some(rest) = key.strip_prefix(prefix).and_then(|k| k.strip_prefix(name)) else {
             return false;
@@ -182,7 +187,8 @@ impl<'a> Cluster<'a> {
         expired
     }
 
-    /// Returns the resource (for an anonymous clone, the clone) that is banned from a node because of its failures.
+    /// If the resource has reached its migration threshold on the node, returns what must be banned there: the resource itself, or its
+    /// clone if that is anonymous.
     pub(crate) fn over_threshold(&self, rsc: RscId, node: NodeId) -> Option<RscId> {
         let r = &self.rscs[rsc];
         if r.migration_threshold == 0 || r.failure_ignored {
@@ -254,7 +260,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn parent_params(&self, parent: RscId) -> &'a [crate::cib::NvSet] {
-        let id = strip(&self.rscs[parent].id);
+        let id = strip_instance_number(&self.rscs[parent].id);
         self.cib
             .resources
             .iter()

@@ -1,9 +1,12 @@
-//! Reads operation histories: which resource is active where and in which role, and what has failed.
+//! Replays the operation history of each resource on each node, from the oldest entry to the newest.
+//!
+//! The result is the resource's current role on the node, whether it has failed, and how to recover. The module `running` then draws the
+//! consequences.
 
 use alloc::vec::Vec;
 
 use super::Role;
-use super::cluster::Cluster;
+use super::cluster::WorkingSet;
 use super::entry::{active_range, entries_by_age, key_of};
 use super::operation::OnFail;
 use super::result::{rc, status};
@@ -23,17 +26,22 @@ const KNOWN: [&str; 8] = [
     "migrate_from",
 ];
 
-/// Progress of reading one history.
+/// The state of replaying the history of one resource on one node.
 pub(super) struct HistoryScan<'a> {
+    /// The resource.
     pub(super) rsc: RscId,
+    /// The node.
     pub(super) node: NodeId,
     /// Entries sorted by age, oldest first.
     pub(super) entries: Vec<&'a HistoryEntry>,
+    /// The most severe reaction that the failures so far call for. A later success can reset it.
     pub(super) on_fail: OnFail,
+    /// The newest failed entry so far.
     pub(super) last_failure: Option<&'a HistoryEntry>,
 }
 
-impl<'a> Cluster<'a> {
+impl<'a> WorkingSet<'a> {
+    /// Replays all histories of a node. `state` is the index of its entry in the status section.
     pub(super) fn unpack_history(&mut self, node: NodeId, state: usize) {
         let cib = self.cib;
         for (index, history) in cib.status.nodes[state].history.iter().enumerate() {
@@ -61,6 +69,7 @@ impl<'a> Cluster<'a> {
         }
         self.histories.push((node, rsc, place.0, place.1));
         let entries = entries_by_age(&history.ops);
+        // The role is determined anew for this node. Afterwards, the resource keeps the highest role that it has on any node.
         let saved = core::mem::replace(&mut self.rscs[rsc].role, Role::Unknown);
         let mut scan = HistoryScan {
             rsc,
@@ -85,7 +94,7 @@ impl<'a> Cluster<'a> {
         r.role = r.role.max(saved);
     }
 
-    /// Reserves a node for a resource that was active there when it shut down, for a limited time.
+    /// Handles a `shutdown-lock`, which keeps a resource from moving while its node is shut down, for a limited time.
     fn unpack_lock(&mut self, rsc: RscId, node: NodeId, lock: &str) {
         let time = crate::cib::value::leading_integer(lock);
         if !self.config.shutdown_lock || time <= 0 {
@@ -106,6 +115,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// Applies one history entry to the state of the resource.
     fn unpack_entry(&mut self, scan: &mut HistoryScan<'a>, entry: &'a HistoryEntry) {
         let task = &*entry.operation;
         let ignored = if self.rules.validates_history_entries() {
@@ -129,6 +139,7 @@ impl<'a> Cluster<'a> {
         if !masked && (op.status == status::DONE || op.status == status::ERROR) {
             self.final_status(scan, &mut op, expired);
         }
+        // An expired failure is ignored. If it was that of a recurring monitor, the monitor is started anew.
         if expired && op.expected != op.rc && real == op.rc {
             let n = &self.nodes[scan.node];
             if entry.interval_ms == 0 {
@@ -145,7 +156,7 @@ impl<'a> Cluster<'a> {
         self.apply_outcome(scan, entry, &op);
     }
 
-    /// Interprets status and exit code, given the expected code.
+    /// Sets the operation's status by comparing its exit code with the expected one.
     fn final_status(&mut self, scan: &mut HistoryScan<'a>, op: &mut Outcome<'_>, expired: bool) {
         op.status = if op.rc == op.expected {
             status::DONE
@@ -155,6 +166,7 @@ impl<'a> Cluster<'a> {
         let probe = op.is_probe();
         let rsc = scan.rsc;
         match op.rc {
+            // A probe that finds the resource running hasn't failed, even though it expected otherwise.
             rc::OK if probe && op.expected == rc::NOT_RUNNING => op.status = status::DONE,
             rc::NOT_RUNNING if probe || op.expected == op.rc || !self.rscs[rsc].managed => {
                 op.status = status::DONE;
@@ -200,6 +212,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// Applies an interpreted entry as a pending operation, a success or a failure.
     fn apply_outcome(
         &mut self,
         scan: &mut HistoryScan<'a>,
@@ -217,7 +230,7 @@ impl<'a> Cluster<'a> {
                 self.ban_for_failure(scan, entry, Some(scan.node));
                 return self.failed(scan, entry, op.rc, fail, role);
             }
-            // Not connected: the connection must have failed, whatever its own state says.
+            // The executor wasn't connected to the remote node, so the connection must have failed, whatever its own history says.
             8 => {
                 if let Some(r) = self.nodes[scan.node]
                     .remote_rsc
@@ -271,7 +284,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Handles a probe that failed because the resource can't run there: it counts as not installed, and the node is banned.
+    /// Handles a probe that failed because the resource can't run on the node, for example because it isn't installed. The resource counts
+    /// as stopped, and the node is banned.
     fn mask_probe_failure(
         &mut self,
         scan: &mut HistoryScan<'a>,
@@ -286,6 +300,7 @@ impl<'a> Cluster<'a> {
         self.ban_for_failure(scan, entry, Some(scan.node));
     }
 
+    /// Applies an operation that is still in progress.
     fn pending(&mut self, scan: &HistoryScan<'a>, entry: &'a HistoryEntry) {
         let rsc = scan.rsc;
         let ended = |failure: &HistoryEntry| {
@@ -317,6 +332,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// Gives the resource the lowest running role: `Unpromoted` in a promotable clone, and otherwise `Started`.
     pub(super) fn set_active(&mut self, rsc: RscId) {
         let top = self.uber_parent(rsc);
         self.rscs[rsc].role = if self.rscs[top].promotable {
@@ -326,6 +342,7 @@ impl<'a> Cluster<'a> {
         };
     }
 
+    /// Applies a successful operation with the exit code `code`.
     fn succeeded(&mut self, scan: &mut HistoryScan<'a>, entry: &'a HistoryEntry, code: i32) {
         let rsc = scan.rsc;
         let mut clears = false;
@@ -370,6 +387,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// Forgets earlier failures after a success, unless their reaction is too severe for that.
     fn clear_failure(&mut self, scan: &mut HistoryScan<'a>) {
         let cleared = match scan.on_fail {
             OnFail::Block
@@ -392,6 +410,7 @@ impl<'a> Cluster<'a> {
         crate::cib::value::interval_ms(params.get("reconnect_interval").map(|v| &**v))
     }
 
+    /// Applies a failed operation, whose configured reaction is `fail`.
     fn failed(
         &mut self,
         scan: &mut HistoryScan<'a>,
@@ -440,7 +459,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Adds active recurring operations as optional actions.
+    /// Adds an optional action for each recurring operation that is still running, so that it isn't started again.
     fn recurring_history(&mut self, scan: &HistoryScan<'a>) {
         if !self.nodes[scan.node].online {
             return;
@@ -465,9 +484,13 @@ impl<'a> Cluster<'a> {
 
 /// An entry with its interpreted exit code and status.
 pub(super) struct Outcome<'e> {
+    /// The entry in the history.
     pub(super) entry: &'e HistoryEntry,
+    /// The agent's exit code, with degraded results mapped to success.
     pub(super) rc: i32,
+    /// The exit code that was expected.
     pub(super) expected: i32,
+    /// The operation's status, one of the constants in `status`.
     pub(super) status: i32,
 }
 

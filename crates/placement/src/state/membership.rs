@@ -1,20 +1,21 @@
-//! Determines whether a node is an online member of the cluster.
+//! Determines from a node's status entry whether it is online, pending, or must be fenced. The conditions and the texts of the reasons are
+//! Pacemaker's.
 
 use super::NodeKind;
-use super::cluster::Cluster;
+use super::cluster::WorkingSet;
 use crate::arena::NodeId;
 use crate::cib::NodeState;
 use crate::cib::value::{is_true, parse_bool};
 
 /// The times at which a node joined, in seconds since the epoch; 0 if it is absent.
 struct MembershipTimes {
-    /// The time at which it joined the ring; `None` if it was never seen.
+    /// When the node joined the membership; `None` if it has never been seen.
     member: Option<i64>,
-    /// The time at which its controller started.
+    /// When the node's controller process joined.
     process: i64,
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     pub(super) fn online(&mut self, node: NodeId, state: &NodeState) {
         let shutdown = self.nodes[node]
             .attr("shutdown")
@@ -44,7 +45,7 @@ impl Cluster<'_> {
         }
         let time = |v: &str| v.parse::<i64>().ok().filter(|since| *since >= 0);
         MembershipTimes {
-            // A member without a time has only just joined.
+            // A member without a time counts as having joined just now.
             member: member.and_then(|v| match parse_bool(v) {
                 Some(here) => Some(if here { self.now.max(1) } else { 0 }),
                 None => time(v),
@@ -127,6 +128,7 @@ impl Cluster<'_> {
             && self.now >= since.saturating_add(timeout)
     }
 
+    /// Returns true if the node attribute `terminate` requests that the node be fenced.
     fn terminate(&self, node: NodeId) -> bool {
         let Some(v) = self.nodes[node].attr("terminate") else {
             return false;

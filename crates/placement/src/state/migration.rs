@@ -1,13 +1,16 @@
-//! Live migrations that are in progress or were interrupted.
+//! Interprets the history of live migrations that are in progress or were interrupted.
+//!
+//! A migration consists of `migrate_to` on the source, `migrate_from` on the target, and a stop on the source. The resource may be active
+//! on either node or both, depending on which of these have been recorded.
 
 use super::Role;
-use super::cluster::Cluster;
+use super::cluster::WorkingSet;
 use super::history::HistoryScan;
 use super::result::{rc, status};
 use crate::arena::{NodeId, RscId};
 use crate::cib::HistoryEntry;
 
-impl<'a> Cluster<'a> {
+impl<'a> WorkingSet<'a> {
     /// Returns the history entries of a resource on a node.
     fn entries_on(&self, rsc: RscId, node: NodeId) -> &'a [HistoryEntry] {
         let names = [&*self.rscs[rsc].id, self.rscs[rsc].history()];
@@ -22,6 +25,8 @@ impl<'a> Cluster<'a> {
             .map_or(&[], |h| &h.ops)
     }
 
+    /// Returns the resource's entry for the one-time `task` on the node. If `source` is given, the migration's other node must have that
+    /// name.
     fn last(
         &self,
         rsc: RscId,
@@ -81,8 +86,8 @@ impl<'a> Cluster<'a> {
             .is_some_and(|e| is_newer(e, entry, same_node))
     }
 
-    /// Returns true if the known state of a node is newer than the migration. Call ids are only comparable on the same node, so
-    /// this uses the migration's entry on that node if there is one.
+    /// Returns true if the node has a result for the resource that is newer than the migration. `own` is the migration's entry on this
+    /// node, and `other` its entry on the other node. `own` is preferred, because call ids are only comparable on the same node.
     fn state_since(
         &self,
         rsc: RscId,

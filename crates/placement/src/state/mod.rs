@@ -1,5 +1,7 @@
-//! The scheduler's view of the cluster: options, nodes and resources, their state according to the history, and the constraints and
-//! actions that follow.
+//! The scheduler's data model, and the first stage of a run.
+//!
+//! [`WorkingSet::new`] reads the options, nodes and resources from the configuration, and replays each node's operation history to find out
+//! what runs where and what has failed. All later stages work on that [`WorkingSet`].
 
 mod action;
 mod bundle;
@@ -32,12 +34,12 @@ pub(crate) mod task;
 pub(crate) use action::{Action, Endpoint, NotifyKey, Ordering, Reason, Wait};
 pub(crate) use clone::{CloneData, NotifyActions};
 pub(crate) use cluster::{
-    Cluster, Colocation, Location, LossPolicy, TicketConstraint, TicketState,
+    Colocation, Location, LossPolicy, TicketConstraint, TicketState, WorkingSet,
 };
 pub(crate) use digest::ParamChange;
 pub use digest::digest;
 pub(crate) use entry::active_entries;
-pub(crate) use named::strip;
+pub(crate) use named::strip_instance_number;
 pub(crate) use natural::natural;
 pub(crate) use node::{Node, NodeKind};
 pub(crate) use operation::{Needs, OpSpec};

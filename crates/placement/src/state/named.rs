@@ -1,17 +1,20 @@
-//! Matches operation histories, which contain names, to configured instances.
+//! Finds the resource to which a history belongs.
+//!
+//! The history of an anonymous clone has no instance number, so an instance has to be chosen for each node. A history whose resource is no
+//! longer configured gets an orphan resource, so that it can be stopped.
 
 use alloc::format;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
-use super::cluster::Cluster;
+use super::cluster::WorkingSet;
 use crate::arena::{NodeId, RscId};
 use crate::cib::{HistoryResource, Primitive, Text};
 use crate::reason::Cause;
 
-impl<'a> Cluster<'a> {
-    /// Finds the primitive for `id`, which is at position `index` of the node's history; `None` if it is not configured and no other
-    /// history has named it yet.
+impl<'a> WorkingSet<'a> {
+    /// Finds the primitive for the history `id`, which is at position `index` among the node's histories. Returns `None` if it is not
+    /// configured, and no orphan has been created for it yet.
     pub(super) fn find_in_history(
         &mut self,
         node: NodeId,
@@ -19,7 +22,9 @@ impl<'a> Cluster<'a> {
         index: usize,
     ) -> Option<RscId> {
         let rsc = self.resource_of(id, index).or_else(|| {
-            let zero = self.rsc_ids.get(&*format!("{}:0", strip(id)));
+            let zero = self
+                .rsc_ids
+                .get(&*format!("{}:0", strip_instance_number(id)));
             zero.copied().filter(|zero| !self.rscs[*zero].unique)
         })?;
         if !self.rscs[rsc].is_primitive() {
@@ -31,12 +36,12 @@ impl<'a> Cluster<'a> {
         let Some(clone) = self.clone_of(rsc).filter(|_| !self.rscs[rsc].unique) else {
             return Some(rsc);
         };
-        let base = strip(id).to_string();
+        let base = strip_instance_number(id).to_string();
         let bundle = self.rscs[clone].parent;
         let instance = match bundle {
             Some(b) => self
                 .replica_on(b, node)
-                .filter(|r| strip(&self.rscs[*r].id) == base)?,
+                .filter(|r| strip_instance_number(&self.rscs[*r].id) == base)?,
             None => self.anonymous_instance(node, clone, &base),
         };
         if self.rscs[instance].id != *id {
@@ -47,21 +52,22 @@ impl<'a> Cluster<'a> {
 
     /// Returns the resource with this id, which is at position `index` of a history.
     fn resource_of(&mut self, id: &'a Text, index: usize) -> Option<RscId> {
-        if let Some(&(last, rsc)) = self.named_last.get(index)
+        if let Some(&(last, rsc)) = self.previous_history.get(index)
             && last == id
         {
             return Some(rsc);
         }
         let rsc = *self.rsc_ids.get(id)?;
-        if let Some(last) = self.named_last.get_mut(index) {
+        if let Some(last) = self.previous_history.get_mut(index) {
             *last = (id, rsc);
-        } else if index == self.named_last.len() {
-            self.named_last.push((id, rsc));
+        } else if index == self.previous_history.len() {
+            self.previous_history.push((id, rsc));
         }
         Some(rsc)
     }
 
-    /// Returns an instance for a history on a node: one that is already there, an inactive one, or a surplus one.
+    /// Chooses the instance of an anonymous clone for a history on `node`: the one that is already on that node, else an inactive one, else
+    /// a new orphan instance.
     pub(super) fn anonymous_instance(&mut self, node: NodeId, clone: RscId, base: &str) -> RscId {
         let mut found = None;
         let mut inactive = None;
@@ -116,9 +122,10 @@ impl<'a> Cluster<'a> {
     pub(super) fn named_within(&self, child: RscId, base: &str) -> Option<RscId> {
         self.primitives(child)
             .into_iter()
-            .find(|p| strip(&self.rscs[*p].id) == base)
+            .find(|p| strip_instance_number(&self.rscs[*p].id) == base)
     }
 
+    /// Adds an orphan instance to a clone that is running more often than `clone-max` allows.
     pub(super) fn extra_instance(&mut self, clone: RscId, base: &str) -> RscId {
         let child = self.clone_child(clone);
         let instance = self.new_instance(clone, child);
@@ -182,7 +189,7 @@ impl<'a> Cluster<'a> {
 
     pub(super) fn orphan_connection(&mut self, rsc: RscId, id: &str) {
         self.have_remote_nodes = true;
-        let node = self.node_any(Some(id), Some(id));
+        let node = self.node_by_id_or_name(Some(id), Some(id));
         let Some(node) = node else {
             return;
         };
@@ -196,7 +203,7 @@ impl<'a> Cluster<'a> {
 }
 
 /// Returns a name without the instance number.
-pub(crate) fn strip(id: &str) -> &str {
+pub(crate) fn strip_instance_number(id: &str) -> &str {
     match id.rsplit_once(':') {
         Some((base, number))
             if !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit()) =>

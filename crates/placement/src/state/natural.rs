@@ -1,4 +1,4 @@
-//! Natural sort order of names.
+//! The natural order of names, in which `node2` comes before `node10`. Nodes and clone instances are sorted in this way, as in Pacemaker.
 
 use core::cmp::Ordering;
 

@@ -1,18 +1,19 @@
-//! Determines which nodes are up, clean and usable.
+//! Reads the status section: determines the state of each node, and has the histories replayed. It also decides whether a node can be
+//! fenced.
 
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::cluster::Cluster;
+use super::cluster::WorkingSet;
 use super::setup::amounts;
 use super::{Quorum, Role};
 use crate::arena::NodeId;
 use crate::cib::value::{is_true, parse_bool};
 use crate::cib::{NodeState, Text};
 
-impl Cluster<'_> {
-    /// Unpacks node states first, then the histories of nodes that can be trusted, then whatever depends on them.
+impl WorkingSet<'_> {
+    /// Reads the state of all nodes, and then their histories.
     pub(super) fn unpack_status(&mut self) {
         self.unpack_tickets();
         let cib = self.cib;
@@ -21,6 +22,7 @@ impl Cluster<'_> {
                 self.unpack_node_state(node, state);
             }
         }
+        // Whether a remote node is up is only known after the history of its connection has been read, so repeat until nothing is left.
         while self.unpack_histories(false) {}
         self.stop_failed_containers();
         self.unpack_histories(self.config.stonith);
@@ -32,7 +34,7 @@ impl Cluster<'_> {
         if name.is_none() && !self.rules.node_state_name_is_optional() {
             return None;
         }
-        self.node_any(Some(state.attrs.id()), name)
+        self.node_by_id_or_name(Some(state.attrs.id()), name)
     }
 
     fn unpack_node_state(&mut self, node: NodeId, state: &NodeState) {
@@ -57,6 +59,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Adds the transient attributes and capacities from the status to a node.
     fn transient(&mut self, node: NodeId, state: &NodeState) {
         let context = self.rule_context();
         let mut values = crate::rule::Values::new();
@@ -176,6 +179,7 @@ impl Cluster<'_> {
         }
     }
 
+    /// Fences a guest node by marking its container as failed, so that the container is stopped.
     fn fence_guest(&mut self, node: NodeId) {
         let Some(container) = self.nodes[node]
             .remote_rsc
@@ -202,7 +206,7 @@ impl Cluster<'_> {
             })
     }
 
-    /// Reads the histories of nodes that can be trusted by now. Returns true if any was read.
+    /// Reads the history of each node whose state is known by now, or with `all` of every remaining node. Returns true if any was read.
     fn unpack_histories(&mut self, all: bool) -> bool {
         let mut any = false;
         for index in 0..self.cib.status.nodes.len() {
@@ -279,7 +283,7 @@ impl Cluster<'_> {
             shutdown = true;
             online = true;
         }
-        // A host that is online and about to be fenced takes its guests along.
+        // A guest counts as offline only if its host is already gone. It stays online while an online host is about to be fenced.
         let has_lost_host = host.is_some_and(|h| self.nodes[h].unclean && !self.nodes[h].online);
         if container.is_some_and(|c| self.rscs[c].failed) {
             online = false;
@@ -310,12 +314,12 @@ impl Cluster<'_> {
     }
 }
 
-/// Explains that a resource failed on a node.
+/// Returns the reason for fencing a node on which a resource has failed.
 pub(crate) fn failed_there(history: &str) -> String {
     format!("{history} failed there")
 }
 
-/// Explains that a resource is assumed to be active on a node.
+/// Returns the reason for fencing a lost node on which a resource may still be running.
 pub(crate) fn thought_active(id: &Text) -> String {
     format!("{id} is thought to be active there")
 }

@@ -1,51 +1,67 @@
-//! Configured operations of a resource.
+//! Looks up the configured operations of a primitive, their meta attributes, and the reaction to their failure (`on-fail`).
 
-use super::{Cluster, Role};
+use super::{Role, WorkingSet};
 use crate::arena::RscId;
 use crate::cib::value::{interval_ms, parse_bool};
 use crate::cib::{Operation, Text};
 use crate::rule::{RuleContext, Values};
 
-/// Requirements for an action to run.
+/// What the cluster must have before a resource may start: the meta attribute `requires`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Needs {
+    /// The resource can always start.
     #[default]
     Nothing,
+    /// The partition must have quorum.
     Quorum,
+    /// The partition must have quorum, and all unclean nodes must have been fenced.
     Fencing,
+    /// Like `Fencing`, and the resource's node must have been unfenced.
     Unfencing,
 }
 
-/// Reactions to a failure, by severity.
+/// The reaction to a failed operation, ordered from the mildest to the most severe.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum OnFail {
+    /// Pretend that the operation succeeded.
     #[default]
     Ignore,
+    /// Demote the resource without restarting it.
     Demote,
+    /// Stop the resource and start it again.
     Restart,
+    /// Restart the container in which the resource runs.
     RestartContainer,
     /// A remote connection failed: recover or fence the node.
     ResetRemote,
+    /// Move the resource to another node.
     Migrate,
+    /// Do nothing more with the resource.
     Block,
+    /// Stop the resource, and don't start it elsewhere.
     Stop,
+    /// Put the node on standby.
     Standby,
+    /// Fence the node.
     Fence,
 }
 
 /// A configured operation of a resource.
 #[derive(Clone, Debug)]
 pub(crate) struct OpSpec {
+    /// The action, such as `monitor`.
     pub(crate) name: Text,
+    /// The interval in milliseconds; 0 if the operation doesn't recur.
     pub(crate) interval_ms: u32,
+    /// The role to which the operation is limited, if any.
     pub(crate) role: Option<Role>,
     /// False if the operation has `enabled=false`.
     enabled: bool,
-    /// Index within the definition.
+    /// The operation's index among those of the primitive's definition.
     pub(crate) index: usize,
 }
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Returns the configured and enabled operations of a primitive.
     pub(crate) fn operations(&self, rsc: RscId) -> impl Iterator<Item = OpSpec> + '_ {
         self.all_operations(rsc).filter(|op| op.enabled)
@@ -98,7 +114,7 @@ impl Cluster<'_> {
         values
     }
 
-    /// Returns the reaction to a failed operation.
+    /// Returns the reaction to a failure of the operation, and the role that the resource should have afterwards.
     pub(crate) fn on_fail(&self, rsc: RscId, name: &str, interval: u32) -> (OnFail, Option<Role>) {
         let r = &self.rscs[rsc];
         // Disabling an operation doesn't change how its recorded failure is handled.
@@ -141,6 +157,7 @@ impl Cluster<'_> {
                 OnFail::RestartContainer
             } else if self.is_connection(rsc) && (!stop || r.container.is_none() && r.managed) {
                 self.connection_on_fail(rsc, name)
+                // After a failed stop the resource may still be running, so it can only be recovered by fencing the node.
             } else if stop {
                 if self.config.stonith {
                     OnFail::Fence

@@ -1,4 +1,4 @@
-//! Cluster options.
+//! The cluster options that the scheduler uses, parsed once at the beginning of a run. Their defaults come from `ringwright_cib::options`.
 
 use alloc::string::{String, ToString};
 
@@ -8,24 +8,33 @@ use crate::cib::{Cib, Score};
 use crate::release::Release;
 use crate::rule::{RuleContext, Values};
 
-/// Policy for a cluster without quorum.
+/// What a partition without quorum does: the option `no-quorum-policy`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Quorum {
+    /// Carry on as usual.
     Ignore,
+    /// Stop all resources.
     #[default]
     Stop,
+    /// Keep running resources, but start no others.
     Freeze,
+    /// Demote promoted instances, and stop the resources that can't be promoted.
     Demote,
+    /// Fence all nodes of the partition.
     Suicide,
 }
 
-/// The role of node capacity in placement.
+/// How capacities affect the choice of a node: the option `placement-strategy`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Strategy {
+    /// Ignore capacities, and spread the resources by their number.
     #[default]
     Default,
+    /// Only use nodes with enough capacity, and spread the resources by their number.
     Utilization,
+    /// Only use nodes with enough capacity, and fill as few of them as possible.
     Minimal,
+    /// Prefer the node with the most free capacity.
     Balanced,
 }
 
@@ -36,33 +45,56 @@ pub(crate) enum Strategy {
 )]
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Config {
+    /// All options that are set, by name.
     pub(crate) values: Values,
+    /// `no-quorum-policy`.
     pub(crate) quorum_policy: Quorum,
+    /// True if this partition has quorum.
     pub(crate) have_quorum: bool,
+    /// `symmetric-cluster`: true if resources may run on any node by default.
     pub(crate) symmetric: bool,
+    /// `maintenance-mode`: true if no resource is managed.
     pub(crate) maintenance: bool,
+    /// `enable-startup-probes`: true if resources are probed before they start.
     pub(crate) startup_probes: bool,
+    /// `stonith-enabled`: true if fencing is enabled.
     pub(crate) stonith: bool,
+    /// `stonith-action`: how nodes are fenced, normally `reboot` or `off`.
     pub(crate) stonith_action: String,
+    /// `startup-fencing`: true if nodes that have never been seen are fenced.
     pub(crate) startup_fencing: bool,
+    /// `concurrent-fencing`: true if several nodes may be fenced at once.
     pub(crate) concurrent_fencing: bool,
+    /// `fence-remote-without-quorum`: true if a partition without quorum may fence any remote node.
     pub(crate) fence_remote_without_quorum: bool,
-    /// In seconds; 0 means forever.
+    /// `node-pending-timeout`: how long a member may take to start its controller before it is fenced, in seconds; 0 means forever.
     pub(crate) node_pending_timeout: i64,
+    /// `stop-all-resources`.
     pub(crate) stop_all: bool,
+    /// `stop-orphan-resources`: true if resources that are no longer configured are stopped.
     pub(crate) stop_orphans: bool,
+    /// `stop-orphan-actions`: true if monitors that are no longer configured are cancelled.
     pub(crate) stop_orphan_actions: bool,
+    /// `shutdown-lock`: true if resources wait for a node that was shut down cleanly.
     pub(crate) shutdown_lock: bool,
-    /// In seconds; 0 means forever.
+    /// `shutdown-lock-limit`: how long they wait, in seconds; 0 means forever.
     pub(crate) shutdown_lock_limit: i64,
+    /// `have-watchdog`: true if nodes can fence themselves with a watchdog.
     pub(crate) have_watchdog: bool,
-    /// Fail counts lack the operation that failed, as before Pacemaker 1.1.17. A document without a feature set counts as that old.
+    /// True if the names of fail counts don't include the operation, as before Pacemaker 1.1.17. A document without a feature set counts as
+    /// that old.
     pub(crate) counts_by_resource: bool,
+    /// `placement-strategy`.
     pub(crate) strategy: Strategy,
+    /// `node-health-strategy`.
     pub(crate) health: String,
+    /// `node-health-base`: the initial health score with the strategy `progressive`.
     pub(crate) health_base: Score,
+    /// The score of a health attribute with the value `red`.
     pub(crate) health_red: Score,
+    /// The score of a health attribute with the value `yellow`.
     pub(crate) health_yellow: Score,
+    /// The score of a health attribute with the value `green`.
     pub(crate) health_green: Score,
 }
 
@@ -142,7 +174,7 @@ fn quorum_policy(value: Option<&str>, rules: Release, stonith: bool, cib: &Cib) 
         Some(fence)
             if stonith && (fence == "suicide" || fence == "fence" && rules.renames_options()) =>
         {
-            // If the cluster has never had quorum, there is no reason to commit suicide.
+            // A partition that has never had quorum is only starting up, so it doesn't fence itself.
             let had =
                 is_true(cib.attrs.get("have-quorum")) || is_true(cib.attrs.get("no-quorum-panic"));
             if had { Quorum::Suicide } else { Quorum::Stop }

@@ -1,4 +1,7 @@
-//! Effects that ordered actions have on each other.
+//! [`OrderFlags`], the effects that two ordered actions have on each other besides their sequence. They correspond to Pacemaker's ordering
+//! flags, and the module `propagation` applies them.
+//!
+//! In the comments, "the first" and "the second" are the earlier and the later action.
 
 use core::ops::{BitAnd, BitOr, BitOrAssign, Not};
 
@@ -7,6 +10,7 @@ use core::ops::{BitAnd, BitOr, BitOrAssign, Not};
 pub(crate) struct OrderFlags(u32);
 
 impl OrderFlags {
+    /// No ordering at all.
     pub(crate) const NONE: Self = Self(0);
     /// Only the sequence matters, if both happen.
     pub(crate) const OPTIONAL: Self = Self(0x1);
@@ -22,7 +26,7 @@ impl OrderFlags {
     pub(crate) const IMPLIES_FIRST_MIGRATABLE: Self = Self(0x80);
     /// If the first cannot run, the second cannot.
     pub(crate) const RUNNABLE_LEFT: Self = Self(0x100);
-    /// The second is pseudo only while the first can run.
+    /// The second stays a pseudo action only if the first can run. Otherwise it becomes a real action.
     pub(crate) const PSEUDO_LEFT: Self = Self(0x200);
     /// Like `IMPLIES_THEN`, but only for instances on the first's node.
     pub(crate) const IMPLIES_THEN_ON_NODE: Self = Self(0x400);
@@ -38,7 +42,7 @@ impl OrderFlags {
     pub(crate) const FIRST_PRINTED: Self = Self(0x1_0000);
     /// If the first is required, the second appears in the graph.
     pub(crate) const THEN_PRINTED: Self = Self(0x2_0000);
-    /// One direction only.
+    /// The ordering comes from a mandatory constraint with `symmetrical=false`.
     pub(crate) const ASYMMETRICAL: Self = Self(0x10_0000);
     /// Capacity must be freed on the node first.
     pub(crate) const LOAD: Self = Self(0x20_0000);
@@ -51,10 +55,12 @@ impl OrderFlags {
     /// If the second is required, the first is not needed.
     pub(crate) const THEN_CANCELS_FIRST: Self = Self(0x200_0000);
 
+    /// Returns true if all flags of `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {
         self.0 & other.0 == other.0
     }
 
+    /// Returns true if at least one flag of `other` is set.
     pub(crate) fn any(self, other: Self) -> bool {
         self.0 & other.0 != 0
     }

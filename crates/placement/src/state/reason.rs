@@ -1,15 +1,18 @@
-//! Records the reasons for changes to scores.
+//! Records why scores change, if the caller has asked for reasons.
+//!
+//! Code that changes scores runs inside `with_cause`, which compares the tables before and after. The scoring code itself thus needs no
+//! bookkeeping.
 
 use alloc::vec::Vec;
 
 use super::Table;
-use super::cluster::{Cluster, ReasonLine};
+use super::cluster::{ReasonLine, WorkingSet};
 use crate::arena::{NodeId, RscId};
 use crate::cib::Score;
 use crate::reason::{Cause, Reason};
 
-impl Cluster<'_> {
-    /// Runs a step, and records its changes to the scores of a resource and its children with this cause.
+impl WorkingSet<'_> {
+    /// Runs `step`, and attributes its changes to the scores of `rsc` and its children to `cause`.
     pub(crate) fn with_cause<R>(
         &mut self,
         rsc: RscId,
@@ -83,7 +86,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Returns the number of reasons recorded so far.
+    /// Returns the number of reasons recorded so far, as a mark for [`Self::discard_reasons`].
     pub(crate) fn reasons_mark(&self) -> usize {
         self.reasons.as_ref().map_or(0, Vec::len)
     }

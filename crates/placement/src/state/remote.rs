@@ -1,10 +1,13 @@
-//! Remote and guest nodes, which are created by resources.
+//! Creates remote and guest nodes, which run resources without being cluster members.
+//!
+//! A remote node is defined by a resource with the agent `ocf:pacemaker:remote`. A guest node is defined by the meta attribute
+//! `remote-node` of the virtual machine or container that provides it.
 
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::cluster::Cluster;
+use super::cluster::WorkingSet;
 use super::resource::is_remote_agent;
 use super::setup::{expand, nvset};
 use super::{Def, NodeKind};
@@ -12,13 +15,13 @@ use crate::arena::RscId;
 use crate::cib::{self, Primitive, Resource, Text};
 use crate::rule::{RuleContext, Values};
 
-impl Cluster<'_> {
+impl WorkingSet<'_> {
     /// Adds nodes for connection resources and guests.
     pub(super) fn unpack_remote_nodes(&mut self) {
         let cib = self.cib;
         let templates = &cib.templates;
         let mut names: Vec<String> = Vec::new();
-        let mut look = |p: &Primitive| {
+        let mut visit = |p: &Primitive| {
             let p = &expand(p, templates);
             if is_remote_agent(p) {
                 names.push(p.attrs.id().to_string());
@@ -27,14 +30,14 @@ impl Cluster<'_> {
         };
         for r in &cib.resources {
             match r {
-                Resource::Primitive(p) => look(p),
-                Resource::Group(g) => g.members.iter().for_each(&mut look),
+                Resource::Primitive(p) => visit(p),
+                Resource::Group(g) => g.members.iter().for_each(&mut visit),
                 _ => {}
             }
         }
         for name in names {
             self.have_remote_nodes = true;
-            if self.node_any(Some(&name), Some(&name)).is_none() {
+            if self.node_by_id_or_name(Some(&name), Some(&name)).is_none() {
                 self.add_node(&name, &name, NodeKind::Remote);
             }
         }
@@ -80,7 +83,7 @@ impl Cluster<'_> {
             return;
         }
         let id = self.rscs[rsc].id.clone();
-        let Some(node) = self.node_any(Some(&id), Some(&id)) else {
+        let Some(node) = self.node_by_id_or_name(Some(&id), Some(&id)) else {
             return;
         };
         self.rscs[rsc].remote_node = Some(node);

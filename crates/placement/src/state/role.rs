@@ -1,6 +1,6 @@
-//! The role of a resource on a node.
+//! [`Role`], the state of a resource on a node. The scheduler compares a resource's current role with its next one to derive the actions.
 
-/// A role, lowest first.
+/// The state of a resource on a node. Roles are ordered from `Unknown` to `Promoted`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
     /// The role is unknown.

@@ -1,8 +1,11 @@
-//! Consequences of where a resource runs: lost nodes, failures and multiple active copies.
+//! Draws the consequences after a resource's history on a node has been replayed.
+//!
+//! It records where the resource runs, reacts to failures according to `on-fail`, marks lost nodes for fencing, and handles resources that
+//! are active on several nodes.
 
 use alloc::format;
 
-use super::cluster::Cluster;
+use super::cluster::WorkingSet;
 use super::history::HistoryScan;
 use super::operation::OnFail;
 use super::{Kind, Multiple, Role};
@@ -10,7 +13,8 @@ use crate::arena::{NodeId, RscId};
 use crate::cib::INFINITY;
 use crate::reason::Cause;
 
-impl<'a> Cluster<'a> {
+impl<'a> WorkingSet<'a> {
+    /// Updates the resource and the node with the result of a replayed history.
     pub(super) fn state_after(&mut self, scan: &HistoryScan<'a>) {
         let (rsc, node) = (scan.rsc, scan.node);
         if self.rscs[rsc].role != Role::Unknown {
@@ -21,6 +25,7 @@ impl<'a> Cluster<'a> {
         if r.role > Role::Stopped && !n.online && !n.maintenance && r.managed {
             self.active_on_lost_node(rsc, node);
         }
+        // An unclean node will be fenced, which also ends the failed resource, so no other reaction is needed.
         let on_fail = if self.nodes[node].unclean {
             OnFail::Ignore
         } else {
@@ -63,6 +68,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// Records that the state of a resource is known on a node. For an anonymous instance, this also holds for its parents.
     pub(super) fn mark_known(&mut self, rsc: RscId, node: NodeId) {
         let mut at = Some(rsc);
         while let Some(r) = at {
@@ -75,6 +81,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// Marks a node for fencing, because it is offline although the resource was running there.
     pub(super) fn active_on_lost_node(&mut self, rsc: RscId, node: NodeId) {
         if self.is_guest(node) {
             self.rscs[rsc].failed = true;
@@ -190,10 +197,11 @@ impl<'a> Cluster<'a> {
                 self.rscs[rsc].maintenance |= self.rules.shows_node_maintenance();
             }
         }
+        // An unmanaged resource stays where it is.
         if !self.rscs[rsc].managed {
             self.add_location_score(rsc, node, INFINITY);
             let mut at = self.rscs[rsc].parent;
-            // Add the node once per child: multiply active resources are handled later.
+            // The parents get the node once per child, without the check for multiply active resources.
             while let Some(p) = at.filter(|_| self.nodes[node].online) {
                 self.rscs[p].running_on.push(node);
                 at = self.rscs[p].parent;
@@ -218,6 +226,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// Applies `multiple-active` to a resource that has been found on several nodes.
     pub(super) fn recover_multiple(&mut self, rsc: RscId) {
         match self.rscs[rsc].multiple {
             Multiple::StopOnly => {

@@ -1,4 +1,7 @@
-//! Unpacks the configuration into nodes and resources.
+//! Creates the [`WorkingSet`]: turns the configuration into nodes and resources.
+//!
+//! Templates are expanded, clones get their instances, and meta attributes are inherited and parsed into flags. The status is read
+//! afterwards, by the module `node_state`.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -7,7 +10,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 
-use super::cluster::{Cluster, TicketState};
+use super::cluster::{TicketState, WorkingSet};
 use super::natural::natural;
 use super::operation::Needs;
 use super::resource::is_remote_agent;
@@ -37,7 +40,7 @@ fn names_unfencing(cib: &Cib) -> bool {
         .any(names)
 }
 
-impl<'a> Cluster<'a> {
+impl<'a> WorkingSet<'a> {
     /// Unpacks configuration and status, without making decisions.
     pub(crate) fn new(cib: &'a Cib, rules: Release, now: i64, scores: bool) -> Self {
         let mut cluster = Self::empty(cib, rules, now, scores);
@@ -77,7 +80,7 @@ impl<'a> Cluster<'a> {
             rscs: Arena::default(),
             top: Vec::new(),
             rsc_ids: BTreeMap::new(),
-            named_last: Vec::new(),
+            previous_history: Vec::new(),
             history_names: BTreeMap::new(),
             tickets: BTreeMap::new(),
             tags: BTreeMap::new(),
@@ -298,7 +301,7 @@ impl<'a> Cluster<'a> {
         rsc.utilization = amounts(&context, &def.utilization);
         let own = def.clone();
         rsc.def = Some(def);
-        self.common(
+        self.init_resource(
             rsc,
             Kind::Primitive,
             id,
@@ -315,7 +318,7 @@ impl<'a> Cluster<'a> {
         parent: Option<RscId>,
         number: Option<u32>,
     ) -> RscId {
-        let made = self.common(
+        let made = self.init_resource(
             Rsc::default(),
             Kind::Group,
             g.attrs.id(),
@@ -348,7 +351,7 @@ impl<'a> Cluster<'a> {
             promotable: c.master,
             ..Rsc::default()
         };
-        let made = self.common(
+        let made = self.init_resource(
             rsc,
             Kind::Clone,
             c.attrs.id(),
@@ -367,7 +370,8 @@ impl<'a> Cluster<'a> {
         made
     }
 
-    /// Makes a unique clone anonymous if it has a unit or an init script: these get no instance number, and run once on a host.
+    /// Makes a unique clone anonymous if it contains a systemd unit or an init script. Those can't be given an instance number, and only
+    /// run once per host.
     fn make_units_anonymous(&mut self, clone: RscId, child: &Resource) {
         let mut has_unit = false;
         child.visit_primitives(&mut |p| {
@@ -381,6 +385,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// Reads the limits and flags of a clone from its meta attributes.
     pub(super) fn clone_limits(&mut self, clone: RscId) {
         let nodes = i64::try_from(self.nodes.len()).unwrap_or(1).max(1);
         let r = &self.rscs[clone];
@@ -450,7 +455,9 @@ impl<'a> Cluster<'a> {
         clippy::too_many_arguments,
         reason = "what the kinds of resources have in common"
     )]
-    pub(super) fn common(
+    /// Does the part of the setup that all kinds of resources share, and registers the resource. `number` is that of the enclosing clone
+    /// instance.
+    pub(super) fn init_resource(
         &mut self,
         mut rsc: Rsc<'a>,
         kind: Kind,
@@ -503,7 +510,8 @@ impl<'a> Cluster<'a> {
         made
     }
 
-    /// Merges meta attributes: its own, explicit ones of the parents, defaults, then all others of the parent.
+    /// Computes the effective meta attributes. In order of precedence, they are the resource's own, those set explicitly on its parents,
+    /// the resource defaults, and the parent's remaining ones.
     fn meta(&self, rsc: &mut Rsc<'a>, attrs: &cib::Attrs, sets: &[NvSet]) {
         let class = rsc.class.clone();
         let (provider, agent) = (rsc.provider.clone(), rsc.agent.clone());
@@ -539,6 +547,7 @@ impl<'a> Cluster<'a> {
         rsc.meta = meta;
     }
 
+    /// Parses the meta attributes into the resource's fields.
     fn rsc_flags(&mut self, rsc: &mut Rsc<'a>) {
         let score = |r: &Rsc<'_>, name: &str, default| r.meta(name).map_or(default, parse_score);
         let flag =
@@ -574,6 +583,8 @@ impl<'a> Cluster<'a> {
         self.requires(rsc);
     }
 
+    /// Determines what the resource needs before it starts. A value of `requires` that needs fencing falls back to quorum if fencing is
+    /// disabled.
     fn requires(&self, rsc: &mut Rsc<'a>) {
         let agent = (&*rsc.class, rsc.provider.as_deref(), &*rsc.agent);
         let connects = agent == ("ocf", Some("pacemaker"), "remote");
@@ -667,6 +678,7 @@ pub(super) fn nvset(pairs: &[(&str, String)]) -> NvSet {
     set
 }
 
+/// Returns the capacities in `utilization` sets, by name.
 pub(super) fn amounts(context: &RuleContext<'_>, sets: &[NvSet]) -> BTreeMap<Text, i64> {
     let mut values = Values::new();
     context.merge(&mut values, sets, None);

@@ -1,4 +1,5 @@
-//! Node scores in a dense table, with one entry per node.
+//! Compact per-node containers: a [`Table`] of scores, and a [`NodeSet`]. Every resource has one of each, so they are indexed directly by
+//! node id.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -10,9 +11,10 @@ use crate::cib::{Score, score};
 /// The score of a node that is not in the table.
 pub(crate) const ABSENT: Score = Score::MIN;
 
-/// Scores by node; nodes can be absent.
+/// A resource's score on each node. A node that is absent from the table isn't allowed at all.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Table {
+    /// The scores by node id, with [`ABSENT`] for nodes that aren't in the table.
     scores: Box<[Score]>,
 }
 
@@ -26,24 +28,24 @@ impl Table {
     /// Returns the score of a node, or `None` if it is not in the table.
     pub(crate) fn get(&self, node: NodeId) -> Option<Score> {
         self.scores
-            .get(node.place())
+            .get(node.index())
             .copied()
             .filter(|s| *s != ABSENT)
     }
 
     pub(crate) fn set(&mut self, node: NodeId, score: Score) {
-        // Nodes of bundles are added later.
-        if node.place() >= self.scores.len() {
+        // The guest nodes of bundles are created after some tables, which must then grow.
+        if node.index() >= self.scores.len() {
             let mut more = core::mem::take(&mut self.scores).into_vec();
-            more.resize(node.place() + 1, ABSENT);
+            more.resize(node.index() + 1, ABSENT);
             self.scores = more.into();
         }
-        self.scores[node.place()] = score;
+        self.scores[node.index()] = score;
     }
 
     /// Adds to the score of a node, if it is in the table.
     pub(crate) fn add(&mut self, node: NodeId, by: Score) {
-        if let Some(s) = self.scores.get_mut(node.place())
+        if let Some(s) = self.scores.get_mut(node.index())
             && *s != ABSENT
         {
             *s = score::add(*s, by);
@@ -67,13 +69,15 @@ impl Table {
 /// A compact set of nodes, stored as bits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NodeSet {
+    /// The bits for the first 64 nodes, which need no allocation.
     first: u64,
+    /// The bits for all further nodes.
     rest: Vec<u64>,
 }
 
 impl NodeSet {
     pub(crate) fn insert(&mut self, node: NodeId) {
-        let (word, bit) = (node.place() / 64, node.place() % 64);
+        let (word, bit) = (node.index() / 64, node.index() % 64);
         if word == 0 {
             self.first |= 1 << bit;
             return;
@@ -85,7 +89,7 @@ impl NodeSet {
     }
 
     pub(crate) fn contains(&self, node: NodeId) -> bool {
-        let (word, bit) = (node.place() / 64, node.place() % 64);
+        let (word, bit) = (node.index() / 64, node.index() % 64);
         let bits = if word == 0 {
             self.first
         } else {

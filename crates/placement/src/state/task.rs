@@ -1,9 +1,12 @@
-//! Task names.
+//! The names of tasks, such as `start`, and the relations between them.
+//!
+//! A group or clone has a pair of tasks for each change: `start` begins it, and `running` marks that all members or instances have
+//! completed it.
 
 use alloc::borrow::Cow;
 use alloc::string::ToString;
 
-/// The name of a task; almost always one of those below.
+/// The name of a task. The usual names are static, and need no allocation.
 pub(crate) type Task = Cow<'static, str>;
 
 const KNOWN: [&str; 22] = [
@@ -54,7 +57,7 @@ pub(crate) fn inverse(task: &str) -> Option<&'static str> {
     })
 }
 
-/// Returns the task that marks completion by all instances.
+/// Returns the task that marks the completion of `task` by all instances, such as `running` for `start`.
 pub(crate) fn done(task: &str) -> Option<&'static str> {
     Some(match task {
         "start" | "running" => "running",

@@ -58,7 +58,7 @@ impl GeneratedResource {
 }
 
 /// A generated cluster.
-pub(crate) struct Cluster {
+pub(crate) struct GeneratedCluster {
     pub(crate) rng: Rng,
     pub(crate) builder: CibBuilder,
     pub(crate) nodes: Vec<String>,
@@ -75,7 +75,7 @@ pub(crate) struct Cluster {
 pub(crate) fn cluster(seed: u64) -> Cib {
     let mut rng = Rng::new(seed);
     let rare_percent = rng.pick(&[0, 3, 10, 25]);
-    let mut c = Cluster {
+    let mut c = GeneratedCluster {
         builder: Cib::builder().at(NOW),
         nodes: Vec::new(),
         online: Vec::new(),
@@ -95,7 +95,7 @@ pub(crate) fn cluster(seed: u64) -> Cib {
 
 const SCORES: [i32; 9] = [10, 50, 100, 100, 500, -50, -500, INFINITY, -INFINITY];
 
-impl Cluster {
+impl GeneratedCluster {
     /// Applies a change to the builder.
     pub(crate) fn with(&mut self, change: impl FnOnce(CibBuilder) -> CibBuilder) {
         self.builder = change(std::mem::take(&mut self.builder));

@@ -3,7 +3,7 @@
 use md5::{Digest as _, Md5};
 use ringwright_placement::cib::{HistoryEntry, Primitive};
 
-use super::generate::{Cluster, NOW, Rng, entry};
+use super::generate::{GeneratedCluster, NOW, Rng, entry};
 
 /// The state of a primitive on a node.
 #[derive(Clone, Copy, PartialEq)]
@@ -14,7 +14,7 @@ enum Runs {
 }
 
 /// Adds the histories of all relevant resources on all nodes, and matching attributes.
-pub(crate) fn add(c: &mut Cluster) {
+pub(crate) fn add(c: &mut GeneratedCluster) {
     if c.rng.chance(10) || c.online.is_empty() {
         return;
     }
@@ -67,7 +67,7 @@ pub(crate) fn add(c: &mut Cluster) {
 }
 
 /// Returns the nodes where a resource runs: most for a clone, otherwise one, rarely two.
-fn active_nodes(c: &mut Cluster, clone: bool) -> Vec<String> {
+fn active_nodes(c: &mut GeneratedCluster, clone: bool) -> Vec<String> {
     let mut nodes = c.online.clone();
     if clone {
         nodes.retain(|_| c.rng.chance(80));
@@ -83,7 +83,7 @@ fn active_nodes(c: &mut Cluster, clone: bool) -> Vec<String> {
     nodes
 }
 
-fn scores(c: &mut Cluster, primitives: &[Primitive]) {
+fn scores(c: &mut GeneratedCluster, primitives: &[Primitive]) {
     for p in primitives {
         for node in c.online.clone() {
             if c.rng.chance(70) {
@@ -132,7 +132,13 @@ fn digests(p: &Primitive, rng: &mut Rng, odd: bool) -> Digests {
 }
 
 /// Adds the history of one resource on one node.
-fn add_resource_history(c: &mut Cluster, p: &Primitive, name: &str, node: &str, runs: Runs) {
+fn add_resource_history(
+    c: &mut GeneratedCluster,
+    p: &Primitive,
+    name: &str,
+    node: &str,
+    runs: Runs,
+) {
     let odd = c.odd();
     let digests = digests(p, &mut c.rng, odd);
     let mut entries = Vec::new();
@@ -195,7 +201,7 @@ fn interval_ms(op: &ringwright_placement::cib::Operation) -> u32 {
 
 /// Adds a failed operation to the history.
 fn add_failure(
-    c: &mut Cluster,
+    c: &mut GeneratedCluster,
     name: &str,
     node: &str,
     (runs, promotable): (Runs, bool),
@@ -203,7 +209,7 @@ fn add_failure(
 ) {
     let base = name.split(':').next().unwrap_or(name).to_owned();
     let ago = c.rng.pick(&[10, 100, 5000]);
-    let count = |c: &mut Cluster, operation: &str| {
+    let count = |c: &mut GeneratedCluster, operation: &str| {
         if c.rng.chance(80) {
             let value = c.rng.pick(&["1", "2", "INFINITY"]);
             let (fails, last) = (

@@ -156,7 +156,7 @@ pub(crate) fn theirs(cib: &Cib) -> Option<Outcome> {
         .spawn()
         .expect("crm_simulate starts");
     let mut stdin = simulate.stdin.take().expect("a pipe");
-    // One that dies early is judged by its status.
+    // If `crm_simulate` exits early, the write fails; its exit status then tells why.
     let _ = stdin.write_all(cib.to_xml().as_bytes());
     drop(stdin);
     let out = simulate.wait_with_output().expect("it ends");

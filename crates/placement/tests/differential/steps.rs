@@ -56,7 +56,7 @@ pub(crate) fn add_ours(graph: &Graph, anonymous: &[String], outcome: &mut Outcom
         for first in &step.waits_for {
             outcome.step(format!("{then} after {}", names[*first]));
         }
-        for first in &step.waits_in_vain_for {
+        for first in &step.waits_for_unrunnable {
             outcome.step(format!(
                 "{then} in vain after {}",
                 name(first, "", anonymous)

@@ -37,7 +37,7 @@ pub(crate) fn pacemakers_cases(release: Release) -> Vec<PathBuf> {
     match xml_files(&folder.join("xml")) {
         Ok(cases) => cases,
         Err(why) => {
-            // Not by a macro, whose words are shown only when a test fails.
+            // Written directly, because the test harness only shows the output of `eprintln!` when a test fails.
             let skipped = "skipped: Pacemaker's own cases, another project's data, are not at";
             let _ = writeln!(io::stderr(), "{skipped} {}: {why}", folder.display());
             Vec::new()

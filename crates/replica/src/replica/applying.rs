@@ -1,7 +1,8 @@
-//! Hands committed entries to the state, one batch at a time, and has the state saved and loaded.
+//! Hands committed entries to the program's state, one batch at a time, and has the state saved and loaded.
 //!
-//! A command that panics may leave the state half changed. The replica then loads its snapshot, applies the commands before that one
-//! again, and waits. Once a majority of the voters has reported the same panic, an entry tells all replicas to skip the command.
+//! A command that panics may leave the state half changed. The replica then loads its snapshot, applies the earlier commands again, and
+//! waits in front of the failed command. Once a majority of the voters has reported the same panic, an entry tells all replicas to skip the
+//! command.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -11,9 +12,9 @@ use core::time::Duration;
 
 use super::{Phase, Replica};
 use crate::apply::{Applied, Apply};
-use crate::log::{Entry, EntryKind, File, Log, Snapshot, Trust, length};
+use crate::log::{Entry, EntryKind, Log, LogCondition, Snapshot, SnapshotFile, length};
 use crate::message::Request;
-use crate::output::{Culprit, Output};
+use crate::output::{CommandExcerpt, Output};
 use crate::sessions::Sessions;
 use crate::{Failure, State};
 
@@ -23,57 +24,67 @@ const RETRY: Duration = Duration::from_secs(1);
 /// A batch ends with the entry that exceeds this many bytes.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// Up to this index, a snapshot is made whenever the index has grown fourfold. So a program's tests meet snapshots too.
-const YOUNG: u64 = 1024;
+/// Up to this index, a snapshot is made whenever the index has grown fourfold. A program's short tests therefore exercise its snapshots
+/// too.
+const EARLY_SNAPSHOTS_UNTIL: u64 = 1024;
 
-/// How far the state has got.
+/// The progress of the program's state, and the work on it that the caller is doing.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::struct_excessive_bools, reason = "independent jobs")]
 pub(super) struct Applier {
-    /// What the applied commands have done; `None` while the sessions are away with a batch.
+    /// The client sessions; `None` while the caller has them as part of a batch.
     sessions: Option<Sessions>,
-    /// True while a batch is away. If the state is reset meanwhile, the sessions are back before the batch, and its result is void.
+    /// True while the caller is applying a batch. If the state is reset meanwhile, `sessions` is set again, and the batch's result is
+    /// ignored.
     is_applying: bool,
     /// The number of commands that the state has.
     pub(super) commands: u64,
     /// The index of the last entry that the state has completely.
     pub(super) applied: u64,
     /// The index of the last entry that is in the log and committed, so that the state may take it.
-    pub(super) until: u64,
+    pub(super) apply_limit: u64,
     /// Size of the applied entries that the snapshot doesn't cover, in bytes.
     pub(super) applied_bytes: usize,
     /// True if the state waits in front of a command that has panicked, and no entry that might skip the command has come since.
     is_blocked: bool,
-    /// The commands that committed entries say to skip, and the index of the last entry that was searched for them.
+    /// The indices of the commands that committed entries say to skip.
     skips: BTreeSet<u64>,
+    /// The index of the last entry that has been searched for such skips.
     searched: u64,
-    /// The command that the state waits in front of.
-    pub(super) stall: Option<(Culprit, Failure)>,
-    /// When to repeat a command, and a snapshot, after a failure.
+    /// The command that couldn't be applied, and why.
+    pub(super) stall: Option<(CommandExcerpt, Failure)>,
+    /// When to try a failed command again.
     retry_at: Option<Duration>,
+    /// When to try a failed snapshot again.
     compact_at: Option<Duration>,
-    /// True if the state is wrong or absent until a snapshot is loaded, and true while one is.
-    pub(super) is_void: bool,
+    /// True if the state is wrong or absent until a snapshot is loaded.
+    pub(super) is_invalid: bool,
+    /// True while the caller is loading a snapshot.
     is_loading: bool,
-    /// True while a snapshot is being made, and that snapshot, unless it is no longer wanted.
+    /// True while the caller is making a snapshot.
     is_compacting: bool,
+    /// The metadata of the snapshot that is being made; `None` if its result is no longer wanted.
     compacted: Option<Snapshot>,
-    /// The members that wait for a snapshot's file. This one does for a backup.
-    pub(super) borrowers: BTreeSet<u32>,
-    /// Those that get the one that is being made.
+    /// The members that need a new snapshot file. This member itself is among them while it wants a backup.
+    pub(super) snapshot_requesters: BTreeSet<u32>,
+    /// The members that will get the snapshot that is being made.
     waiting: BTreeSet<u32>,
-    /// Members begin their snapshots at different times: this many eighths of the usual bytes later.
+    /// A random delay of the next snapshot, in eighths of the usual log size, so that the members don't all make their snapshots at once.
     spread: usize,
 }
 
 impl Applier {
-    /// The state is that of the log's snapshot.
+    /// Starts again from the log's snapshot, or from an initial state that has `commands` commands.
     pub(super) fn reset(&mut self, log: &Log, commands: u64) {
         let sessions = log.base.as_ref().map(|base| base.sessions.clone());
         self.commands = sessions.as_ref().map_or(commands, |it| it.commands);
         self.sessions.insert(sessions.unwrap_or_default()).commands = self.commands;
-        (self.applied, self.until, self.searched) = (log.covered(), log.covered(), log.covered());
+        (self.applied, self.apply_limit, self.searched) = (
+            log.snapshot_index(),
+            log.snapshot_index(),
+            log.snapshot_index(),
+        );
         (self.applied_bytes, self.is_blocked) = (0, false);
         self.skips.clear();
     }
@@ -91,25 +102,33 @@ impl Applier {
     }
 }
 
-/// The way to a snapshot of the state as it is when [`Output::Compact`] is returned.
+/// The request for a snapshot of the state as it is when [`Output::Compact`] is returned.
 ///
-/// Save that state at once, or a copy that is made on another thread: load [`Compaction::from`], and [replay](Compaction::replay).
+/// The caller can save the state at once. It can also build a copy on another thread, by loading [`Compaction::from`] and calling
+/// [`Compaction::replay`], and save that copy.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Compaction {
     /// The last snapshot.
-    pub from: Option<File>,
-    /// The number of commands in the new one.
+    pub from: Option<SnapshotFile>,
+    /// The number of commands in the new snapshot.
     pub commands: u64,
     /// False if the state's own store only has to make these commands durable.
     pub needs_file: bool,
+    /// The client sessions of the last snapshot.
     sessions: Sessions,
+    /// The entries between the last snapshot and the new snapshot.
     entries: Vec<Entry>,
+    /// The indices of the commands among them that are skipped.
     skips: BTreeSet<u64>,
 }
 
 impl Compaction {
     /// Applies the commands between the last snapshot and the new one.
+    ///
+    /// # Errors
+    ///
+    /// Returns the [`Failure`] of the first command that the state fails to apply.
     pub fn replay(mut self, state: &mut impl State) -> Result<(), Failure> {
         for entry in self.entries {
             for command in entry.commands() {
@@ -121,23 +140,24 @@ impl Compaction {
 }
 
 impl Replica {
-    /// The entries up to this index are committed and in the log.
+    /// Lets the state apply the entries up to the index `until`, which are committed and in the log.
     pub(super) fn on_committed(&mut self, until: u64) {
         let applier = &mut self.applier;
-        applier.until = applier.until.max(until);
+        applier.apply_limit = applier.apply_limit.max(until);
         // Only the sessions know whether the state has a command that is to be skipped.
-        let Some(sessions) = applier.sessions.as_ref().filter(|_| !applier.is_void) else {
+        let Some(sessions) = applier.sessions.as_ref().filter(|_| !applier.is_invalid) else {
             return;
         };
         let mut has_applied_one = false;
-        for entry in self.log.between(applier.searched, applier.until) {
+        for entry in self.log.between(applier.searched, applier.apply_limit) {
             applier.is_blocked = false;
             if let EntryKind::Skip(index) = entry.kind {
                 applier.skips.insert(index);
                 has_applied_one |= sessions.has_applied(index);
             }
         }
-        applier.searched = applier.until;
+        applier.searched = applier.apply_limit;
+        // The other members skip a command that this state has already applied.
         if has_applied_one {
             self.diverge();
         }
@@ -149,7 +169,7 @@ impl Replica {
         let may_apply = applier.retry_at.is_none() && !applier.is_blocked;
         let until = if may_apply { applier.searched } else { 0 };
         let is_due = applier.applied < until || self.digests.is_wanted();
-        if !is_due || applier.is_applying || applier.is_void {
+        if !is_due || applier.is_applying || applier.is_invalid {
             return None;
         }
         let mut bytes = 0;
@@ -175,10 +195,11 @@ impl Replica {
         Some(Box::new(batch))
     }
 
-    /// An [`Output::Apply`] is done.
+    /// Takes the result of an [`Output::Apply`].
     ///
     /// # Panics
-    /// If no batch is away.
+    ///
+    /// If no batch was being applied.
     pub fn on_applied(&mut self, now: Duration, batch: Applied) {
         self.now = now;
         let own = self.own_commands();
@@ -191,25 +212,26 @@ impl Replica {
             applier.applied += batch.entries;
             applier.applied_bytes += batch.bytes;
             assert!(
-                applier.applied <= applier.until,
+                applier.applied <= applier.apply_limit,
                 "an uncommitted entry was applied"
             );
             applier.end_stall();
             self.answer(last, batch.answers);
             self.on_effects(now, batch.effects, batch.digest);
-            if let Some((culprit, failure)) = batch.failure {
-                self.on_failure(now, &culprit, failure);
+            if let Some((command, failure)) = batch.failure {
+                self.on_failure(now, &command, failure);
             }
         }
         self.advance();
     }
 
-    fn on_failure(&mut self, now: Duration, culprit: &Culprit, failure: Failure) {
-        let stall = Some((culprit.clone(), failure));
+    /// Handles a command that couldn't be applied: schedules another attempt, or after a panic restores the state and reports the panic.
+    fn on_failure(&mut self, now: Duration, command: &CommandExcerpt, failure: Failure) {
+        let stall = Some((command.clone(), failure));
         let is_new = core::mem::replace(&mut self.applier.stall, stall) != self.applier.stall;
         if is_new {
             self.outputs
-                .push_back(Output::Failed(culprit.clone(), failure));
+                .push_back(Output::Failed(command.clone(), failure));
         }
         if failure == Failure::Transient {
             self.applier.retry_at = Some(now + RETRY);
@@ -219,7 +241,7 @@ impl Replica {
         if is_new && !self.config.has_own_store {
             self.load();
         }
-        self.report_panic(culprit.index);
+        self.report_panic(command.index);
     }
 
     /// Tells the sequencer that the command with this index has panicked here.
@@ -258,19 +280,20 @@ impl Replica {
         // A snapshot that ends meanwhile would be ahead of the state.
         self.applier.compacted = None;
         if let Some((Some(file), commands)) = self.log.snapshot() {
-            (self.applier.is_void, self.applier.is_loading) = (true, true);
+            (self.applier.is_invalid, self.applier.is_loading) = (true, true);
             self.outputs.push_back(Output::Load { file, commands });
         }
     }
 
-    /// An [`Output::Load`] is done. If the file was damaged, the state is fetched from another member.
+    /// Reports the end of an [`Output::Load`]. If the file was damaged, the state is fetched from another member.
     ///
     /// # Panics
-    /// If a batch of commands is still away.
+    ///
+    /// If a batch of commands is still being applied.
     pub fn on_loaded(&mut self, now: Duration, is_loaded: bool) {
         (self.now, self.applier.is_loading) = (now, false);
         if is_loaded && self.log.base.is_some() {
-            self.applier.is_void = false;
+            self.applier.is_invalid = false;
             self.applier.end_stall();
             // The snapshot may have commands of this process.
             let own = self.own_commands();
@@ -283,17 +306,18 @@ impl Replica {
         self.advance();
     }
 
-    /// The state has entries that aren't in the agreed log.
+    /// Drops the state and the log, because the state has entries that aren't in the agreed log.
     pub(super) fn diverge(&mut self) {
         self.outputs.push_back(Output::Diverged);
         self.begin_session();
         self.lose_state();
     }
 
+    /// Marks the log as damaged and empties it, so that the state is fetched from another member.
     fn lose_state(&mut self) {
-        self.log.trust = Trust::Damaged;
+        self.log.condition = LogCondition::Damaged;
         self.drop_log();
-        (self.applier.is_void, self.applier.stall) = (true, None);
+        (self.applier.is_invalid, self.applier.stall) = (true, None);
         // The entries that are still being written are lost too, so they must not be acknowledged.
         for save in &mut self.saves.pending {
             save.stores = None;
@@ -310,7 +334,7 @@ impl Replica {
         self.applier.reset(&self.log, self.config.commands);
         self.applier.compacted = None;
         self.fetching.download = None;
-        self.lent.clear();
+        self.served_snapshots.clear();
     }
 
     /// Returns how many bytes of applied entries the log may keep.
@@ -324,34 +348,34 @@ impl Replica {
     /// Requests a snapshot of the state as it is now, or later. [`Replica::take_backup`] returns it.
     pub fn request_backup(&mut self) {
         self.cancel_backup();
-        self.applier.borrowers.insert(self.config.me);
+        self.applier.snapshot_requesters.insert(self.config.me);
     }
 
     /// Cancels [`Replica::request_backup`].
     pub fn cancel_backup(&mut self) {
-        self.lent.remove(&self.config.me);
+        self.served_snapshots.remove(&self.config.me);
         self.applier.waiting.remove(&self.config.me);
-        self.applier.borrowers.remove(&self.config.me);
+        self.applier.snapshot_requesters.remove(&self.config.me);
     }
 
     /// Returns the snapshot that [`Replica::request_backup`] has asked for, and the number of commands in it, once it is made.
-    pub fn take_backup(&mut self) -> Option<(File, u64)> {
-        let snapshot = self.lent.remove(&self.config.me)?;
+    pub fn take_backup(&mut self) -> Option<(SnapshotFile, u64)> {
+        let snapshot = self.served_snapshots.remove(&self.config.me)?;
         Some((snapshot.file?, snapshot.sessions.commands))
     }
 
     /// Returns the next snapshot to make, if one is due.
     pub(super) fn compaction(&mut self) -> Option<Box<Compaction>> {
-        let (applier, covered) = (&self.applier, self.log.covered());
+        let (applier, covered) = (&self.applier, self.log.snapshot_index());
         let is_free = applier.is_idle() && applier.compact_at.is_none();
-        if !is_free || applier.is_void || applier.stall.is_some() {
+        if !is_free || applier.is_invalid || applier.stall.is_some() {
             return None;
         }
         let founds =
             self.log.base.is_none() && matches!(&self.phase, Phase::Following(it) if it.is_matched);
         // Waiting for a share of the last snapshot keeps the cost per command constant, however large the state is.
         let is_long = applier.applied_bytes > self.log_bytes() / 8 * (8 + applier.spread);
-        let is_young = covered < YOUNG
+        let is_young = covered < EARLY_SNAPSHOTS_UNTIL
             && applier.applied >= 4 * (covered + 1)
             && self.log.bytes() < self.config.log_bytes;
         let is_restored = self.config.has_own_store && self.log.file().is_some();
@@ -359,7 +383,7 @@ impl Replica {
             || is_young
             || is_restored
             || self.damaged.is_some()
-            || !applier.borrowers.is_empty();
+            || !applier.snapshot_requesters.is_empty();
         if !founds && (!is_due || self.log.base.is_none()) {
             return None;
         }
@@ -368,7 +392,7 @@ impl Replica {
         let compaction = Compaction {
             from: self.log.file(),
             commands: applier.commands,
-            needs_file: !self.config.has_own_store || !applier.borrowers.is_empty(),
+            needs_file: !self.config.has_own_store || !applier.snapshot_requesters.is_empty(),
             sessions: base.map(|base| base.sessions.clone()).unwrap_or_default(),
             entries: self
                 .log
@@ -388,23 +412,25 @@ impl Replica {
             file: None,
         };
         self.applier.spread = length(self.random() % 5);
-        self.applier.waiting = take(&mut self.applier.borrowers);
+        self.applier.waiting = take(&mut self.applier.snapshot_requesters);
         (self.applier.is_compacting, self.applier.compacted) = (true, Some(snapshot));
         Some(Box::new(compaction))
     }
 
-    /// An [`Output::Compact`] is done, and its file durable if it needed one. After an error it is repeated.
-    pub fn on_compacted<E>(&mut self, now: Duration, result: Result<Option<File>, E>) {
+    /// Reports the end of an [`Output::Compact`]. Its file, if it needed one, must be durable. After an error, the snapshot is tried again
+    /// later.
+    pub fn on_compacted<E>(&mut self, now: Duration, result: Result<Option<SnapshotFile>, E>) {
         let waiting = take(&mut self.applier.waiting);
         (self.now, self.applier.is_compacting) = (now, false);
         match (self.applier.compacted.take(), result) {
             (Some(mut snapshot), Ok(file)) => {
                 snapshot.file = file;
-                self.lent.retain(|node, _| self.members.contains(node));
-                self.lent
+                self.served_snapshots
+                    .retain(|node, _| self.members.contains(node));
+                self.served_snapshots
                     .extend(waiting.into_iter().map(|node| (node, snapshot.clone())));
-                let lent = &self.lent;
-                self.applier.borrowers.retain(|node| {
+                let lent = &self.served_snapshots;
+                self.applier.snapshot_requesters.retain(|node| {
                     *node == self.config.me
                         || lent.get(node).is_none_or(|it| it.last != snapshot.last)
                 });
@@ -417,7 +443,7 @@ impl Replica {
                 self.applier.applied_bytes = applied.map(Entry::size).sum();
             }
             (_, result) => {
-                self.applier.borrowers.extend(waiting);
+                self.applier.snapshot_requesters.extend(waiting);
                 // A large state that can't be saved mustn't keep a core busy.
                 let pause = RETRY
                     * (1 + u32::try_from(self.log.bytes() >> 20)

@@ -1,6 +1,6 @@
 //! A member whose log is behind fetches the missing entries, or a snapshot, from one other member, its *donor*.
 //!
-//! The bytes come in parts, one at a time, with room for commands between them. A snapshot that was begun is resumed in later terms.
+//! The bytes come in parts, one at a time, with pauses in which commands can pass. A snapshot that was begun is resumed in later terms.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -9,17 +9,19 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::{Phase, Replica};
-use crate::log::{Change, Entry, File, Position, Snapshot, length};
+use crate::log::{Change, Entry, Position, Snapshot, SnapshotFile, length};
 use crate::message::{Fetch, Message, TermMessage};
 use crate::output::{Output, Part};
 
-/// Time for a donor's answer, after which another one is asked. It doubles each time, at most [`DOUBLINGS_MAX`] times.
+/// The time for a donor's answer, after which another donor is asked. It doubles with each failure.
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// [`TIMEOUT`] doubles at most this many times.
 const DOUBLINGS_MAX: u32 = 4;
 /// The shortest and the longest pause while a donor makes a snapshot.
 const WAIT: (Duration, Duration) = (Duration::from_millis(4), Duration::from_millis(500));
-/// While commands arrive, and for this long after the last one, each part is followed by a pause of [`REST`] times its duration.
+/// The cluster counts as busy for this long after a command has arrived.
 const BUSY: Duration = Duration::from_millis(250);
+/// While the cluster is busy, each part is followed by a pause of this many times its duration.
 const REST: u32 = 2;
 /// While no commands arrive, parts are this many times as long.
 const IDLE_FACTOR: usize = 8;
@@ -32,24 +34,31 @@ const BACKLOG_MAX: usize = 1 << 20;
 pub(super) struct Fetching {
     /// When the open request was sent.
     asked: Option<Duration>,
-    /// When to send the next one.
+    /// When to send the next request.
     due: Duration,
+    /// The member that was asked last.
     donor: Option<u32>,
-    /// The requests in a row that got no answer, and the last pause for a donor that wasn't ready.
+    /// The number of consecutive requests that got no answer.
     failures: u32,
+    /// The last pause for a donor that wasn't ready.
     wait: Duration,
     /// When the last commands arrived.
     pub(super) commands_at: Option<Duration>,
+    /// The snapshot that is being received.
     pub(super) download: Option<Download>,
 }
 
+/// A snapshot that is being received.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Download {
+    /// The snapshot's metadata.
     snapshot: Snapshot,
-    pub(super) file: File,
-    /// The number of bytes received, and whether the last of them are still being written.
+    /// The snapshot's file.
+    pub(super) file: SnapshotFile,
+    /// The number of bytes received so far.
     pub(super) offset: u64,
+    /// True while the caller is writing the last part.
     is_writing: bool,
 }
 
@@ -60,7 +69,7 @@ impl Download {
 }
 
 impl Fetching {
-    /// The term has ended, so no answer will come.
+    /// Forgets the open request, since no answer comes after the end of the term.
     pub(super) fn on_term_end(&mut self) {
         (self.asked, self.due) = (None, Duration::ZERO);
     }
@@ -84,7 +93,7 @@ impl Replica {
         };
         let download = self.fetching.download.as_ref();
         let is_behind = !following.is_matched || self.log.last().index < self.tail.before().index;
-        (is_behind && self.has_room() || self.is_left_behind())
+        (is_behind && self.can_append() || self.is_left_behind())
             && download.is_none_or(|it| !it.is_writing && !it.is_complete())
     }
 
@@ -130,12 +139,13 @@ impl Replica {
         }
     }
 
-    /// Chooses a member that has the entries: the same as before unless it has failed, and if possible one whose version isn't newer.
+    /// Chooses the member to fetch from. It keeps the last donor unless that has failed, and prefers members whose state version isn't
+    /// newer than ours.
     fn donor(&self) -> u32 {
         let Phase::Following(following) = &self.phase else {
             return self.config.me;
         };
-        let needed = self.tail.before().index.max(following.first);
+        let needed = self.tail.before().index.max(following.first_index);
         let has_all =
             |node: &&u32| following.stored_by(**node) >= needed && **node != self.config.me;
         let mut donors: Vec<u32> = following.members.iter().filter(has_all).copied().collect();
@@ -144,7 +154,7 @@ impl Replica {
                 .get(node)
                 .is_none_or(|it| it.version <= self.config.version)
         };
-        // One that is still catching up itself is better than one whose snapshot would end this replica.
+        // A donor that is still catching up itself is better than a donor whose snapshot this replica couldn't read.
         let has_log = |node: &u32| {
             *node != self.config.me && self.hellos.get(node).is_some_and(|it| it.id().is_some())
         };
@@ -172,7 +182,7 @@ impl Replica {
         let is_first_choice =
             !has_begun && self.fetching.failures == 0 && self.fetching.wait < WAIT.1;
         match last {
-            // Any other member may be sick. A sick sequencer would have been replaced.
+            // The sequencer is the first choice. Any other member may be sick, but a sick sequencer would have been replaced.
             _ if is_first_choice && donors.contains(&following.sequencer) => {
                 Some(following.sequencer)
             }
@@ -195,22 +205,23 @@ impl Replica {
         let Phase::Following(following) = &self.phase else {
             return;
         };
-        // The member has lost its patience, and the last answer is still on its way.
+        // The member has asked again while our last answer is still in the stream.
         if self.links.backlog(to).is_some_and(|it| it > BACKLOG_MAX) {
             return;
         }
         if !following.is_matched
             || self.log.base.is_none()
-            || self.log.last().index + 1 < following.first
+            || self.log.last().index + 1 < following.first_index
         {
             return self.send_in_term(to, TermMessage::Wait);
         }
-        // A state that waits in front of a command yields no snapshot. The entries may have the order to skip the other member's command.
+        // If this member is stuck at a command, it can't make a snapshot. Its entries may still help, as one of them may skip the command
+        // at which the other member is stuck.
         let has_use_for_entries = fetch.snapshot_after.is_none() || self.applier.stall.is_some();
         let Some(after) = self.log.shared(&fetch.ends).filter(|_| has_use_for_entries) else {
-            return self.lend(to, fetch);
+            return self.serve_snapshot(to, fetch);
         };
-        self.lent.remove(&to);
+        self.served_snapshots.remove(&to);
         let mut bytes = 0;
         let entries = self
             .log
@@ -221,7 +232,7 @@ impl Replica {
                 fits
             });
         let (admission, entries) = (fetch.admission, entries.cloned().collect::<Vec<_>>());
-        // Each member has its own stream from the sequencer, so this one may be behind the member that asks.
+        // Each member has its own stream from the sequencer, so this member may be behind the member that asks.
         if entries.is_empty() && (after.index < fetch.until || fetch.snapshot_after.is_some()) {
             return self.send_in_term(to, TermMessage::Wait);
         }
@@ -235,21 +246,25 @@ impl Replica {
         );
     }
 
-    /// Sends the next part of a snapshot, which stays here until the other member has all of it.
-    fn lend(&mut self, to: u32, fetch: &Fetch) {
+    /// Sends the next part of a snapshot. The snapshot's file is kept until the other member has all of it.
+    fn serve_snapshot(&mut self, to: u32, fetch: &Fetch) {
         let known = || {
-            self.lent
+            self.served_snapshots
                 .get(&to)
                 .into_iter()
                 .chain(self.log.base.as_ref().filter(|_| self.damaged.is_none()))
-                .chain(self.lent.values())
+                .chain(self.served_snapshots.values())
         };
         let begun = fetch
             .begun
             .and_then(|(file, offset)| Some((known().find(|it| it.file == Some(file))?, offset)));
         let is_useful = |it: &&Snapshot| {
             it.file.is_some()
-                && it.last.index >= self.log.covered().max(fetch.snapshot_after.unwrap_or(0))
+                && it.last.index
+                    >= self
+                        .log
+                        .snapshot_index()
+                        .max(fetch.snapshot_after.unwrap_or(0))
         };
         let chosen = begun.or_else(|| Some((known().find(is_useful)?, 0)));
         let Some((
@@ -259,7 +274,7 @@ impl Replica {
             offset,
         )) = chosen
         else {
-            self.applier.borrowers.insert(to);
+            self.applier.snapshot_requesters.insert(to);
             // If no snapshot can be made here, silence makes that member ask another.
             if !self.applier.has_failed_to_compact() {
                 self.send_in_term(to, TermMessage::Wait);
@@ -275,16 +290,17 @@ impl Replica {
             snapshot: (offset == 0).then(|| Box::new(snapshot.clone())),
         };
         if self
-            .lent
+            .served_snapshots
             .get(&to)
             .is_none_or(|lent| lent.file != Some(file))
         {
-            self.lent.insert(to, snapshot.clone());
+            self.served_snapshots.insert(to, snapshot.clone());
         }
         self.outputs.push_back(Output::ReadPart(part));
     }
 
-    /// These are the bytes of an [`Output::ReadPart`]. If they can't be read, do nothing: the other member asks somebody else.
+    /// Sends the bytes that an [`Output::ReadPart`] has asked for. If they can't be read, don't call this: the other member then asks
+    /// another donor.
     pub fn on_part_read(&mut self, part: Part, bytes: Bytes) {
         let Part {
             file,
@@ -304,18 +320,20 @@ impl Replica {
         );
     }
 
-    /// A snapshot's bytes no longer have their checksum, or can't be read. Another one is made from the state.
-    pub fn on_file_damaged(&mut self, file: File) {
-        self.lent.retain(|_, it| it.file != Some(file));
+    /// Reports that a snapshot's file has a wrong checksum or can't be read. A new snapshot is then made from the state.
+    pub fn on_file_damaged(&mut self, file: SnapshotFile) {
+        self.served_snapshots.retain(|_, it| it.file != Some(file));
         self.damaged = Some(file).filter(|_| self.log.file() == Some(file));
     }
 
+    /// Handles a donor's answer that it isn't ready, with exponential backoff.
     pub(super) fn on_wait(&mut self) {
         let (now, fetching) = (self.now, &mut self.fetching);
         fetching.wait = (fetching.wait * 2).clamp(WAIT.0, WAIT.1);
         (fetching.asked, fetching.due) = (None, now + fetching.wait);
     }
 
+    /// Appends fetched entries to the log, after dropping any entries that conflict with them.
     pub(super) fn on_entries(&mut self, admission: u64, after: Position, entries: Vec<Entry>) {
         let (now, committed) = (self.now, self.known_committed());
         // An answer from before this admission refers to a log that may have changed since.
@@ -326,7 +344,7 @@ impl Replica {
         if following.is_matched && (after != self.log.last() || entries.is_empty()) {
             return;
         }
-        if after.index < committed.max(self.log.covered()) {
+        if after.index < committed.max(self.log.snapshot_index()) {
             return self.diverge();
         }
         if !self.log.contains(after) {
@@ -348,11 +366,12 @@ impl Replica {
         }
     }
 
+    /// Has a received part of a snapshot written, if it is the next part.
     pub(super) fn on_part(
         &mut self,
         from: u32,
         snapshot: Option<Snapshot>,
-        (file, offset): (File, u64),
+        (file, offset): (SnapshotFile, u64),
         bytes: Bytes,
     ) {
         if !self.has_to_fetch()
@@ -383,7 +402,7 @@ impl Replica {
         }
     }
 
-    /// An [`Output::WritePart`] is done. If it has failed, the snapshot is fetched anew, from another member if there is one.
+    /// Reports the end of an [`Output::WritePart`]. If it has failed, the snapshot is fetched anew, from another member if there is one.
     pub fn on_part_written(&mut self, now: Duration, is_written: bool) {
         let fetching = &mut self.fetching;
         match &mut fetching.download {

@@ -37,7 +37,7 @@ pub(super) struct Commands {
     first: u64,
     /// The encoded payloads of the next batch.
     payloads: Vec<u8>,
-    /// True if a batch was sent since the last [`Replica::send_commands_if_room`].
+    /// True if a batch was sent since the last [`Replica::send_commands_if_possible`].
     is_unannounced: bool,
 }
 
@@ -70,8 +70,8 @@ impl Replica {
         self.issue_command(Some(payload))
     }
 
-    /// Like [`Replica::command`], but gets [`Answer::Deposed`] if a higher token has passed this fence. Without a payload, it only shuts
-    /// out lower tokens.
+    /// Like [`Replica::command`], but the command gets [`Answer::Deposed`] if a higher fencing token of this fence came first. Without a
+    /// payload, the command only shuts out lower tokens.
     pub fn command_as(&mut self, fence: Fence, payload: Option<Vec<u8>>) -> u64 {
         self.commands.fences.insert(self.commands.last + 1, fence);
         self.issue_command(payload)
@@ -118,7 +118,7 @@ impl Replica {
         }
     }
 
-    /// The state has this process's commands up to the session's number `applied`. These answers are still to be passed on.
+    /// Forgets this process's commands up to the session's number `applied`, which the state now has, and outputs their `answers`.
     pub(super) fn answer(&mut self, applied: u64, answers: Vec<(u64, Answer)>) {
         let commands = &mut self.commands;
         assert!(applied <= commands.sent, "a command was applied unsent");
@@ -146,8 +146,8 @@ impl Replica {
     /// Repeats what the sequencer has to know from this member, after a new admission.
     pub(super) fn resume_requests(&mut self) {
         self.resume_commands();
-        if let Some((culprit, Failure::Panicked)) = &self.applier.stall {
-            self.report_panic(culprit.index);
+        if let Some((command, Failure::Panicked)) = &self.applier.stall {
+            self.report_panic(command.index);
         }
     }
 
@@ -182,13 +182,13 @@ impl Replica {
         }
     }
 
-    /// Like [`Replica::send_commands`], unless the stream to the sequencer is full: more commands share the message then. Returns true if
-    /// any commands were sent since the last call.
-    pub(super) fn send_commands_if_room(&mut self) -> bool {
-        let has_room =
-            |it: &Following| it.sequencing.is_some() || self.links.has_room(it.sequencer);
+    /// Like [`Replica::send_commands`], unless the stream to the sequencer is full. The commands then wait, and share a message with later
+    /// commands. Returns true if any commands were sent since the last call.
+    pub(super) fn send_commands_if_possible(&mut self) -> bool {
+        let can_send =
+            |it: &Following| it.sequencing.is_some() || self.links.can_send(it.sequencer);
         let is_due =
-            !self.commands.payloads.is_empty() && self.phase.following().is_some_and(has_room);
+            !self.commands.payloads.is_empty() && self.phase.following().is_some_and(can_send);
         if is_due {
             self.send_commands();
         }

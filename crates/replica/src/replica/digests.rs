@@ -13,12 +13,13 @@ use super::Replica;
 use crate::apply::Effect;
 use crate::log::length;
 use crate::message::{Digests, Signal, SignalKind};
-use crate::output::{Culprit, Output};
+use crate::output::{CommandExcerpt, Output};
 
 /// Time from a command to the message with its digest.
 const DELAY: Duration = Duration::from_millis(100);
-/// The number of commands that are remembered, and sent at most. A busier replica only compares some of its commands.
+/// The number of commands whose digests are remembered.
 const KEPT: usize = 4096;
+/// The largest number of digests in one message. A busier replica only compares some of its commands.
 const SENT: usize = 256;
 
 /// How far the next message with digests has got.
@@ -30,29 +31,33 @@ enum Step {
     Idle,
     /// The next batch is to bring back the digest of the state.
     Wanted,
-    /// That batch is away.
+    /// The caller is applying that batch.
     Asked,
 }
 
-/// The latest commands of this member.
+/// The digests of this member's latest commands, and the results of comparing them.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Recent {
+pub(super) struct RecentDigests {
+    /// The latest commands, oldest first.
     commands: VecDeque<Effect>,
+    /// The progress of the next message with digests.
     step: Step,
-    /// The index of the last one, and of the last one that was sent.
+    /// The index of the last command that was applied.
     index: u64,
+    /// The index of the last command whose digest was sent.
     sent: u64,
+    /// When to send the next message with digests.
     pub(super) due: Option<Duration>,
     /// The last digest of each member's state, with its index.
     states: VecMap<u32, (u64, u64)>,
-    /// The last index at which each member's state was equal to this one.
+    /// The last index at which each member's state was equal to this member's state.
     equal: VecMap<u32, u64>,
     /// The first difference from each member.
-    pub(super) differences: VecMap<u32, Culprit>,
+    pub(super) differences: VecMap<u32, CommandExcerpt>,
 }
 
-impl Recent {
+impl RecentDigests {
     fn note(&mut self, now: Duration, effect: Effect) {
         if effect.index != self.index + 1 {
             self.commands.clear();
@@ -83,7 +88,7 @@ impl Recent {
         length(self.index - self.sent.min(self.index)).min(SENT)
     }
 
-    /// The state is replaced.
+    /// Forgets all digests, because the state is replaced.
     pub(super) fn clear(&mut self) {
         *self = Self::default();
     }
@@ -98,18 +103,18 @@ impl Recent {
 impl Replica {
     pub(super) fn on_digest_timeout(&mut self, now: Duration) {
         let recent = &mut self.digests;
-        if recent.due.take_if(|at| *at <= now).is_none() || self.applier.is_void {
+        if recent.due.take_if(|at| *at <= now).is_none() || self.applier.is_invalid {
             return;
         }
         if recent.unsent() < SENT {
             recent.step = Step::Wanted;
         } else {
-            // The other members hardly pause after the same command as this busy one, so the digest of its state would be wasted.
+            // A busy member rarely pauses after the same command as the other members, so a digest of its state would be wasted.
             self.send_digests(now, None);
         }
     }
 
-    /// A batch has had these effects, and has left the state with this digest.
+    /// Records the effects of an applied batch, and the digest of the state after it.
     pub(super) fn on_effects(&mut self, now: Duration, effects: Vec<Effect>, state: Option<u64>) {
         for effect in effects {
             self.digests.note(now, effect);
@@ -144,6 +149,7 @@ impl Replica {
         }
     }
 
+    /// Compares a member's digests with this member's own.
     pub(super) fn on_digests(&mut self, from: u32, digests: &Digests) {
         if digests.version != self.config.version {
             return;
@@ -181,11 +187,11 @@ impl Replica {
             .noted(index)
             .filter(|_| !recent.differences.contains_key(&node))
         {
-            let culprit = noted.culprit();
-            recent.differences.insert(node, culprit.clone());
+            let command = noted.command();
+            recent.differences.insert(node, command.clone());
             self.outputs.push_back(Output::Differs {
                 node,
-                culprit,
+                command,
                 equal,
             });
         }

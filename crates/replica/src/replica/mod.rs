@@ -22,7 +22,7 @@ use crate::Config;
 use crate::election::Ballot;
 use crate::following::Following;
 use crate::links::Links;
-use crate::log::{Change, File, Log, Record, Snapshot, Term, Trust, length};
+use crate::log::{Change, Log, LogCondition, Record, Snapshot, SnapshotFile, Term, length};
 use crate::message::{Hello, Message, TermMessage};
 use crate::output::{Output, Stop};
 use crate::probes::Damping;
@@ -32,15 +32,16 @@ use applying::Applier;
 pub use applying::Compaction;
 use catching_up::Fetching;
 use commands::Commands;
-use digests::Recent;
+use digests::RecentDigests;
 pub use status::Status;
 use terms::Discovery;
 
-/// The log of a replica whose state can't keep up takes this many buffers more than usual.
+/// If the program's state can't keep up, the log may hold this many times `buffer_bytes` of unapplied entries.
 const UNAPPLIED_BUFFERS: usize = 8;
-/// A stream in which this many bytes wait is begun anew in place of another hello.
+/// If this many bytes wait in a stream, the stream is restarted instead of queueing another hello.
 const BACKLOG_MAX: usize = 16 << 20;
 
+/// The phase of a replica; see the diagram in the crate's documentation.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum Phase {
@@ -50,6 +51,7 @@ enum Phase {
     Discovering(Discovery),
     /// A member has proposed a term.
     Voting(Box<Ballot>),
+    /// This member follows a term, possibly as its sequencer.
     Following(Box<Following>),
 }
 
@@ -73,16 +75,19 @@ impl Phase {
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Saves {
-    /// The numbers of the last record, and of the last one that is stored.
+    /// The number of the last record that was given to the caller.
     issued: u64,
+    /// The number of the last record that the caller has stored.
     done: u64,
+    /// The records between `done` and `issued`.
     pending: VecDeque<Save>,
-    /// The size of the entries in them.
+    /// The total size of the entries in the pending records, in bytes.
     bytes: usize,
     /// How long the last record took to be stored.
     sync_time: Duration,
 }
 
+/// A record that is being stored.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Save {
@@ -90,33 +95,54 @@ struct Save {
     at: Duration,
     /// The size of its entry.
     bytes: usize,
-    /// The term whose log this member then has, and up to which index.
+    /// The term and the index up to which this member may acknowledge the log once the record is stored.
     stores: Option<(Term, u64)>,
-    /// The snapshot that the disk needs until then.
-    replaces: Option<File>,
+    /// The old snapshot file, which has to be kept until the record is stored.
+    replaces: Option<SnapshotFile>,
 }
 
 /// A replica of a [`State`](crate::State). Drain [`Replica::poll_output`] after each call. Times are relative to any fixed moment.
+///
+/// The crate's README has a complete example. This replica waits for the two other voters:
+///
+/// ```
+/// use core::time::Duration;
+/// use ringwright_replica::{Config, Log, Replica};
+///
+/// let now = Duration::ZERO;
+/// let mut replica = Replica::new(Config::new(1, [1, 2, 3], 0x5eed), Log::default(), now);
+/// replica.on_members(now, &[1].into());
+/// assert!(!replica.serves());
+/// assert_eq!(replica.status().awaited, [2, 3].into());
+/// ```
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Replica {
+    /// The settings.
     config: Config,
+    /// The state of the random number generator.
     random: u64,
     /// The time of the latest call.
     now: Duration,
     /// The identity of the log.
     disk: DiskId,
+    /// The log, including the changes that are still being stored.
     log: Log,
-    /// The term's latest entries, until the log takes them: at once, unless it lacks earlier ones or its disk is too far behind.
+    /// The term's latest entries that aren't in the log yet. They only wait here if the log lacks earlier entries, or if the disk is too
+    /// far behind.
     tail: Tail,
+    /// The records that the caller is storing.
     saves: Saves,
+    /// The progress of the program's state.
     applier: Applier,
+    /// This member's requests for missing entries or a snapshot.
     fetching: Fetching,
-    /// The snapshots that other members are fetching.
-    lent: VecMap<u32, Snapshot>,
-    /// A snapshot whose bytes have changed on the disk.
-    damaged: Option<File>,
-    digests: Recent,
+    /// The snapshot that each other member is fetching from this member.
+    served_snapshots: VecMap<u32, Snapshot>,
+    /// The snapshot file that has turned out to be damaged, until a new snapshot replaces it.
+    damaged: Option<SnapshotFile>,
+    /// The digests of the latest replies, for comparison with the other members.
+    digests: RecentDigests,
     /// The latest voters, which may not be committed yet.
     voters: Voters,
     /// The latest voters that are known to be committed.
@@ -135,10 +161,13 @@ pub struct Replica {
     hellos: VecMap<u32, Hello>,
     /// The session in this member's hellos.
     session: u64,
+    /// The present phase, with its own state.
     phase: Phase,
-    /// When to begin again unless a term is established, and how often that has happened in a row.
+    /// When to start another election, unless a term is established by then.
     retry_at: Duration,
+    /// The number of consecutive elections that have failed.
     failed_attempts: u32,
+    /// This process's commands that have no answer yet.
     commands: Commands,
     /// Reads that wait for a barrier.
     reads: Vec<u64>,
@@ -146,6 +175,7 @@ pub struct Replica {
     damping: Damping,
     /// True after [`Output::Stop`].
     has_stopped: bool,
+    /// The outputs that the caller hasn't polled yet.
     outputs: VecDeque<Output>,
 }
 
@@ -167,9 +197,9 @@ impl Replica {
             saves: Saves::default(),
             applier,
             fetching: Fetching::default(),
-            lent: VecMap::new(),
+            served_snapshots: VecMap::new(),
             damaged: None,
-            digests: Recent::default(),
+            digests: RecentDigests::default(),
             requested_changes: VecMap::new(),
             members: BTreeSet::new(),
             overdue: BTreeSet::new(),
@@ -205,20 +235,21 @@ impl Replica {
         // The state may have been dropped since a read was granted.
         while let Some(Output::Read(number)) = self
             .outputs
-            .pop_front_if(|it| matches!(it, Output::Read(_)) && self.applier.is_void)
+            .pop_front_if(|it| matches!(it, Output::Read(_)) && self.applier.is_invalid)
         {
             self.reads.push(number);
         }
-        // A snapshot begins between two batches of commands. It goes first, or steady commands would never leave it a turn.
+        // A snapshot can only begin between two batches of commands. It has priority, or a steady flow of commands would never let it
+        // start.
         self.outputs
             .pop_front()
             .or_else(|| self.compaction().map(Output::Compact))
             .or_else(|| self.next_batch().map(Output::Apply))
     }
 
-    /// Sends what has gathered since the last call.
+    /// Sends the commands, probes and entries that have accumulated since the last call.
     fn flush(&mut self) {
-        if self.send_commands_if_room() {
+        if self.send_commands_if_possible() {
             self.advance();
         }
         self.probe_if_due();
@@ -235,7 +266,7 @@ impl Replica {
 
     /// Returns false while the caller's state is wrong, and waits for a snapshot. Otherwise the state may be read, though it may lag.
     pub fn has_state(&self) -> bool {
-        !self.applier.is_void
+        !self.applier.is_invalid
     }
 
     /// Returns the number of entries that the state has.
@@ -245,14 +276,15 @@ impl Replica {
 
     /// Returns true if this replica has caught up with a term that a majority follows.
     pub fn serves(&self) -> bool {
-        let has_caught_up = |it: &Following| it.is_matched && self.applier.applied >= it.joined;
+        let has_caught_up =
+            |it: &Following| it.is_matched && self.applier.applied >= it.admission_index;
         matches!(&self.phase, Phase::Following(following) if has_caught_up(following))
-            && !self.applier.is_void
+            && !self.applier.is_invalid
     }
 
     /// Returns the snapshots that are still needed, some more than once.
-    pub fn files(&self) -> impl Iterator<Item = File> {
-        let lent = self.lent.values().filter_map(|it| it.file);
+    pub fn files(&self) -> impl Iterator<Item = SnapshotFile> {
+        let lent = self.served_snapshots.values().filter_map(|it| it.file);
         let replaced = self.saves.pending.iter().filter_map(|it| it.replaces);
         let download = self.fetching.download.as_ref().map(|it| it.file);
         self.log
@@ -272,14 +304,14 @@ impl Replica {
             self.voters = self.logged_voters();
         }
         self.fetching.on_term_end();
-        // They are resent in the next term.
+        // The pending commands are resent in the next term.
         self.commands.drop_batch();
     }
 
-    /// These nodes run the replica and are on this node's ring. Call this after each change of the ring, even if they are the same, and
-    /// after each change within a ring. The replica begins once it is among them.
+    /// Sets the nodes that run the replica and are on this node's ring. Call this after each change of the ring, even if the nodes are the
+    /// same, and after each change within a ring. The replica starts once this node is among them.
     ///
-    /// A term goes on regardless. A member that is missing here is only probed, and given up if it doesn't answer.
+    /// A running term continues regardless. A member that is missing here is only probed, and is given up if it doesn't answer.
     pub fn on_members(&mut self, now: Duration, members: &BTreeSet<u32>) {
         self.now = now;
         self.members.clone_from(members);
@@ -316,7 +348,7 @@ impl Replica {
         times.into_iter().flatten().min()
     }
 
-    /// The deadline of [`Replica::poll_timeout`] has passed.
+    /// Handles the timers that are due. Call this at the time of [`Replica::poll_timeout`].
     pub fn on_timeout(&mut self, now: Duration) {
         self.now = now;
         let following = self.phase.following();
@@ -333,7 +365,7 @@ impl Replica {
 
     /// Handles the bytes of another node's [`Output::Send`]. Returns false if they can't be decoded.
     pub fn on_datagram(&mut self, now: Duration, from: u32, datagram: &[u8]) -> bool {
-        // A node that is new repeats its hello until the ring has reported it.
+        // A datagram from an unknown node is ignored. A new node repeats its hello until the ring has reported it.
         let is_known = self.members.contains(&from)
             || self.voters.contains(from)
             || self.links.backlog(from).is_some();
@@ -374,7 +406,7 @@ impl Replica {
             Message::Admission(admission) => self.on_admission(from, *admission),
             Message::Retired(disk) if disk == self.disk => self.stop(Stop::Retired),
             Message::Force(voters) => self.on_force(voters),
-            Message::During(term, message)
+            Message::InTerm(term, message)
                 if self.phase.following().is_some_and(|it| it.term == term) =>
             {
                 self.on_term_message(from, message);
@@ -385,7 +417,7 @@ impl Replica {
                 offset,
                 bytes,
             } => self.on_part(from, snapshot.map(|it| *it), (file, offset), bytes),
-            Message::Request(..) | Message::Retired(_) | Message::During(..) => {}
+            Message::Request(..) | Message::Retired(_) | Message::InTerm(..) => {}
         }
     }
 
@@ -414,7 +446,7 @@ impl Replica {
         }
     }
 
-    /// All records up to this one are stored.
+    /// Reports that all records up to the record with this number are stored.
     pub fn on_saved(&mut self, now: Duration, id: u64) {
         self.now = now;
         while self.saves.done < id
@@ -427,7 +459,7 @@ impl Replica {
                 (&mut self.phase, save.stores)
                 && following.term == term
             {
-                following.saved = index;
+                following.durable_index = index;
             }
         }
         self.send_promise();
@@ -447,7 +479,7 @@ impl Replica {
         // Even without news, a state that was loaded meanwhile has to get the entries that were committed before.
         let committed = following
             .filter(|it| it.is_matched)
-            .map_or(0, |it| it.committed);
+            .map_or(0, |it| it.commit_index);
         self.on_committed(committed.min(self.log.last().index));
         self.propose_voters();
         // The sequencer may just have appended a change of the voters.
@@ -459,11 +491,11 @@ impl Replica {
 
     /// Returns the index of the last entry in the log that is known to be committed.
     fn known_committed(&self) -> u64 {
-        self.applier.until.max(self.log.committed)
+        self.applier.apply_limit.max(self.log.committed)
     }
 
     /// Returns true if the log may take more entries.
-    fn has_room(&self) -> bool {
+    fn can_append(&self) -> bool {
         self.saves.bytes < self.config.buffer_bytes
             && !self.is_left_behind()
             && !self.waits_for_state()
@@ -474,11 +506,12 @@ impl Replica {
         let applier = &self.applier;
         let unapplied = self.log.bytes().saturating_sub(applier.applied_bytes);
         unapplied > self.config.buffer_bytes * UNAPPLIED_BUFFERS
-            && applier.applied < applier.until
+            && applier.applied < applier.apply_limit
             && applier.stall.is_none()
     }
 
-    /// Returns true if the others have gone on for long while the state waits in front of a command. Only their snapshot helps then.
+    /// Returns true if this member is stuck at a command that it can't apply, while a majority has long moved on. Only a snapshot from
+    /// another member helps then.
     fn is_left_behind(&self) -> bool {
         let is_long =
             self.log.bytes() > self.log_bytes() + self.config.buffer_bytes * UNAPPLIED_BUFFERS;
@@ -489,16 +522,16 @@ impl Replica {
         self.applier.stall.is_some() && is_long && following.is_majority(&self.voters, is_ahead)
     }
 
-    /// Moves the tail to the log. What has to wait is bounded: committed entries can be fetched later.
+    /// Moves entries from the tail into the log. What has to stay in the tail is bounded, since committed entries can be fetched later.
     fn fill_log(&mut self) {
         let Phase::Following(following) = &self.phase else {
             return;
         };
-        let (needed, committed) = (following.joined, following.committed);
+        let (needed, committed) = (following.admission_index, following.commit_index);
         if following.is_matched && self.log.base.is_some() {
             while self.tail.before().index < self.log.last().index && self.tail.pop().is_some() {}
             while self.tail.before() == self.log.last()
-                && self.has_room()
+                && self.can_append()
                 && let Some(entry) = self.tail.pop()
             {
                 self.save(Change::Append(entry));
@@ -506,8 +539,8 @@ impl Replica {
             }
             // Sound logs have agreed on this term, so its beginning has all that was committed before. A log that was lost during the term
             // also needs all that it has acknowledged since.
-            if self.log.trust != Trust::Sound && self.log.last().index >= needed {
-                self.save(Change::Trust(self.log.history, Trust::Sound));
+            if self.log.condition != LogCondition::Sound && self.log.last().index >= needed {
+                self.save(Change::Condition(self.log.history, LogCondition::Sound));
             }
         }
         let download = self.fetching.download.as_ref();
@@ -518,8 +551,8 @@ impl Replica {
 
     /// Stores how far the log is committed, if that is news.
     fn save_committed(&mut self) {
-        if self.applier.until > self.log.committed {
-            self.save(Change::Committed(self.applier.until));
+        if self.applier.apply_limit > self.log.committed {
+            self.save(Change::Committed(self.applier.apply_limit));
         }
     }
 
@@ -551,10 +584,11 @@ impl Replica {
 
     fn send_in_term(&mut self, to: u32, message: TermMessage) {
         if let Some(following) = self.phase.following() {
-            self.send(to, &Message::During(following.term, message));
+            self.send(to, &Message::InTerm(following.term, message));
         }
     }
 
+    /// Applies a change to the log in memory, and has it stored.
     fn save(&mut self, change: Change) {
         let bytes = match &change {
             Change::Append(entry) => entry.size(),
@@ -583,7 +617,8 @@ impl Replica {
         self.issue(self.log.to_record(), 0, replaces);
     }
 
-    fn issue(&mut self, record: Record, bytes: usize, replaces: Option<File>) {
+    /// Gives a record to the caller to store, and remembers what may be acknowledged afterwards.
+    fn issue(&mut self, record: Record, bytes: usize, replaces: Option<SnapshotFile>) {
         let stores = match &self.phase {
             Phase::Following(it) if it.is_matched => Some((it.term, self.log.last().index)),
             _ => None,

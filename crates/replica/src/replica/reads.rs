@@ -59,10 +59,10 @@ impl Replica {
     fn usable_lease(&self) -> Option<Lease> {
         let following = self.phase.following().filter(|_| self.serves())?;
         let lease = following.lease;
-        // No other member commits anything, so the sequencer needn't wait for uncommitted entries.
+        // The sequencer knows exactly what is committed. A follower has to assume that everything it has acknowledged is committed.
         let known = match following.sequencing {
-            Some(_) => following.committed,
-            None => following.reported.max(lease.after),
+            Some(_) => following.commit_index,
+            None => following.ack_sent_index.max(lease.after),
         };
         (self.now < lease.until && self.applier.applied >= known).then_some(lease)
     }
@@ -79,7 +79,7 @@ impl Replica {
             || self.voters.has_vote(me, self.disk)
                 && self.saves.done == self.saves.issued
                 && self.log.last() == self.tail.end()
-                && self.links.distance(following.sequencer) < self.config.lease / 2;
+                && self.links.base_round_trip(following.sequencer) < self.config.lease / 2;
         following.barriers += 1;
         following.barrier = Some(ReadBarrier {
             sent: self.now,
@@ -110,7 +110,7 @@ impl Replica {
         let is_granted =
             node == self.config.me || holder.is_some_and(|it| sequencer.grants.grant(it, lease));
         Some(ReadIndex {
-            committed: following.committed,
+            committed: following.commit_index,
             voters: self.voters.clone(),
             lease_after: is_granted.then_some(lease.after),
         })
@@ -121,7 +121,7 @@ impl Replica {
         while let Some(following) = self.phase.following_mut() {
             let is_reached = |it: &ReadIndex| self.applier.applied >= it.committed;
             let is_answered = |it: &mut ReadBarrier| {
-                it.confirmed().is_some_and(is_reached) && !self.applier.is_void
+                it.confirmed().is_some_and(is_reached) && !self.applier.is_invalid
             };
             if let Some(barrier) = following.barrier.take_if(is_answered) {
                 if let Some(after) = barrier.read_index.and_then(|it| it.lease_after) {
@@ -138,8 +138,8 @@ impl Replica {
         }
     }
 
-    /// Returns the members that the sequencer would drop if they were silent.
-    fn doubted<'a>(&'a self, following: &'a Following) -> impl Iterator<Item = u32> + 'a {
+    /// Returns the members that the sequencer drops if they are silent: those that the ring has lost, and those whose leases are overdue.
+    fn suspected<'a>(&'a self, following: &'a Following) -> impl Iterator<Item = u32> + 'a {
         let members = following.members.iter().copied();
         members.filter(|node| {
             *node != self.config.me && (!self.members.contains(node) || self.overdue.contains(node))
@@ -152,7 +152,7 @@ impl Replica {
             .barrier
             .as_ref()
             .is_some_and(|it| it.confirmed().is_none())
-            || following.committed < following.joined
+            || following.commit_index < following.admission_index
             || following.sends_commands && self.first_pending() <= self.last_command()
             || following.proposed == following.voters_index
             || !self.overdue.is_disjoint(&following.members)
@@ -163,17 +163,18 @@ impl Replica {
         let following = self.phase.following()?;
         let (me, sequencer, probes) = (self.config.me, following.sequencer, &following.probes);
         if sequencer != me {
-            let is_doubted = !self.members.contains(&sequencer) || !probes.has_answered(sequencer);
-            return probes.due(is_doubted || self.depends_on_sequencer(following));
+            let is_suspected =
+                !self.members.contains(&sequencer) || !probes.has_answered(sequencer);
+            return probes.due(is_suspected || self.depends_on_sequencer(following));
         }
         let has_answered = |node| node == me || probes.has_answered(node);
         probes.due(
-            following.majority < self.tail.end().index
+            following.majority_index < self.tail.end().index
                 || following
                     .barrier
                     .as_ref()
                     .is_some_and(|it| it.confirmed().is_none())
-                || self.doubted(following).next().is_some()
+                || self.suspected(following).next().is_some()
                 || !following.is_majority(&self.voters, has_answered),
         )
     }
@@ -206,12 +207,12 @@ impl Replica {
         if probes.judge(now, (self.config.me, sequencer), &self.voters, tolerance) {
             self.give_up_sequencer(Some(term));
         } else if probes.is_silent(sequencer, is_in_ring, tolerance) {
-            // This member may be the sick one. That does no harm: if the sequencer is well, it admits this member again.
+            // This member may itself be the sick one. That does no harm: if the sequencer is well, it admits this member again.
             self.give_up_sequencer(None);
         }
     }
 
-    /// Drops the doubted members that are silent, and ends the term if no majority answers.
+    /// As the sequencer, drops the suspected members that are silent, and ends the term if no majority answers.
     fn judge_followers(&mut self) {
         let Some(following) = self.phase.following() else {
             return;
@@ -219,7 +220,8 @@ impl Replica {
         let (tolerance, probes) = (self.damping.tolerance(self.now), &following.probes);
         let answers = |node| node == self.config.me || !probes.is_silent(node, true, tolerance);
         let is_quorate = self.voters.is_majority(|node, disk| {
-            // A voter that isn't admitted has its rounds to send a hello. One with another disk will never count.
+            // A voter that isn't admitted yet counts until it is silent, which gives it time to send a hello. A voter with another disk
+            // will never count.
             answers(node) && following.disk_of(node).is_none_or(|it| it == disk)
         });
         if !is_quorate {
@@ -227,7 +229,7 @@ impl Replica {
             return self.discover();
         }
         let is_silent = |node: &u32| probes.is_silent(*node, self.members.contains(node), 1);
-        let silent: Vec<u32> = self.doubted(following).filter(is_silent).collect();
+        let silent: Vec<u32> = self.suspected(following).filter(is_silent).collect();
         for node in silent {
             // The new stream makes the member send a hello as soon as it runs again.
             self.open_stream(node);
@@ -250,7 +252,7 @@ impl Replica {
         let (me, term, sequencer) = (self.config.me, following.term, following.sequencer);
         let mut targets = self.voters.nodes();
         targets.insert(sequencer);
-        targets.extend(self.doubted(following).filter(|_| sequencer == me));
+        targets.extend(self.suspected(following).filter(|_| sequencer == me));
         targets.remove(&me);
         let purpose = match &following.barrier {
             Some(barrier) if barrier.confirmed().is_none() => Purpose::Barrier {
@@ -340,7 +342,7 @@ impl Replica {
         let Some(following) = self.phase.following_mut() else {
             return;
         };
-        // While only the sequencer has calls, nobody suffers from its place, and nobody judges it.
+        // The sequencer's own calls don't count: no follower suffers if only the sequencer is busy.
         let is_call = probe.purpose != Purpose::Watch && from != following.sequencer;
         if is_call && following.sequencing.is_none() {
             following.probes.on_call(false);

@@ -1,5 +1,5 @@
-//! The way of an entry: a member sends its commands to the sequencer, which appends them and sends them to all followers. Each follower
-//! reports what it has stored, and the sequencer tells all of them what is committed.
+//! The path of an entry: a member sends its commands to the sequencer, which appends them and sends them to all followers. Each follower
+//! acknowledges what it has stored, and the sequencer tells all followers what is committed.
 //!
 //! Each follower has its own queue and its own stream, so a slow follower delays no other. A follower that falls too far behind misses
 //! committed entries, and [fetches](super::catching_up) them.
@@ -22,7 +22,7 @@ const APPEND_BYTES: usize = 32 << 10;
 const ROSTER_DELAY: Duration = Duration::from_millis(100);
 /// The only writer gets the sequencer's role after this number of batches, and then saves a round trip for each batch.
 const WRITER_BATCHES: u32 = 2;
-/// A round trip below this time isn't worth a new term.
+/// The role only moves to the sole writer if the round trip to that writer takes at least this long.
 const WRITER_DISTANCE: Duration = Duration::from_millis(3);
 
 impl Replica {
@@ -68,15 +68,15 @@ impl Replica {
         self.resume_requests();
     }
 
-    /// Lets a member follow this sequencer's term. Does nothing if the member is admitted already, has promised a later term, shuns this
-    /// term, or has a retired or unrelated disk.
+    /// Lets a member follow this sequencer's term. Does nothing if the member is admitted already, has promised a later term, has
+    /// quarantined this term, or has a retired disk or the log of another cluster.
     pub(super) fn admit(&mut self, node: u32) {
         let (Some(sequencer), Some(hello)) = (self.sequencer(), self.hellos.get(&node)) else {
             return;
         };
         let (term, session, disk) = (sequencer.proposal.term, hello.session, hello.disk);
         let is_admitted = sequencer.followers.get(&node).map(|it| it.session) == Some(session);
-        let is_willing = hello.promised <= term && hello.shuns != Some(term);
+        let is_willing = hello.promised <= term && hello.quarantined_term != Some(term);
         let is_known = node == self.config.me || is_admitted;
         if is_known || !is_willing || sequencer.handover.is_some() || !self.is_related(node) {
             return;
@@ -89,7 +89,7 @@ impl Replica {
             session,
             admission: self.random(),
             disk,
-            // This member's log lacks these entries too, so the follower couldn't fetch them from here.
+            // This member's own log doesn't have the tail's entries yet, so the follower couldn't fetch them from here.
             queue: self.tail.clone(),
             committed: 0,
             needs_roster: false,
@@ -138,9 +138,9 @@ impl Replica {
         }
     }
 
-    /// Finds the members of the term: the followers, and the members of the ring that haven't been dropped.
+    /// Recomputes the members of the term: the followers, and the members of the ring that haven't been dropped.
     ///
-    /// All followers use this one opinion. A follower's own ring may have lost healthy nodes because that follower is sick.
+    /// All followers use the sequencer's list. A follower's own ring may have lost healthy nodes because that follower is sick.
     pub(super) fn update_members(&mut self) {
         let Some(sequencer) = self.sequencer() else {
             return;
@@ -165,10 +165,11 @@ impl Replica {
         }
     }
 
+    /// Adopts the sequencer's list of voters and members.
     pub(super) fn on_roster(&mut self, roster: Roster) {
         if let Some(following) = self.phase.following_mut() {
-            self.lent.retain(|node, snapshot| {
-                // The borrower has caught up. This member's own entry is a backup.
+            self.served_snapshots.retain(|node, snapshot| {
+                // A snapshot is released once the member that fetched it has caught up. This member's own entry is a backup, and stays.
                 let stored = roster.stored.get(node).map_or(0, |it| it.1);
                 *node == self.config.me || stored < snapshot.last.index.max(1)
             });
@@ -232,7 +233,7 @@ impl Replica {
             follower.queue.push(entry.clone());
             follower
                 .queue
-                .trim(self.config.buffer_bytes, following.committed);
+                .trim(self.config.buffer_bytes, following.commit_index);
         }
         self.tail.push(entry);
     }
@@ -242,8 +243,8 @@ impl Replica {
         let Some(following) = self.phase.following_mut() else {
             return;
         };
-        following.committed = following.committed.max(committed);
-        following.majority = following.committed;
+        following.commit_index = following.commit_index.max(committed);
+        following.majority_index = following.commit_index;
         if after.index > self.tail.end().index {
             self.tail.resume(after);
         }
@@ -257,33 +258,34 @@ impl Replica {
         }
     }
 
-    /// Reports what this member has stored, once that is all that came before its admission.
+    /// Acknowledges what this member has stored, once that includes all entries from before its admission.
     pub(super) fn report_stored(&mut self) {
         let Some(following) = self.phase.following_mut() else {
             return;
         };
-        let saved = following.saved;
+        let saved = following.durable_index;
         // While the stream is full, the next report covers everything that is stored meanwhile.
-        let has_room = following.sequencing.is_some() || self.links.has_room(following.sequencer);
+        let can_send = following.sequencing.is_some() || self.links.can_send(following.sequencer);
         if following.is_matched
-            && saved >= following.joined
-            && saved > following.reported
-            && has_room
+            && saved >= following.admission_index
+            && saved > following.ack_sent_index
+            && can_send
         {
-            following.reported = saved;
+            following.ack_sent_index = saved;
             self.request(Request::Stored(saved));
         }
     }
 
+    /// As the sequencer, records that a member has stored the log up to `index`.
     fn on_stored(&mut self, from: u32, index: u64) {
         let (now, index) = (self.now, index.min(self.tail.end().index));
         if from != self.config.me
             && self
-                .lent
+                .served_snapshots
                 .get(&from)
                 .is_some_and(|it| it.last.index <= index)
         {
-            self.lent.remove(&from);
+            self.served_snapshots.remove(&from);
         }
         if let Some(following) = self.phase.following_mut()
             && let Some(sequencer) = &mut following.sequencing
@@ -307,7 +309,7 @@ impl Replica {
         else {
             return;
         };
-        following.count(&self.voters);
+        following.update_majority_index(&self.voters);
         let sequencer = following.sequencing.as_mut().expect("it was just checked");
         let stored = |node, disk| {
             // Another disk of the same node doesn't count.
@@ -315,26 +317,27 @@ impl Replica {
             stored.map_or(0, |it| it.1)
         };
         let index = following
-            .majority
+            .majority_index
             .min(sequencer.grants.limit(self.now, stored));
         sequencer.commits_from.take_if(|at| *at <= self.now);
-        // An entry of an earlier term is committed only together with one of this term: a log without that one can't win the next vote.
-        if index >= following.first && sequencer.commits_from.is_none() {
-            following.committed = following.committed.max(index);
+        // As in Raft, an entry of an earlier term is only committed together with an entry of this term. A log without that later entry
+        // can't win the next election.
+        if index >= following.first_index && sequencer.commits_from.is_none() {
+            following.commit_index = following.commit_index.max(index);
         }
     }
 
-    /// Puts what each follower lacks into its stream, as far as that has room.
+    /// Puts what each follower lacks into its stream, as far as the stream accepts it.
     pub(super) fn feed_followers(&mut self) {
         let Some((following, mut sequencer)) = self.take_sequencer() else {
             return;
         };
-        let (term, committed) = (following.term, following.committed);
+        let (term, committed) = (following.term, following.commit_index);
         if sequencer.roster_due.is_some_and(|at| at <= self.now) {
             sequencer.publish_roster();
         }
         for (&node, follower) in &mut sequencer.followers {
-            while self.links.has_room(node) {
+            while self.links.can_send(node) {
                 let handover = sequencer.handover.as_mut();
                 let message = if take(&mut follower.needs_roster) {
                     TermMessage::Roster(self.roster())
@@ -354,7 +357,7 @@ impl Replica {
                 } else {
                     break;
                 };
-                self.links.push(node, &Message::During(term, message));
+                self.links.push(node, &Message::InTerm(term, message));
             }
         }
         let following = self.phase.following_mut().expect("the term goes on");
@@ -373,7 +376,7 @@ impl Replica {
         let is_left_out = |(node, hello): (&u32, &Hello)| {
             hello.promised > following.term
                 && !hello.is_following
-                && hello.shuns != Some(following.term)
+                && hello.quarantined_term != Some(following.term)
                 && self.is_related(*node)
         };
         if self.hellos.iter().any(is_left_out) {
@@ -393,9 +396,10 @@ impl Replica {
         }
     }
 
+    /// Returns the member that should take over as sequencer, if any.
     fn successor(&self) -> Option<u32> {
         let (following, sequencer) = (self.phase.following()?, self.sequencer()?);
-        if following.committed < following.voters_index {
+        if following.commit_index < following.voters_index {
             return None;
         }
         let is_fit = |node: &u32| {
@@ -410,16 +414,16 @@ impl Replica {
         }
         sequencer.writers.only(WRITER_BATCHES).filter(|node| {
             is_fit(node)
-                && self.links.distance(*node) >= WRITER_DISTANCE
-                // Near a majority, this member costs a writer hardly more than the writer's own way to a majority.
- && !self.voters.is_majority(|it, _| self.links.distance(it) < WRITER_DISTANCE && following.disk_of(it).is_some())
+                && self.links.base_round_trip(*node) >= WRITER_DISTANCE
+                // If the sequencer is close to a majority, moving it would save the writer almost nothing.
+ && !self.voters.is_majority(|it, _| self.links.base_round_trip(it) < WRITER_DISTANCE && following.disk_of(it).is_some())
                 && !self.damping.avoids(self.now, *node)
         })
     }
 
     pub(super) fn sequencer_timeout(&self) -> Option<Duration> {
         let (following, sequencer) = (self.phase.following()?, self.sequencer()?);
-        let is_held_back = following.committed < following.majority;
+        let is_held_back = following.commit_index < following.majority_index;
         let lease = sequencer.grants.next_expiry().filter(|_| is_held_back);
         let times = [lease, sequencer.commits_from, sequencer.roster_due];
         times.into_iter().flatten().min()

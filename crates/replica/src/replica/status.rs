@@ -1,21 +1,23 @@
-//! What a replica is doing, whom it waits for, and what is true of it between any two calls.
+//! The [`Status`] of a replica, for the program and its operators: whether it serves, how far it has got, and whom it is waiting for. This
+//! file also has the invariants that simulations check after each step.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
 use super::{Phase, Replica};
 use crate::Failure;
-use crate::election::Obstacle;
-use crate::log::Trust;
-use crate::output::Culprit;
+use crate::election::UnavailabilityReason;
+use crate::log::LogCondition;
+use crate::output::CommandExcerpt;
 
 /// The condition of one replica. Indices count the entries of the log, each of which may hold many commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Status {
-    /// True if it has caught up with the beginning of a term that a majority follows. It may lag since: compare `applied` and `committed`.
+    /// True if the replica has caught up with the beginning of a term that a majority follows. It may have fallen behind since: compare
+    /// `applied` and `committed`.
     pub serves: bool,
-    /// Why no term can begin.
-    pub obstacle: Option<Obstacle>,
+    /// Why no term can begin; `None` during a term.
+    pub unavailability: Option<UnavailabilityReason>,
     /// The nodes of which a majority must store a command.
     pub voters: BTreeSet<u32>,
     /// True if this node is a voter, and its vote belongs to this log. A new disk has to catch up before it gets the vote.
@@ -24,7 +26,7 @@ pub struct Status {
     pub members: BTreeSet<u32>,
     /// The node that puts the commands in order; `None` between two terms.
     pub sequencer: Option<u32>,
-    /// The voters that the next step waits for, while no majority has taken it.
+    /// The voters that this replica is waiting for, to elect a sequencer or to commit an entry.
     pub awaited: BTreeSet<u32>,
     /// The awaited voters that take no part in the search for a term: they don't answer, or follow a sequencer that this node can't reach.
     pub silent: BTreeSet<u32>,
@@ -36,32 +38,32 @@ pub struct Status {
     pub commands: u64,
     /// For each voter and member, the number of entries that it hasn't stored in this term. Except on the sequencer, this may be 0.1 s old.
     pub lag: BTreeMap<u32, u64>,
-    /// Whether this log still has all that it has acknowledged.
-    pub trust: Trust,
+    /// Whether this log still has everything that it has acknowledged.
+    pub log_condition: LogCondition,
     /// The size of the entries in memory, in bytes.
     pub log_bytes: u64,
     /// The size of the last snapshot, in bytes.
     pub snapshot_bytes: u64,
-    /// The bytes so far and the size of a snapshot that it is fetching.
+    /// While a snapshot is being fetched, the bytes received so far and the snapshot's size.
     pub fetching: Option<(u64, u64)>,
-    /// The command that it can't apply.
-    pub stall: Option<(Culprit, Failure)>,
+    /// The command that the replica can't apply, and why.
+    pub stall: Option<(CommandExcerpt, Failure)>,
     /// The members on which a command has had another effect, with the first such command.
-    pub differences: BTreeMap<u32, Culprit>,
+    pub differences: BTreeMap<u32, CommandExcerpt>,
 }
 
 impl Replica {
-    /// Returns why no term can begin. Unlike [`Replica::status`], this takes no time during a term.
-    pub fn obstacle(&self) -> Option<Obstacle> {
+    /// Returns why no term can begin. Unlike [`Replica::status`], this is cheap during a term.
+    pub fn unavailability(&self) -> Option<UnavailabilityReason> {
         self.election()?.mandate().err()
     }
 
-    /// Returns its condition.
+    /// Returns the replica's present status.
     pub fn status(&self) -> Status {
         let voters = self.voters.nodes();
         let mut status = Status {
             serves: self.serves(),
-            obstacle: self.obstacle(),
+            unavailability: self.unavailability(),
             has_vote: self.voters.has_vote(self.config.me, self.disk),
             members: self.members.clone(),
             awaited: &voters - &self.members,
@@ -72,7 +74,7 @@ impl Replica {
             committed: self.applier.applied,
             commands: self.applier.commands,
             lag: BTreeMap::new(),
-            trust: self.log.trust,
+            log_condition: self.log.condition,
             log_bytes: (self.log.bytes() + self.tail.bytes) as u64,
             snapshot_bytes: self.log.file().map_or(0, |file| file.len),
             fetching: self
@@ -95,9 +97,10 @@ impl Replica {
                 let end = self.tail.end().index;
                 let lag = |node: &u32| (*node, end.saturating_sub(following.stored_by(*node)));
                 status.lag = status.voters.union(&self.members).map(lag).collect();
-                status.committed = status.committed.max(following.committed);
+                status.committed = status.committed.max(following.commit_index);
                 let is_awaited = |node: &&u32| {
-                    following.majority < end && following.stored_by(**node) <= following.majority
+                    following.majority_index < end
+                        && following.stored_by(**node) <= following.majority_index
                 };
                 status.awaited = status.voters.iter().filter(is_awaited).copied().collect();
                 if status.awaited.is_empty() && status.applied < status.committed {
@@ -134,15 +137,15 @@ impl Replica {
             "the log has changed its identity"
         );
         assert!(
-            log.covered() <= applier.applied,
+            log.snapshot_index() <= applier.applied,
             "the snapshot is ahead of the state"
         );
         assert!(
-            applier.applied <= applier.until,
+            applier.applied <= applier.apply_limit,
             "the state has an uncommitted entry"
         );
         assert!(
-            applier.until <= log.last().index,
+            applier.apply_limit <= log.last().index,
             "a committed entry is gone"
         );
         let saves = &self.saves;
@@ -161,11 +164,11 @@ impl Replica {
             "a term is followed without a promise"
         );
         assert!(
-            following.committed <= following.majority,
+            following.commit_index <= following.majority_index,
             "an entry is committed without a majority"
         );
         assert!(
-            following.sequencing.is_none() || following.majority <= self.tail.end().index,
+            following.sequencing.is_none() || following.majority_index <= self.tail.end().index,
             "a majority is counted for an unknown entry"
         );
         assert_eq!(
@@ -174,11 +177,11 @@ impl Replica {
             "the wrong member orders the entries"
         );
         assert!(
-            following.reported <= following.saved,
+            following.ack_sent_index <= following.durable_index,
             "an entry is acknowledged before it is stored"
         );
         assert!(
-            following.first <= following.voters_index,
+            following.first_index <= following.voters_index,
             "the voters are from before the term"
         );
         assert!(self.voters.len() > 0, "a term has no voters");

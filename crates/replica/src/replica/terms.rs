@@ -1,7 +1,8 @@
-//! Terms: the members that have no sequencer exchange hellos, and the one with the most complete log asks the voters to follow it.
+//! How a term begins and ends. Members without a sequencer exchange hello messages, and the member with the most complete log asks the
+//! voters to follow it.
 //!
-//! A member only proposes a term once a majority has said that it looks for one (Raft's pre-vote), or when the sequencer hands its role
-//! over. So a sick member that loses the sequencer again and again disturbs nobody.
+//! A member only proposes a term once a majority has said that it is looking for one (Raft's pre-vote), or when the sequencer hands its
+//! role over. So a sick member that loses the sequencer again and again disturbs nobody.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -10,19 +11,20 @@ use core::mem::replace;
 use core::time::Duration;
 
 use super::{Phase, Replica};
-use crate::election::{Ballot, Election, Obstacle, members_of};
+use crate::election::{Ballot, Election, UnavailabilityReason, members_of};
 use crate::following::Following;
 use crate::founding::{Consent, Creation};
-use crate::log::{Change, Term, Trust};
+use crate::log::{Change, LogCondition, Term};
 use crate::message::{Admission, Hello, Message, Proposal};
 use crate::output::{Output, Stop};
 use crate::voter::{DiskId, Voters};
 
-/// Time for the hellos of all members, after which those of a majority suffice.
+/// How long a proposer waits for the hellos of all members. After that, the hellos of a majority suffice.
 const GRACE: Duration = Duration::from_millis(100);
 /// Time without progress after which the members begin again, besides the time for four round trips and four syncs. It doubles with
 /// each failed attempt, at most [`DOUBLINGS_MAX`] times.
 const TIMEOUT: Duration = Duration::from_millis(50);
+/// [`TIMEOUT`] doubles at most this many times.
 const DOUBLINGS_MAX: u32 = 10;
 /// No estimate of a round trip or a sync counts for more than this.
 const STEP_MAX: Duration = Duration::from_secs(2);
@@ -40,34 +42,36 @@ pub(super) struct Discovery {
     /// The voters that an operator has chosen.
     forced: Option<BTreeSet<u32>>,
     /// The term whose sequencer a majority has just found slow.
-    shuns: Option<Term>,
+    quarantined_term: Option<Term>,
 }
 
 impl Replica {
-    /// Gives up the present term, if there is one, and looks for the next. The members that follow a sequencer lead this member to it.
+    /// Leaves the present term, if any, and looks for the next. If the other members still follow a sequencer, that sequencer admits this
+    /// member again.
     pub(super) fn discover(&mut self) {
         self.begin_discovery(Some(self.now + GRACE), None);
     }
 
     /// Like [`Replica::discover`], but without waiting for the hello of the sequencer, or of any other member.
-    pub(super) fn give_up_sequencer(&mut self, shuns: Option<Term>) {
+    pub(super) fn give_up_sequencer(&mut self, quarantined_term: Option<Term>) {
         if let Some(following) = self.phase.following() {
             self.damping.avoid(self.now, following.sequencer);
             if self.members.contains(&following.sequencer) {
                 self.damping.on_alarm(self.now);
             }
         }
-        self.begin_discovery(None, shuns);
+        self.begin_discovery(None, quarantined_term);
     }
 
-    fn begin_discovery(&mut self, grace: Option<Duration>, shuns: Option<Term>) {
+    /// Restarts all streams with a new hello, and proposes a term if that is already possible.
+    fn begin_discovery(&mut self, grace: Option<Duration>, quarantined_term: Option<Term>) {
         let me = self.config.me;
         self.end_term();
         self.phase = Phase::Discovering(Discovery {
             grace,
             heard: [me].into(),
             forced: None,
-            shuns,
+            quarantined_term,
         });
         self.session = self.random();
         self.note_progress();
@@ -85,14 +89,14 @@ impl Replica {
         Hello {
             session: self.session,
             is_following: self.phase.following().is_some(),
-            shuns: match &self.phase {
-                Phase::Discovering(discovery) => discovery.shuns,
+            quarantined_term: match &self.phase {
+                Phase::Discovering(discovery) => discovery.quarantined_term,
                 _ => None,
             },
             history: self.log.history,
             promised: self.log.promised,
             last: self.log.last(),
-            trust: self.log.trust,
+            condition: self.log.condition,
             disk: self.disk,
             generation: self.log.generation,
             voters: self.voters.clone(),
@@ -134,10 +138,10 @@ impl Replica {
                 voters: self.voters.clone(),
             });
         }
-        // Any member may have a log.
+        // The creation waits for the hellos of all members, since any of them may already have a log.
         let has_all = self.has_heard_all();
         let election = self.election().filter(|it| it.proposer == self.config.me)?;
-        if !has_all || election.mandate() != Err(Obstacle::NotCreated) {
+        if !has_all || election.mandate() != Err(UnavailabilityReason::NotCreated) {
             return None;
         }
         Some(Creation {
@@ -177,7 +181,8 @@ impl Replica {
         !self.is_unrelated_member(node) && !self.is_retired_member(node)
     }
 
-    /// Returns the nodes that have said since this member's last hello that they follow no term, or that can't share one with it.
+    /// Returns the nodes that have said, since this member's last hello, that they follow no term. Nodes that can't share a term with this
+    /// member are included.
     pub(super) fn seeking_members(&self) -> BTreeSet<u32> {
         let Phase::Discovering(discovery) = &self.phase else {
             return BTreeSet::new();
@@ -192,8 +197,8 @@ impl Replica {
         matches!(&self.phase, Phase::Discovering(it) if it.heard.is_superset(&self.members))
     }
 
-    /// Returns true if a member's last hello has shown a retired disk. Such a member usually stops. But if this member is its clone, it
-    /// stays in the group, and takes part in nothing.
+    /// Returns true if a member's last hello has shown a retired disk. Such a member usually stops. But if this member is a clone of it,
+    /// the original stays in the process group and takes part in nothing.
     fn is_retired_member(&self, node: u32) -> bool {
         let (hello, voters) = (self.hellos.get(&node), &self.committed_voters);
         hello.is_some_and(|it| voters.has_retired(node, it.disk, it.generation))
@@ -204,10 +209,11 @@ impl Replica {
         ids.is_some_and(|(other, own)| other != own)
     }
 
-    /// Returns true if this member may be an original, and the hello's sender a clone of the whole cluster.
+    /// Returns true if the hello's sender may belong to a clone of the whole cluster, of which this member is an original.
     ///
-    /// Copies of all disks retire the originals among themselves, in a forced term. Nothing shows whether the cluster was moved or cloned.
-    /// So a disk that this log doesn't know as a voter must not disable this member. After a move, the originals are off, and lack a majority.
+    /// When all disks are copied, the copies retire the originals among themselves, in a forced term. Nothing shows whether the cluster was
+    /// moved or cloned. So a disk that this log doesn't know as a voter must not disable this member. After a real move, the originals are
+    /// switched off, or lack a majority.
     fn is_from_clone(&self, from: u32, hello: &Hello) -> bool {
         let is_replaced = |node, disk| {
             hello
@@ -239,6 +245,7 @@ impl Replica {
         self.log.voters().map_or_else(first, Voters::clone)
     }
 
+    /// Restarts the election's timeout. The timeout grows with the round trip, with the disk's sync time, and with each failed attempt.
     pub(super) fn note_progress(&mut self) {
         // A majority has to answer, so the voters beyond it may be as far away as they like.
         let voters = self.voters.iter();
@@ -275,13 +282,14 @@ impl Replica {
         )
     }
 
+    /// Handles a member's hello. Depending on the phase, this admits the member, counts it for an election, or ends the term.
     pub(super) fn on_hello(&mut self, from: u32, mut hello: Hello, is_first: bool) {
         if is_first {
             self.dismiss(from);
             self.greet(from);
         }
         if self.is_from_clone(from, &hello) {
-            // A clone is an installation of its own. This gives its history an id of its own, among this member's hellos.
+            // A clone counts as another cluster, so its history gets a different id in this member's table of hellos.
             hello.history.id ^= hello.history.forced.nonce | 1;
         }
         let mut is_superseded = false;
@@ -301,7 +309,7 @@ impl Replica {
                 self.send(from, &Message::Retired(hello.disk));
             }
         }
-        let (is_seeking, shuns) = (!hello.is_following, hello.shuns);
+        let (is_seeking, quarantined_term) = (!hello.is_following, hello.quarantined_term);
         let is_new = self.hellos.insert(from, hello).map(|it| it.session)
             != Some(self.hellos[&from].session);
         let is_related = self.is_related(from);
@@ -326,7 +334,9 @@ impl Replica {
             Phase::Voting(it) if it.proposer == from && is_new && is_seeking => {
                 self.begin_discovery(None, None);
             }
-            Phase::Following(it) if shuns == Some(it.term) => self.give_up_sequencer(shuns),
+            Phase::Following(it) if quarantined_term == Some(it.term) => {
+                self.give_up_sequencer(quarantined_term);
+            }
             Phase::Following(it) if is_seeking && from == it.sequencer => self.discover(),
             // The member may have lost the sequencer for a reason that concerns all.
             Phase::Following(it) if is_seeking && is_related => it.probes.request(),
@@ -334,6 +344,7 @@ impl Replica {
         }
     }
 
+    /// Ends this replica for good, because it has lost its vote.
     pub(super) fn stop(&mut self, why: Stop) {
         self.end_term();
         self.has_stopped = true;
@@ -359,7 +370,7 @@ impl Replica {
         let Some(election) = self.election().filter(|it| it.proposer == self.config.me) else {
             return;
         };
-        // Any member may know of an earlier first start.
+        // A first start waits for all members, since any of them may know of an earlier first start.
         if (self.has_heard_all() || may_hurry && !election.founds())
             && let Ok(mandate) = election.mandate()
         {
@@ -404,23 +415,28 @@ impl Replica {
     fn promise_if_decisive(&mut self) {
         if let Phase::Voting(ballot) = &self.phase
             && self.log.promised < ballot.proposal.term
-            && ballot.only_lacks(self.config.me, self.disk, self.log.trust != Trust::Damaged)
+            && ballot.only_lacks(
+                self.config.me,
+                self.disk,
+                self.log.condition != LogCondition::Damaged,
+            )
         {
             self.promise();
         }
     }
 
+    /// Promises to follow a proposed term, if the proposer's log is at least as complete as this member's log.
     pub(super) fn on_proposal(&mut self, from: u32, proposal: Proposal) {
-        let (offered, own) = (
+        let (proposed, own) = (
             (proposal.history.forced, proposal.last),
             (self.log.history.forced, self.log.last()),
         );
         // Of two proposers with equal logs, only one must give way.
-        let is_outbid = matches!(&self.phase, Phase::Voting(it) if it.proposal.term > proposal.term && offered == own);
+        let is_outbid = matches!(&self.phase, Phase::Voting(it) if it.proposal.term > proposal.term && proposed == own);
         if self.is_for_this_member(&proposal)
             && proposal.voters.has_vote(self.config.me, self.disk)
             && proposal.term > self.log.promised
-            && (self.log.is_empty() || offered >= own)
+            && (self.log.is_empty() || proposed >= own)
             && !is_outbid
             // The proposer has found no majority, but there has been one since.
             && !(proposal.needs_all && self.phase.following().is_some())
@@ -445,9 +461,10 @@ impl Replica {
         } = ballot.proposal;
         if last.index == 0 {
             (self.log.history, self.log.promised) = (history, term);
-            // Nothing was committed before, so nothing is lost. But a damaged log can't vouch for that, if the proposal is late.
-            if self.log.trust != Trust::Damaged {
-                self.log.trust = Trust::Sound;
+            // Nothing was committed before a first start, so nothing can be lost. But the proposal may be an old one, so a damaged log
+            // stays damaged.
+            if self.log.condition != LogCondition::Damaged {
+                self.log.condition = LogCondition::Sound;
             }
             self.drop_log();
         } else {
@@ -481,7 +498,7 @@ impl Replica {
             return;
         }
         let (to, term, disk) = (ballot.proposer, ballot.proposal.term, self.disk);
-        let is_witness = self.log.trust != Trust::Damaged;
+        let is_witness = self.log.condition != LogCondition::Damaged;
         self.note_progress();
         if to == self.config.me {
             self.on_promised((to, disk), term, is_witness);
@@ -497,6 +514,7 @@ impl Replica {
         }
     }
 
+    /// Counts a voter's promise, and begins the term once enough voters have promised.
     pub(super) fn on_promised(
         &mut self,
         (from, disk): (u32, DiskId),
@@ -515,6 +533,7 @@ impl Replica {
         }
     }
 
+    /// Follows the term to which its sequencer has admitted this member, unless the admission is outdated.
     pub(super) fn on_admission(&mut self, from: u32, admission: Admission) {
         let proposal = &admission.proposal;
         if proposal.term < self.log.promised || !self.is_for_this_member(proposal) {
@@ -526,7 +545,7 @@ impl Replica {
         }
         // A sequencer that was given up mustn't break off the vote on its successor by coming back for a moment.
         let is_outdated = match &self.phase {
-            Phase::Discovering(discovery) => discovery.shuns == Some(proposal.term),
+            Phase::Discovering(discovery) => discovery.quarantined_term == Some(proposal.term),
             Phase::Voting(ballot) => proposal.term < ballot.proposal.term,
             Phase::Following(_) | Phase::Detached => false,
         };
@@ -553,7 +572,10 @@ impl Replica {
             if self.log.history.id != history.id {
                 self.drop_log();
             }
-            self.save(Change::Trust(history, self.log.trust.min(Trust::Blank)));
+            self.save(Change::Condition(
+                history,
+                self.log.condition.min(LogCondition::Blank),
+            ));
         }
         // Only the sequencer makes entries of this term, so a log that ends in one is a beginning of the term's log.
         let is_in_term = self.log.last().term == term;
@@ -561,6 +583,7 @@ impl Replica {
             .log
             .position(self.known_committed())
             .unwrap_or_default();
+        // This member has entries that it knew as committed, and the new term's log lacks them.
         if !is_in_term && (applied > last || applied.index > last.index) {
             return self.diverge();
         }
@@ -578,8 +601,8 @@ impl Replica {
             term,
             sequencer,
             admission: admission.number,
-            first: last.index + 1,
-            joined: admission.end.max(last.index + 1),
+            first_index: last.index + 1,
+            admission_index: admission.end.max(last.index + 1),
             is_matched,
             ..Following::default()
         };
@@ -588,7 +611,7 @@ impl Replica {
             let end = self.log.last().index;
             match self.saves.pending.back_mut() {
                 Some(save) => save.stores = Some((term, end)),
-                None => following.saved = end,
+                None => following.durable_index = end,
             }
         }
         self.tail.resume(admission.after);
@@ -602,7 +625,7 @@ impl Replica {
         }
     }
 
-    /// Lets these members go on as the only voters, from the most complete log among the present members. [`Output::Voters`] reports
+    /// Lets these members continue as the only voters, from the most complete log among the present members. [`Output::Voters`] reports
     /// success. Does nothing while a majority follows a term.
     ///
     /// Commands that only absent or damaged logs had are lost. Earlier voters that return are [shut out](Stop::ShutOut).
@@ -634,12 +657,13 @@ impl Replica {
         self.propose_term();
     }
 
-    /// Returns true if a new term should be about to begin.
-    fn is_stuck(&self) -> bool {
+    /// Returns true if this member expects a new term to begin, so that the election's timeout applies.
+    fn expects_new_term(&self) -> bool {
         match &self.phase {
             Phase::Detached => false,
             Phase::Discovering(discovery) => {
-                discovery.shuns.is_some() || self.election().is_some() && self.obstacle().is_none()
+                discovery.quarantined_term.is_some()
+                    || self.election().is_some() && self.unavailability().is_none()
             }
             Phase::Voting(_) => true,
             Phase::Following(_) => self.sequencer().is_some_and(|it| it.handover.is_some()),
@@ -651,13 +675,13 @@ impl Replica {
             Phase::Discovering(discovery) => discovery.grace,
             _ => None,
         };
-        let retry = self.is_stuck().then_some(self.retry_at);
+        let retry = self.expects_new_term().then_some(self.retry_at);
         grace.into_iter().chain(retry).min()
     }
 
     pub(super) fn on_term_timeout(&mut self) {
         self.propose_term();
-        if self.now < self.retry_at || !self.is_stuck() {
+        if self.now < self.retry_at || !self.expects_new_term() {
             return;
         }
         if matches!(&self.phase, Phase::Voting(it) if it.promise.is_some() && it.proposer != self.config.me)

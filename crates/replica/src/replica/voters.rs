@@ -1,7 +1,7 @@
-//! Changes of the voters: one at a time, so that each majority before a change shares a voter with each one after it.
+//! Changes of the voters. They happen one at a time, so that each majority before a change shares a voter with each majority after it.
 //!
-//! A member whose node is a voter, but whose disk doesn't have the vote, proposes the two changes that give it the vote. It does so by
-//! itself, once it has caught up.
+//! If a member's node is a voter but the member's disk doesn't have the vote, the member proposes the two changes that give its disk the
+//! vote. It does so by itself, once it has caught up.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;
@@ -27,8 +27,8 @@ impl Replica {
         self.requested_changes.remove(&node);
     }
 
-    /// Changes the voters to these, one at a time, in place of all earlier requests; `None` cancels those. Call it again after
-    /// [`Output::Voters`].
+    /// Changes the voters to `wanted`, one at a time. This replaces all earlier requests, and `None` only cancels them. Call it again after
+    /// each [`Output::Voters`].
     pub fn follow_voters(&mut self, now: Duration, wanted: Option<&BTreeSet<u32>>) {
         self.now = now;
         let changes = |wanted: &BTreeSet<u32>| {
@@ -65,7 +65,7 @@ impl Replica {
         &self.committed_voters
     }
 
-    /// Returns what the log is.
+    /// Returns the identities of the log's cluster and disk, and the committed voters.
     pub fn identity(&self) -> Identity {
         Identity {
             history: self.history(),
@@ -86,7 +86,7 @@ impl Replica {
             return;
         };
         let (after, proposed) = (following.voters_index, following.proposed);
-        if following.committed < after {
+        if following.commit_index < after {
             return;
         }
         let open = self.requested_changes.len();
@@ -138,8 +138,9 @@ impl Replica {
             if !is_ready(node) {
                 return None;
             }
-            // One of two voters may go on alone if the other is wiped. So both must store that there are three now, which they have
-            // to while the third has no disk. The third then takes its vote itself. No disk is retired, even if it has voted before.
+            // In a cluster of two, one voter may continue alone if the other is wiped. So both must store that there are three voters now.
+            // Adding the third without a disk forces that, as a majority then needs both. The third voter takes its vote itself afterwards.
+            // Generation 0 retires no disk, even a disk that has voted before.
             let without_disk = Voter {
                 disk: None,
                 generation: 0,

@@ -1,4 +1,5 @@
-//! The last part of a schedule: a minority limps, no ring notices, and the others' calls must be answered in time.
+//! The last part of a schedule: a minority of the hosts is slow or unreliable ("limps"), but not badly enough to leave the ring. The calls
+//! of the healthy hosts must still be answered in time.
 
 use std::collections::VecDeque;
 
@@ -8,41 +9,42 @@ use crate::world::World;
 const LENGTH: u32 = 1300;
 /// The time between two calls of a host, in ms.
 const PERIOD: u32 = 25;
-/// The time that a call may take besides a read lease of a sick host, in ms. Hosts need several ms for their steps.
+/// How long a call may take, in ms, in addition to waiting for a limping host's read lease to expire. A host needs several ms for its
+/// steps.
 const CALL_TIME: u32 = 50;
-/// The time in which a sick sequencer has to be replaced, in ms.
+/// The time within which a limping sequencer has to be replaced, in ms.
 const REACTION: u32 = 500;
 
 #[derive(Clone, Copy, Debug)]
-enum Sickness {
-    /// The host stands still for the first of these numbers of ms, out of each second number.
-    Stands(u32, u32),
-    /// The same for its cable.
+enum Limp {
+    /// `Paused(length, period)`: the host is paused for `length` ms in every `period` ms.
+    Paused(u32, u32),
+    /// `Cut(length, period)`: the host is disconnected for `length` ms in every `period` ms.
     Cut(u32, u32),
-    /// It loses two fifths of its datagrams.
+    /// The host loses 40 % of its datagrams.
     Lossy,
     FullDisk,
 }
 
-const SICKNESSES: [Sickness; 7] = [
-    Sickness::Stands(80, 100),
-    Sickness::Stands(300, 1000),
-    Sickness::Stands(1, 1),
-    Sickness::Cut(500, 1000),
-    Sickness::Cut(1, 1),
-    Sickness::Lossy,
-    Sickness::FullDisk,
+const LIMPS: [Limp; 7] = [
+    Limp::Paused(80, 100),
+    Limp::Paused(300, 1000),
+    Limp::Paused(1, 1),
+    Limp::Cut(500, 1000),
+    Limp::Cut(1, 1),
+    Limp::Lossy,
+    Limp::FullDisk,
 ];
 
 impl World {
-    /// Lets a host's sickness take effect at this time from its beginning. Returns true unless the host is well for the moment.
-    fn afflict(&mut self, at: usize, sickness: Sickness, time: u32) -> bool {
+    /// Applies the fault to host `at`, `time` ms after the fault began. Returns false if the host is healthy at this moment.
+    fn afflict(&mut self, at: usize, limp: Limp, time: u32) -> bool {
         let host = &mut self.hosts[at];
-        match sickness {
-            Sickness::Stands(bad, period) => host.hangs = time % period < bad,
-            Sickness::Cut(bad, period) => host.lost_fifths = 5 * usize::from(time % period < bad),
-            Sickness::Lossy => host.lost_fifths = 2,
-            Sickness::FullDisk => host.is_full = true,
+        match limp {
+            Limp::Paused(bad, period) => host.hangs = time % period < bad,
+            Limp::Cut(bad, period) => host.lost_fifths = 5 * usize::from(time % period < bad),
+            Limp::Lossy => host.lost_fifths = 2,
+            Limp::FullDisk => host.is_full = true,
         }
         host.hangs || host.lost_fifths > 0 || host.is_full
     }
@@ -53,12 +55,7 @@ impl World {
     /// If a healthy host has to wait for that minority.
     pub(crate) fn limp(&mut self) {
         let count = self.hosts.len();
-        let mut draw = || {
-            (
-                self.random(count),
-                SICKNESSES[self.random(SICKNESSES.len())],
-            )
-        };
+        let mut draw = || (self.random(count), LIMPS[self.random(LIMPS.len())]);
         let mut sick: Vec<_> = (0..(count - 1) / 2).map(|_| draw()).collect();
         sick.dedup_by_key(|it| it.0);
         // New processes have forgotten earlier sequencers. Tiny buffers would make healthy hosts slow.
@@ -68,12 +65,11 @@ impl World {
         let limit = u32::try_from(self.lease.as_millis()).unwrap() * 11 / 10 + CALL_TIME;
         let (mut calls, mut exempt_until, mut replaced) = (VecDeque::new(), 0, Vec::new());
         for time in 0..LENGTH {
-            for &(at, sickness) in &sick {
-                let is_due = self.afflict(at, sickness, time)
-                    && time % PERIOD == 0
-                    && !replaced.contains(&at);
+            for &(at, limp) in &sick {
+                let is_due =
+                    self.afflict(at, limp, time) && time % PERIOD == 0 && !replaced.contains(&at);
                 let sequencer = || self.hosts[at].replica.as_ref()?.status().sequencer;
-                // Each sick host may cost that time once.
+                // Replacing the sequencer may delay calls once for each limping host.
                 if is_due && sequencer() == u32::try_from(at).ok() {
                     replaced.push(at);
                     exempt_until = time + REACTION;

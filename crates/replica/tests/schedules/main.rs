@@ -1,4 +1,4 @@
-//! Replicas on a model of the network, checked for linearizability: random schedules, and stories of operators.
+//! Runs replicas on a model of the network and checks them for linearizability, in random schedules and in scripted actions of operators.
 
 mod limping;
 mod operators;
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-use ringwright_replica::Trust;
+use ringwright_replica::LogCondition;
 use world::{Disk, POISON, World};
 
 /// Number of schedules in `cargo test`. `RINGWRIGHT_SCHEDULES` overrides it, and `RINGWRIGHT_SEED` sets the first.
@@ -47,7 +47,7 @@ impl Schedule {
         }
     }
 
-    /// Crashes a host, and damages its disk in a way that a program notices.
+    /// Crashes a host, and damages its disk in a way that the driver detects at the next start.
     fn damage(&mut self, at: usize) {
         let world = &mut self.world;
         world.crash(at);
@@ -60,11 +60,11 @@ impl Schedule {
             0 => *disk = Disk::default(),
             1 => {
                 disk.records.truncate(kept);
-                disk.doubt(Trust::Damaged);
+                disk.doubt(LogCondition::Damaged);
             }
             _ => {
                 disk.clone_from(&self.backups[at]);
-                disk.doubt(Trust::Copied);
+                disk.doubt(LogCondition::Copied);
             }
         }
     }
@@ -123,7 +123,7 @@ impl Schedule {
         world.handle_outputs(at);
     }
 
-    /// The majority with sound disks serves, while each other host hangs, has a full disk, or goes on.
+    /// Checks that the majority with undamaged disks still serves while each other host is paused, has a full disk, or runs normally.
     fn check_majority(&mut self) {
         let (minority, world) = (self.minority(), &mut self.world);
         for at in 0..world.hosts.len() {

@@ -1,6 +1,6 @@
-//! What operators do, and damage that no log shows.
+//! Tests of operators' actions, such as replacing a disk or forcing new voters, and of damage that can't be seen in a log file.
 
-use ringwright_replica::{Obstacle, Stop, Trust};
+use ringwright_replica::{LogCondition, Stop, UnavailabilityReason};
 
 use crate::world::{Disk, World};
 
@@ -11,12 +11,12 @@ fn running(seed: u64) -> World {
     world
 }
 
-fn obstacle(world: &World, at: usize) -> Option<Obstacle> {
-    world.hosts[at].replica.as_ref()?.obstacle()
+fn unavailability(world: &World, at: usize) -> Option<UnavailabilityReason> {
+    world.hosts[at].replica.as_ref()?.unavailability()
 }
 
 #[test]
-fn a_disk_of_another_installation_is_ignored() {
+fn a_disk_of_another_cluster_is_ignored() {
     for seed in 0..60 {
         let (mut world, mut earlier) = (running(seed), running(seed + 100));
         for _ in 0..seed % 5 {
@@ -26,20 +26,23 @@ fn a_disk_of_another_installation_is_ignored() {
         world.crash(at);
         (world.hosts[at].disk, world.is_lossy) = (earlier.hosts[at].disk.clone(), true);
         world.connect(0..3);
-        assert!(matches!(obstacle(&world, at), Some(Obstacle::Unrelated(_))));
+        assert!(matches!(
+            unavailability(&world, at),
+            Some(UnavailabilityReason::Unrelated(_))
+        ));
         assert!(world.commits((at + 1) % 3));
         assert_eq!(world.list_of((at + 2) % 3).unwrap()[..3], world.list);
     }
 }
 
-/// Copies of all disks have served elsewhere. Then one disk of either cluster turns up in the other.
+/// Copies of all disks have run as a separate cluster. Then a disk of one cluster turns up in the other cluster.
 #[test]
 fn a_cluster_and_its_clone_ignore_each_other() {
     for seed in 0..60 {
         let (original, mut clone) = (running(seed), running(seed));
         for at in 0..3 {
             clone.crash(at);
-            clone.hosts[at].disk.doubt(Trust::Copied);
+            clone.hosts[at].disk.doubt(LogCondition::Copied);
         }
         clone.connect(0..3);
         assert!((0..3).all(|at| clone.commits(at)));
@@ -53,11 +56,14 @@ fn a_cluster_and_its_clone_ignore_each_other() {
         world.connect(0..3);
         assert!(world.commits(0) && world.commits(1));
         assert!(
-            matches!(obstacle(&world, 2), Some(Obstacle::Unrelated(_))),
+            matches!(
+                unavailability(&world, 2),
+                Some(UnavailabilityReason::Unrelated(_))
+            ),
             "{seed}: {}",
             world.describe()
         );
-        // Leaderships only move away from a node that isn't among these members.
+        // Ownerships are only taken away from a node that is missing from `related_members`.
         let members = world.hosts[0].replica.as_ref().unwrap().related_members();
         assert_eq!(members, [0, 1].into());
     }
@@ -72,7 +78,7 @@ fn a_replaced_disk_that_returns_has_no_vote() {
         world.connect(0..3);
         world.connect([0, 2]);
         assert!(world.commits(0), "the new disk votes");
-        // Host 1 has missed that command, and so has the old disk.
+        // Host 1 has missed the last command, and so has the old disk.
         world.crash(2);
         world.hosts[2].disk = old;
         world.connect([1, 2]);
@@ -89,7 +95,10 @@ fn after_a_majority_is_gone_an_operator_decides_and_shuts_it_out() {
         world.connect([1, 2]);
         assert!(world.commits(1));
         world.connect([0]);
-        assert_eq!(obstacle(&world, 0), Some(Obstacle::NoMajority));
+        assert_eq!(
+            unavailability(&world, 0),
+            Some(UnavailabilityReason::NoMajority)
+        );
         world.is_lossy = true;
         world.force(0, [0].into());
         assert!(world.commits(0));
@@ -116,7 +125,9 @@ fn one_log_of_three_is_no_proof_until_an_operator_says_so() {
             world.hosts[at].disk = Disk::default();
         }
         world.connect(0..3);
-        assert!((0..3).all(|at| obstacle(&world, at) == Some(Obstacle::TooDamaged)));
+        assert!(
+            (0..3).all(|at| unavailability(&world, at) == Some(UnavailabilityReason::TooDamaged))
+        );
         world.force(2, [0, 1, 2].into());
         assert!(world.commits(1));
         assert_eq!(world.list_of(2).unwrap().len(), 4);
@@ -133,7 +144,7 @@ fn a_replica_with_commands_that_the_others_have_lost_takes_their_state() {
         assert!(world.commits(0) && world.commits(0));
         world.crash(1);
         if seed % 2 == 1 {
-            // Only its log knows what was committed.
+            // Only the log of host 0 knows what was committed.
             world.crash(0);
         }
         (world.hosts[1].disk, world.is_lossy) = (before, true);

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use ringwright_replica::{
-    Answer, Config, Failure, File, Log, Output, Record, Replica, State, Stop, Trust,
+    Answer, Config, Failure, Log, LogCondition, Output, Record, Replica, SnapshotFile, State, Stop,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -52,7 +52,7 @@ impl List {
 #[derive(Clone, Default)]
 pub(crate) struct Disk {
     pub(crate) records: Vec<Record>,
-    files: BTreeMap<File, Vec<u8>>,
+    files: BTreeMap<SnapshotFile, Vec<u8>>,
 }
 
 impl Disk {
@@ -65,10 +65,10 @@ impl Disk {
         log
     }
 
-    /// Does what a program does when it finds signs of damage.
-    pub(crate) fn doubt(&mut self, trust: Trust) {
+    /// Records in the log that it may be incomplete, as the driver does when it finds signs of damage.
+    pub(crate) fn doubt(&mut self, trust: LogCondition) {
         let mut log = self.log();
-        log.doubt(trust);
+        log.set_found_condition(trust);
         if log
             .snapshot()
             .is_some_and(|(file, _)| !self.files.contains_key(&file.unwrap()))
@@ -81,17 +81,17 @@ impl Disk {
 
 #[derive(Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent faults")]
-pub(crate) struct Host {
+pub(crate) struct ReplicaHost {
     pub(crate) replica: Option<Replica>,
-    /// The state.
+    /// The replicated state machine.
     list: List,
-    /// The outputs that wait for the state, in their order.
+    /// The outputs that the state machine has yet to process, in order.
     work: VecDeque<Output>,
     /// True from a command's panic, which has left the state half changed, until a snapshot replaces the state.
     has_panicked: bool,
     pub(crate) disk: Disk,
     unsaved: VecDeque<(u64, Record)>,
-    /// Work on snapshots, which ends in any order; with the list at the beginning of a compaction.
+    /// Snapshot jobs in progress, which may finish in any order. A compaction job carries the list as it was when the job began.
     jobs: Vec<(Output, Option<List>)>,
     download: Vec<u8>,
     /// The datagrams on their way here, with their senders. Some outlast partitions and processes.
@@ -103,18 +103,19 @@ pub(crate) struct Host {
     /// Pending commands and reads, each with the number of positions known when it began.
     pub(crate) commands: BTreeMap<u64, usize>,
     pub(crate) reads: BTreeMap<u64, usize>,
-    /// How many numbers of the state were already compared.
+    /// How many entries of `list` have already been compared with the other hosts' lists.
     compared: usize,
     /// What the host's clock measures as 1 ms.
     millisecond: Duration,
-    /// True while its replica does nothing, or its disk doesn't; the ring goes on.
+    /// True while the replica is paused. The host stays in the ring meanwhile.
     pub(crate) hangs: bool,
+    /// True while the host's disk is full.
     pub(crate) is_full: bool,
-    /// The share of the datagrams from and to it that is lost besides the usual ones, in fifths.
+    /// Additional loss of datagrams from and to this host, in fifths.
     pub(crate) lost_fifths: usize,
     /// True if the next snapshot that the running replica loads turns out to be damaged. The log is then lost, but keeps its identity.
     pub(crate) has_rotten_snapshot: bool,
-    /// Why its replica has ended.
+    /// Why the host's replica has stopped, if it has.
     pub(crate) stop: Option<Stop>,
 }
 
@@ -124,10 +125,10 @@ pub(crate) struct World {
     /// Milliseconds since the start.
     pub(crate) now: u32,
     pub(crate) lease: Duration,
-    pub(crate) hosts: Vec<Host>,
+    pub(crate) hosts: Vec<ReplicaHost>,
     /// The number of partitions so far.
     partitions: usize,
-    /// One of this many datagrams is lost, one is repeated, and one overtakes others.
+    /// One in `reliability` datagrams is lost, another one is duplicated, and a third one is reordered.
     pub(crate) reliability: usize,
     /// True if replicas start with so little room for entries that they often have to fetch some.
     pub(crate) has_tiny_buffers: bool,
@@ -142,12 +143,14 @@ pub(crate) struct World {
     /// The number of commands and reads so far, which is also the number of the last read.
     pub(crate) requests: u64,
     pub(crate) answered: usize,
-    /// Reads answered by one replica under a lease, and snapshots that were fetched or loaded again.
+    /// The number of reads that a single replica answered under its read lease.
     pub(crate) from_leases: usize,
+    /// The number of snapshots that were fetched or reloaded.
     pub(crate) loads: usize,
     pub(crate) voters: BTreeSet<BTreeSet<u32>>,
-    /// True if commands may be lost, so that lists aren't compared; and how often a replica has then found that it differs.
+    /// True if the scenario may lose committed commands, so that the hosts' lists aren't compared.
     pub(crate) is_lossy: bool,
+    /// How often a replica has found that its state differs from the others'.
     pub(crate) divergences: usize,
 }
 
@@ -160,7 +163,7 @@ impl World {
         let mut world = Self {
             random: seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1,
             lease: Duration::from_millis(50 << (seed % 5)),
-            hosts: (0..count).map(|_| Host::default()).collect(),
+            hosts: (0..count).map(|_| ReplicaHost::default()).collect(),
             has_tiny_buffers: true,
             reliability: 8 << (seed % 7),
             ..Self::default()
@@ -213,13 +216,13 @@ impl World {
     /// Kills the process, which loses what it has not stored.
     pub(crate) fn crash(&mut self, at: usize) {
         let host = &mut self.hosts[at];
-        *host = Host {
+        *host = ReplicaHost {
             disk: std::mem::take(&mut host.disk),
             datagrams: std::mem::take(&mut host.datagrams),
             partition: host.partition,
             millisecond: host.millisecond,
             stop: host.stop,
-            ..Host::default()
+            ..ReplicaHost::default()
         };
     }
 
@@ -286,7 +289,7 @@ impl World {
         }
     }
 
-    /// Reads at a host. One that hangs does so before it learns of anything that has happened meanwhile.
+    /// Issues a read at a host. A paused host reads before it learns of anything that happened during its pause.
     pub(crate) fn read(&mut self, at: usize) {
         self.requests += 1;
         let (now, host) = (self.clock(at), &mut self.hosts[at]);
@@ -313,7 +316,7 @@ impl World {
             return;
         };
         replica.check();
-        let is_loaded = |file: &File| {
+        let is_loaded = |file: &SnapshotFile| {
             host.work
                 .iter()
                 .any(|it| matches!(it, Output::Load { file: wanted, .. } if wanted == file))
@@ -351,8 +354,8 @@ impl World {
             }
             Output::WritePart { .. } => host.jobs.push((output, None)),
             Output::Voters(voters) => _ = self.voters.insert(voters.nodes()),
-            Output::Failed(culprit, _) => assert_eq!(culprit.start, POISON.to_le_bytes()),
-            // A late hello of a dead process may show a history whose first start has failed.
+            Output::Failed(command, _) => assert_eq!(command.start, POISON.to_le_bytes()),
+            // If the cluster's first start failed, a late hello from a dead process may carry the id of that failed start.
             Output::Unrelated(_) if self.has_disturbed_start => {}
             Output::Differs { .. } | Output::Unrelated(_) => assert!(self.is_lossy, "{output:?}"),
             Output::Diverged => {
@@ -433,7 +436,7 @@ impl World {
                 }
                 let saved = list.save();
                 let (len, sum) = (saved.len() as u64, xxh3_64(&saved));
-                let file = File {
+                let file = SnapshotFile {
                     len,
                     sum,
                     version: 0,
@@ -546,7 +549,7 @@ impl World {
         let end = self.now + 300_000;
         while !is_done(self) {
             if !self.work_for_a_millisecond() {
-                let due = |host: &Host| {
+                let due = |host: &ReplicaHost| {
                     let at = host
                         .replica
                         .as_ref()
@@ -609,7 +612,8 @@ impl World {
     }
 
     pub(crate) fn describe(&self) -> String {
-        let status = |host: &Host| format!("{:?}", host.replica.as_ref().map(Replica::status));
+        let status =
+            |host: &ReplicaHost| format!("{:?}", host.replica.as_ref().map(Replica::status));
         self.hosts.iter().map(status).collect::<Vec<_>>().join("\n")
     }
 }

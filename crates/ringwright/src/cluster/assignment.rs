@@ -1,4 +1,6 @@
-//! Spreads a program's own work over the nodes.
+//! [`Node::assign`], which spreads a program's shards or other work items over the nodes so that each item has at most one owner.
+//!
+//! The registry decides the owners. This module encodes the items, and returns a [`LeaseGuard`] for each item that this node gets.
 
 use std::collections::BTreeMap;
 use std::future::IntoFuture;
@@ -6,65 +8,76 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{ITEMS_MAX, Offer, Owner, Piece};
+use ringwright_cluster::{Candidacy, ITEMS_MAX, Owner, Shard};
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::candidacy::Candidacy;
+use super::candidacy::CandidacyHandle;
 use super::error::ClusterError;
+use super::guard::LeaseGuard;
 use super::leadership::group;
 use super::publisher::Published;
-use super::term::Term;
 use crate::Node;
 use crate::error::Refusal;
 
-/// The longest item, in bytes.
+/// The maximum length of an encoded item, in bytes.
 const KEY_MAX: usize = 255;
 
-/// Settings of an assignment: see [`Node::assign`]. Await it to make the offer.
+/// The settings of an assignment; see [`Node::assign`]. Await this value to make the node a candidate for the items.
 #[must_use]
 #[derive(Debug)]
 pub struct Assigning<T> {
+    /// The node that becomes a candidate.
     node: Node,
+    /// The assignment's name.
     name: String,
-    items: Vec<(T, Piece)>,
+    /// Each item with its weight and its anti-affinity label.
+    items: Vec<(T, Shard)>,
+    /// The greatest total weight that this node takes.
     capacity: u64,
+    /// How long this node may take to release an item that is moved away.
     grace: Duration,
 }
 
 impl Node {
-    /// Offers to own a share of these items, such as shards. Each has one owner at most, among the voters that have offered to own it. The
-    /// items are spread evenly, and few move: a fourth node takes 12 of 48, and when a node is lost, only its own.
+    /// Makes this node a candidate for owning a share of these items, such as shards.
     ///
-    /// ```no_run
+    /// Each item has at most one owner, which is chosen among the voters that are candidates for it. The items are spread evenly, and as
+    /// few as possible move: a fourth node takes 12 of 48 items, and when a node is lost, only its own items move.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let node = ringwright::Node::builder(1).peers([(1, "127.77.0.3:7400")]).clear_text().start().await?;
     /// # async fn serve(_: u32) {}
-    /// # async fn run(node: ringwright::Node) -> Result<(), Box<dyn std::error::Error>> {
     /// let mut mine = node.assign("shards", 0..48).await?;
-    /// loop {
-    ///     let (shard, term) = mine.next().await?;
-    ///     ringwright::spawn(async move {
-    ///         tokio::select! {
-    ///             () = term.ending() => {}   // dropping the term lets the next owner start
-    ///             () = serve(shard) => {}
-    ///         }
-    ///     });
-    /// }
+    /// // A real program calls `next` in a loop, for as long as it runs.
+    /// let (shard, guard) = mine.next().await?;
+    /// ringwright::spawn(async move {
+    ///     tokio::select! {
+    ///         () = guard.ending() => {} // Dropping the guard lets the next owner start.
+    ///         () = serve(shard) => {}
+    ///     }
+    /// });
+    /// # Ok(())
     /// # }
     /// ```
     ///
-    /// Nodes compare items by their encoding, so all must use the same type. Another call with this name replaces the offer.
+    /// Nodes compare items by their encoding, so all nodes must use the same type. Another call with the same name replaces this node's
+    /// list of items.
     ///
-    /// Cancel safe: if the future is dropped, it has made no offer, and replaced none.
+    /// Cancel safe: if the future is dropped, the node's candidacy is unchanged.
     ///
     /// # Errors
-    /// When awaited: [`Refusal::TooManyItems`] for more than 1024, [`Refusal::DuplicateItem`], [`Refusal::ItemTooLong`] for more than 255
-    /// bytes, [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`]; [`ClusterError::Ended`] if the node has ended.
+    ///
+    /// When awaited: [`Refusal::TooManyItems`] for more than 1024 items, [`Refusal::DuplicateItem`], [`Refusal::ItemTooLong`] for more than
+    /// 255 bytes, [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`]; [`ClusterError::Ended`] if the node has ended.
     pub fn assign<T: Serialize>(
         &self,
         name: &str,
         items: impl IntoIterator<Item = T>,
     ) -> Assigning<T> {
-        let piece = || Piece {
+        let shard = || Shard {
             key: Vec::new(),
             weight: 1,
             apart: None,
@@ -72,10 +85,11 @@ impl Node {
         Assigning {
             node: self.clone(),
             name: name.into(),
+            // One item more than the limit is enough to report the error, even for an endless iterator.
             items: items
                 .into_iter()
                 .take(ITEMS_MAX + 1)
-                .map(|it| (it, piece()))
+                .map(|it| (it, shard()))
                 .collect(),
             capacity: u64::MAX / 2,
             grace: Duration::from_secs(1),
@@ -84,43 +98,45 @@ impl Node {
 }
 
 impl<T: Serialize> Assigning<T> {
-    /// Sets each item's share of the work, at least 1, and the same on all nodes. Default: 1.
+    /// Sets each item's weight, which is its share of the work. A weight must be at least 1, and the same on all nodes. Default: 1.
     pub fn weights(mut self, weight: impl Fn(&T) -> u32) -> Self {
         self.items
             .iter_mut()
-            .for_each(|(item, piece)| piece.weight = weight(item));
+            .for_each(|(item, shard)| shard.weight = weight(item));
         self
     }
 
     /// Keeps items with the same label on different nodes, such as the copies of a shard. Default: no labels.
-    pub fn apart<L: Serialize>(mut self, label: impl Fn(&T) -> Option<L>) -> Self {
-        for (item, piece) in &mut self.items {
-            piece.apart =
+    pub fn anti_affinity<L: Serialize>(mut self, label: impl Fn(&T) -> Option<L>) -> Self {
+        for (item, shard) in &mut self.items {
+            shard.apart =
                 label(item).map(|it| xxh3_64(&postcard::to_allocvec(&it).unwrap_or_default()));
         }
         self
     }
 
-    /// Sets the most weight that this node takes. An item for which no node has room gets no owner; others aren't moved to make room.
-    /// Default: no limit.
+    /// Sets the greatest total weight that this node takes. An item that fits on no node gets no owner; other items aren't moved to make it
+    /// fit. Default: no limit.
     pub fn capacity(mut self, weight: u32) -> Self {
         self.capacity = weight.into();
         self
     }
 
-    /// Sets the time from [`Term::ending`] until an item is taken away, even if its terms aren't dropped. Default: 1 s.
+    /// Sets how long the program may take to drop an item's guards after [`LeaseGuard::ending`] has returned. After that, the item is taken
+    /// away anyway. Default: 1 s.
     pub fn grace(mut self, time: Duration) -> Self {
         self.grace = time.min(Duration::from_hours(1 << 20));
         self
     }
 
+    /// Checks and encodes the items, and makes the node a candidate.
     async fn start(self) -> Result<Assignment<T>, ClusterError> {
         let group = group("assignment", &self.name)?;
         if self.items.len() > ITEMS_MAX {
             return Err(Refusal::TooManyItems.into());
         }
-        let (mut items, mut pieces) = (BTreeMap::new(), Vec::new());
-        for (item, piece) in self.items {
+        let (mut items, mut shards) = (BTreeMap::new(), Vec::new());
+        for (item, shard) in self.items {
             let Some(key) = postcard::to_allocvec(&item)
                 .ok()
                 .filter(|it| it.len() <= KEY_MAX)
@@ -130,10 +146,15 @@ impl<T: Serialize> Assigning<T> {
             if items.insert(key.clone(), item).is_some() {
                 return Err(Refusal::DuplicateItem.into());
             }
-            pieces.push(Piece { key, ..piece });
+            shards.push(Shard { key, ..shard });
         }
         let (cluster, capacity) = (self.node.cluster().await?, self.capacity);
-        let candidacy = cluster.offer(&self.node, group, Offer { pieces, capacity }, self.grace)?;
+        let candidacy = cluster.become_candidate(
+            &self.node,
+            group,
+            Candidacy { shards, capacity },
+            self.grace,
+        )?;
         let published = cluster.published.clone();
         Ok(Assignment {
             candidacy,
@@ -155,59 +176,64 @@ impl<T: Serialize + Send + 'static> IntoFuture for Assigning<T> {
 
 /// This node's share of some items; see [`Node::assign`].
 ///
-/// The offer ends when its last handle is dropped, also by a panic, and the other nodes then take the items at once. The handles are the
-/// clones of this value, the results of other calls of `assign` with the same name, and their [`Term`]s.
+/// The node stops being a candidate when its last handle is dropped, also by a panic, and the other nodes then take the items at once. The
+/// handles are the clones of this value, the results of other calls of `assign` with the same name, and their [`LeaseGuard`]s.
 #[derive(Clone, Debug)]
-#[must_use = "the offer ends when this is dropped"]
+#[must_use = "the candidacy ends when this is dropped"]
 pub struct Assignment<T> {
-    /// Keeps the offer in place.
-    candidacy: Arc<Candidacy>,
+    /// Keeps the node a candidate.
+    candidacy: Arc<CandidacyHandle>,
+    /// The program's items, by their encoding.
     items: BTreeMap<Vec<u8>, T>,
+    /// The channels that show the items' owners.
     published: Published,
-    /// The last token that [`Assignment::next`] has returned.
+    /// The last fencing token that [`Assignment::next`] has returned.
     last: u64,
 }
 
 impl<T: Clone> Assignment<T> {
-    /// Returns up to `count` of this node's items whose tokens are above `token`.
-    fn after(&self, token: u64, count: usize) -> Vec<(T, Term)> {
-        let holdings = self.published.holdings.borrow();
-        let own = holdings
+    /// Returns up to `count` of this node's items whose fencing tokens are above `token`.
+    fn after(&self, token: u64, count: usize) -> Vec<(T, LeaseGuard)> {
+        let ownerships = self.published.ownerships.borrow();
+        let own = ownerships
             .range(token + 1..)
             .filter(|(_, it)| it.group == self.candidacy.group);
         own.filter_map(|(_, it)| {
-            Some((self.items.get(&it.key)?.clone(), it.term(&self.candidacy)?))
+            Some((self.items.get(&it.key)?.clone(), it.guard(&self.candidacy)?))
         })
         .take(count)
         .collect()
     }
 
-    /// Waits for the next item that this node gets. An item that comes back has a new term. Cancel safe.
+    /// Waits for the next item that this node gets. An item that returns to this node comes with a new guard and a higher fencing token.
+    /// Cancel safe.
     ///
     /// # Errors
+    ///
     /// [`ClusterError::Ended`] if the node has ended.
-    pub async fn next(&mut self) -> Result<(T, Term), ClusterError> {
+    pub async fn next(&mut self) -> Result<(T, LeaseGuard), ClusterError> {
         loop {
-            if let Some((item, term)) = self.after(self.last, 1).pop() {
-                self.last = term.token();
-                return Ok((item, term));
+            if let Some((item, guard)) = self.after(self.last, 1).pop() {
+                self.last = guard.token();
+                return Ok((item, guard));
             }
             self.candidacy
                 .node
                 .cluster()
                 .await?
-                .changed(&mut self.published.holdings)
+                .changed(&mut self.published.ownerships)
                 .await?;
         }
     }
 
     /// Returns the items that this node owns now, and isn't about to give away.
     #[must_use]
-    pub fn owned(&self) -> Vec<(T, Term)> {
+    pub fn owned(&self) -> Vec<(T, LeaseGuard)> {
         self.after(0, usize::MAX)
     }
 
-    /// Returns an item's owner as this node last knew it; `None` if it has none, or this node isn't quorate. Use it to send clients there.
+    /// Returns an item's owner as this node last knew it; `None` if the item has no owner, or this node isn't quorate. Use it to redirect
+    /// clients to the owner.
     #[must_use]
     pub fn owner(&self, item: &T) -> Option<Owner>
     where
@@ -221,11 +247,12 @@ impl<T: Clone> Assignment<T> {
             .owner(&self.candidacy.group, &key)
     }
 
-    /// Withdraws the offer, and ends this node's terms at once: stop their work first. The other nodes take the items.
+    /// Ends the candidacy, and gives up all of this node's items at once, so stop their work first. The other nodes take the items.
     ///
-    /// Once the future was polled, the offer ends even if the future is dropped.
+    /// Once the future has been polled, the candidacy ends even if the future is dropped.
     ///
     /// # Errors
+    ///
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn resign(self) -> Result<(), ClusterError> {
         self.candidacy

@@ -1,26 +1,29 @@
-//! This node's offer to lead, or to own items. It lasts as long as the program has a handle to it.
+//! Ties this node's candidacy for a leadership or an assignment to the program's handles: the candidacy is withdrawn when the last handle
+//! is dropped.
 
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use ringwright_cluster::Offer;
+use ringwright_cluster::Candidacy;
 use ringwright_map::VecMap;
 use ringwright_node::coordination::ClusterInput;
 
 use crate::Node;
 use crate::error::Refusal;
 
-/// The most leaderships and assignments of one process.
+/// The maximum number of leaderships and assignments of one process.
 const CANDIDACIES_MAX: usize = 1024;
 
-/// A node's candidacies, by group. The lock also keeps offers and withdrawals in order on their way to the node.
+/// A node's candidacies, by their name in the registry. The lock also keeps new candidacies and withdrawals in order on their way to the
+/// event loop.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Candidacies(Arc<Mutex<VecMap<String, Weak<Candidacy>>>>);
+pub(super) struct Candidacies(Arc<Mutex<VecMap<String, Weak<CandidacyHandle>>>>);
 
-/// Each leadership, assignment and term has a reference to its candidacy. The offer is withdrawn when the last is dropped.
+/// A candidacy of this node. Each `Leadership`, `Assignment` and `LeaseGuard` has a reference to it, and it is withdrawn when the last
+/// reference is dropped.
 #[derive(Debug)]
-pub(super) struct Candidacy {
-    /// The node, which keeps running meanwhile.
+pub(super) struct CandidacyHandle {
+    /// The node, which keeps running while the candidacy exists.
     pub(super) node: Node,
     /// The name of the leadership or the assignment in the registry.
     pub(super) group: String,
@@ -29,27 +32,28 @@ pub(super) struct Candidacy {
 }
 
 impl Candidacies {
-    /// Makes an offer, in place of an earlier one in the same group. This doesn't wait, so no future can be dropped halfway.
-    pub(super) fn offer(
+    /// Makes the node a candidate, replacing its earlier candidacy for the same name. This doesn't wait, so no future can be dropped
+    /// halfway through it.
+    pub(super) fn submit(
         &self,
         node: &Node,
         group: String,
-        offer: Offer,
+        candidacy_request: Candidacy,
         grace: Duration,
-    ) -> Result<Arc<Candidacy>, Refusal> {
+    ) -> Result<Arc<CandidacyHandle>, Refusal> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if all.len() == CANDIDACIES_MAX && !all.contains_key(&group) {
             return Err(Refusal::TooManyCandidacies);
         }
         let candidacy = all.get(&group).and_then(Weak::upgrade).unwrap_or_else(|| {
             let (node, group, all) = (node.clone(), group.clone(), self.clone());
-            Arc::new(Candidacy { node, group, all })
+            Arc::new(CandidacyHandle { node, group, all })
         });
         all.insert(group.clone(), Arc::downgrade(&candidacy));
         node.coordinate(
-            ClusterInput::Offer {
+            ClusterInput::Candidacy {
                 group,
-                offer,
+                candidacy: candidacy_request,
                 grace,
             }
             .into(),
@@ -58,11 +62,11 @@ impl Candidacies {
     }
 }
 
-impl Candidacy {
-    /// Withdraws the offer, and ends its terms.
+impl CandidacyHandle {
+    /// Withdraws the candidacy, and gives up what the node owns through it.
     pub(super) fn resign(&self) {
         let mut all = self.all.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // This candidacy may have resigned before, and a new one may have taken its place.
+        // This candidacy may have been withdrawn before, and a new candidacy for the same name may have taken its place.
         if all
             .get(&self.group)
             .is_some_and(|it| std::ptr::eq(it.as_ptr(), self))
@@ -74,7 +78,7 @@ impl Candidacy {
     }
 }
 
-impl Drop for Candidacy {
+impl Drop for CandidacyHandle {
     fn drop(&mut self) {
         self.resign();
     }

@@ -1,4 +1,4 @@
-//! Errors of calls about peers, leaders and shards.
+//! [`ClusterError`], the error of all calls about peers, leaders and shards, and its conversions from the errors of the layers below.
 
 use ringwright_cluster as registry;
 
@@ -10,19 +10,19 @@ use crate::replica::{ApplyError, OpenError};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClusterError {
-    /// The call can't work. Nothing was changed.
+    /// The call's arguments are invalid, or don't fit the cluster's state. Nothing was changed.
     #[error("{0}")]
     Refused(Refusal),
-    /// No majority of the voters has served in time. Nothing was changed.
+    /// No majority of the voters was available in time. Nothing was changed.
     #[error("timeout: nothing was changed{0}")]
     Unavailable(Waiting),
-    /// The change isn't complete yet. It may be later, and the call may be repeated.
+    /// The change wasn't completed in time, but may still be completed later. The call may be repeated.
     #[error("timeout: the change isn't complete, but may be later{0}")]
     Unknown(Waiting),
     /// The node has ended, or no longer belongs to the cluster. The change may have been made.
     #[error("this node is out of the cluster: {0}")]
     Ended(Stopped),
-    /// A node from a corosync.conf can't open the cluster's files, as the text says. Nothing was changed.
+    /// A node from a corosync.conf can't open the cluster's files. The text says why. Nothing was changed.
     #[error("{0}")]
     Store(String),
 }
@@ -48,11 +48,12 @@ impl ClusterError {
         }
     }
 
-    /// Converts the error of a call of the node's ring, which has started.
+    /// Converts the error of a call on a node that has started. Such a call only fails if the node has ended.
     pub(super) fn of_node(_: Refused) -> Self {
         Self::Ended(Stopped::NodeEnded)
     }
 
+    /// Converts an error from opening the registry's files.
     pub(super) fn of_opening(error: OpenError) -> Self {
         match error {
             OpenError::Refused(refused) => Self::of_node(refused),
@@ -61,6 +62,7 @@ impl ClusterError {
         }
     }
 
+    /// Converts the registry's refusal of a command.
     pub(super) fn of_refusal(refusal: registry::Refusal) -> Self {
         Self::Refused(match refusal {
             registry::Refusal::AddressTaken(node) => Refusal::AddressTaken(node),

@@ -1,23 +1,25 @@
-//! Leader election.
+//! Leader election: [`Node::lead`] makes this node a candidate, and [`Node::leader`] only watches who leads.
+//!
+//! In the registry, a leadership is an assignment with a single item.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Command, Offer, Owner, Piece, Registry};
+use ringwright_cluster::{Candidacy, Command, Owner, Registry, Shard};
 use tokio::sync::watch;
 
-use super::candidacy::Candidacy;
+use super::candidacy::CandidacyHandle;
 use super::error::ClusterError;
-use super::term::{Holding, Term};
+use super::guard::{LeaseGuard, Ownership};
 use crate::Node;
 use crate::error::Refusal;
 
-/// The time that a leader has to drop its terms when the leadership goes to another node.
+/// How long a leader may take to drop its lease guards when the leadership moves to another node.
 const GRACE: Duration = Duration::from_secs(1);
-/// The longest name, in bytes.
+/// The maximum length of a name, in bytes.
 const NAME_MAX: usize = 255;
 
-/// Returns the name of a group of this kind in the registry.
+/// Checks the name of a leadership or an assignment, and returns its name in the registry, which has `kind` as a prefix.
 pub(super) fn group(kind: &str, name: &str) -> Result<String, ClusterError> {
     if name.is_empty() || name.len() > NAME_MAX || name.contains(char::is_control) {
         return Err(Refusal::InvalidName(name.into()).into());
@@ -25,75 +27,82 @@ pub(super) fn group(kind: &str, name: &str) -> Result<String, ClusterError> {
     Ok(format!("{kind} {name}"))
 }
 
-/// This node's candidacy; see [`Node::lead`].
+/// This node's candidacy for a leadership; see [`Node::lead`], which has an example.
 ///
 /// The candidacy ends when its last handle is dropped, also by a panic, and another candidate then takes over at once. The handles are the
-/// clones of this value, the results of other calls of `lead` with the same name, and their [`Term`]s.
+/// clones of this value, the results of other calls of `lead` with the same name, and their [`LeaseGuard`]s.
 #[derive(Clone, Debug)]
 #[must_use = "the candidacy ends when this is dropped"]
 pub struct Leadership {
-    /// Keeps the offer in place.
-    candidacy: Arc<Candidacy>,
-    /// The items that this node owns.
-    holdings: watch::Receiver<super::term::Holdings>,
+    /// Keeps the node a candidate.
+    candidacy: Arc<CandidacyHandle>,
+    /// All leaderships and items that this node owns.
+    ownerships: watch::Receiver<super::guard::Ownerships>,
 }
 
 impl Leadership {
-    fn holding(&self) -> Option<Arc<Holding>> {
-        let holdings = self.holdings.borrow();
-        holdings
+    /// Returns this node's ownership of the leadership, if it has it.
+    fn ownership(&self) -> Option<Arc<Ownership>> {
+        let ownerships = self.ownerships.borrow();
+        ownerships
             .values()
             .find(|it| it.group == self.candidacy.group)
             .cloned()
     }
 
-    /// Returns true while this node leads. It asks the clock, so it is right after a pause of the process too.
+    /// Returns true while this node is the leader. It compares the lease with the clock, so the answer is also right just after the process
+    /// was paused.
     #[must_use]
     pub fn is_leader(&self) -> bool {
-        self.holding().is_some_and(|it| it.is_valid())
+        self.ownership().is_some_and(|it| it.is_valid())
     }
 
-    /// Returns the present term, if this node leads and isn't about to hand over.
+    /// Returns a guard for the leadership, if this node leads and isn't about to hand over.
     #[must_use]
-    pub fn term(&self) -> Option<Term> {
-        self.holding()?.term(&self.candidacy)
+    pub fn guard(&self) -> Option<LeaseGuard> {
+        self.ownership()?.guard(&self.candidacy)
     }
 
     /// Waits until this node leads. Cancel safe.
     ///
     /// # Errors
     /// [`ClusterError::Ended`] if the node has ended.
-    pub async fn won(&self) -> Result<Term, ClusterError> {
-        let (cluster, mut holdings) = (self.candidacy.node.cluster().await?, self.holdings.clone());
+    pub async fn won(&self) -> Result<LeaseGuard, ClusterError> {
+        let (cluster, mut ownerships) = (
+            self.candidacy.node.cluster().await?,
+            self.ownerships.clone(),
+        );
         loop {
-            if let Some(term) = self.term() {
-                return Ok(term);
+            if let Some(guard) = self.guard() {
+                return Ok(guard);
             }
-            cluster.changed(&mut holdings).await?;
+            cluster.changed(&mut ownerships).await?;
         }
     }
 
-    /// Waits until the present term is over, if there is one. Cancel safe.
+    /// Waits until this node no longer leads. Returns at once if it doesn't lead now. Cancel safe.
     pub async fn lost(&self) {
-        let (Some(holding), mut holdings) = (self.holding(), self.holdings.clone()) else {
+        let (Some(ownership), mut ownerships) = (self.ownership(), self.ownerships.clone()) else {
             return;
         };
         tokio::select! {
             biased;
-            _ = holdings.wait_for(|all| !all.contains_key(&holding.fence.token)) => {}
-            () = holding.expired() => {}
+            _ = ownerships.wait_for(|all| !all.contains_key(&ownership.fence.token)) => {}
+            () = ownership.expired() => {}
         }
     }
 
-    /// Lets another candidate lead, and stays a candidate. That one starts when this node's terms are dropped, or after a second.
+    /// Hands the leadership to the candidate on node `to`. This node stays a candidate. The new leader starts when this node's lease guards
+    /// have been dropped, or after a second.
     ///
     /// If the future is dropped, the leadership may still be handed over.
     ///
     /// # Errors
+    ///
     /// [`Refusal::NotLeader`], [`Refusal::NoCandidate`]; [`ClusterError::Unavailable`] or [`ClusterError::Unknown`] without a majority.
     pub async fn hand_over(&self, to: u32) -> Result<(), ClusterError> {
-        let holding = self.holding().ok_or(Refusal::NotLeader)?;
-        let token = holding.fence.token;
+        let ownership = self.ownership().ok_or(Refusal::NotLeader)?;
+        let token = ownership.fence.token;
         self.candidacy
             .node
             .cluster()
@@ -102,11 +111,13 @@ impl Leadership {
             .await
     }
 
-    /// Ends the candidacy for all its handles, and the present term at once: stop the leader's work first. Another candidate takes over.
+    /// Ends the candidacy for all its handles, and gives up the leadership at once, so stop the leader's work first. Another candidate
+    /// takes over.
     ///
-    /// Once the future was polled, the candidacy ends even if the future is dropped.
+    /// Once the future has been polled, the candidacy ends even if the future is dropped.
     ///
     /// # Errors
+    ///
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn resign(self) -> Result<(), ClusterError> {
         self.candidacy
@@ -118,26 +129,32 @@ impl Leadership {
     }
 }
 
-/// Follows who leads; see [`Node::leader`].
+/// Watches which node has a leadership; see [`Node::leader`].
 #[derive(Clone, Debug)]
 pub struct Leader {
+    /// The node, which keeps running while this handle exists.
     node: Node,
+    /// The leadership's name in the registry.
     group: String,
+    /// The latest registry, while this node is quorate.
     registry: watch::Receiver<Option<Arc<Registry>>>,
+    /// The fencing token of the leader that [`Leader::changed`] returned last.
     seen: Option<u64>,
 }
 
 impl Leader {
-    /// Returns the leader's node and token as this node last knew them; `None` if nobody leads, or this node isn't quorate. Use it to send
-    /// clients there. Only a [`Term`] gives the right to act.
+    /// Returns the leader's node id and fencing token as this node last knew them; `None` if there is no leader, or this node isn't
+    /// quorate. Use it to redirect clients to the leader. Only a [`LeaseGuard`] gives the right to act as the leader.
     #[must_use]
     pub fn now(&self) -> Option<Owner> {
         self.registry.borrow().as_ref()?.owner(&self.group, &[])
     }
 
-    /// Waits until [`Leader::now`] differs from what this call has last returned, at first from `None`. Cancel safe.
+    /// Waits until [`Leader::now`] differs from what this method returned last time, and returns the new value. The first call waits until
+    /// there is a leader. Cancel safe.
     ///
     /// # Errors
+    ///
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn changed(&mut self) -> Result<Option<Owner>, ClusterError> {
         loop {
@@ -155,48 +172,54 @@ impl Leader {
 }
 
 impl Node {
-    /// Becomes a candidate for the leadership `name`. At most one candidate leads at any time, and only a voter does. It stays the leader
-    /// until it drops its last handle, resigns, hands over, [hangs](crate::Builder::hang_timeout), or loses its majority. If it dies, the next
-    /// one starts after its lease: 0.35 s on a fast ring, and more if the network or the machine is slow.
+    /// Makes this node a candidate for the leadership `name`. At most one candidate leads at any time, and only a voter can lead.
     ///
-    /// Cancel safe: if the future is dropped, this call has made the node no candidate.
+    /// A node stays the leader until it drops its last handle, resigns, hands over, [hangs](crate::Builder::hang_timeout), or loses its
+    /// majority. If the leader dies, the next leader starts when the lease has expired, which takes 0.35 s on a fast ring, and longer if
+    /// the network or the machine is slow.
     ///
-    /// ```no_run
-    /// # async fn index() {}
-    /// # async fn run(node: ringwright::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// Cancel safe: if the future is dropped, this call hasn't made the node a candidate.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let node = ringwright::Node::builder(1).peers([(1, "127.77.0.2:7400")]).clear_text().start().await?;
+    /// # async fn build_index(_fencing_token: u64) {}
     /// let indexer = node.lead("indexer").await?;
-    /// loop {
-    ///     let term = indexer.won().await?;
-    ///     tokio::select! {
-    ///         () = term.ending() => {}
-    ///         () = index() => {}
-    ///     }
+    /// let guard = indexer.won().await?; // Returns once this node is the leader.
+    /// assert!(guard.is_valid());
+    /// tokio::select! {
+    ///     () = guard.ending() => {} // The leadership is moving, so the work has to stop.
+    ///     () = build_index(guard.token()) => {}
     /// }
+    /// # Ok(())
     /// # }
     /// ```
     ///
     /// # Errors
+    ///
     /// [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`]; [`ClusterError::Ended`] if the node has ended.
     pub async fn lead(&self, name: &str) -> Result<Leadership, ClusterError> {
         let (group, cluster) = (group("leadership", name)?, self.cluster().await?);
-        let pieces = vec![Piece {
+        let shards = vec![Shard {
             key: Vec::new(),
             weight: 1,
             apart: None,
         }];
-        let offer = Offer {
-            pieces,
+        let candidacy_request = Candidacy {
+            shards,
             capacity: 1,
         };
         Ok(Leadership {
-            candidacy: cluster.offer(self, group, offer, GRACE)?,
-            holdings: cluster.published.holdings.clone(),
+            candidacy: cluster.become_candidate(self, group, candidacy_request, GRACE)?,
+            ownerships: cluster.published.ownerships.clone(),
         })
     }
 
-    /// Follows who has the leadership `name`, without becoming a candidate. Cancel safe.
+    /// Watches which node has the leadership `name`, without becoming a candidate. Cancel safe.
     ///
     /// # Errors
+    ///
     /// As [`Node::lead`].
     pub async fn leader(&self, name: &str) -> Result<Leader, ClusterError> {
         let (group, registry) = (

@@ -1,14 +1,15 @@
-//! The cluster above the ring: its agreed list of peers, its members, leaders and shards.
+//! The program's API for the cluster above the ring: its agreed list of peers, its members, leaders and shards.
 //!
-//! The sans-IO node keeps the [`Registry`] and this process's lease. This module has the program's handles to them.
+//! The sans-IO node keeps the [`Registry`], which is the replicated state behind all of these, and renews this process's lease. This module
+//! has the program's handles, and the `Publisher`, through which the event loop updates them.
 
 mod assignment;
 mod candidacy;
 mod error;
+mod guard;
 mod leadership;
 mod peers;
 mod publisher;
-mod term;
 mod view;
 
 use std::collections::BTreeSet;
@@ -16,7 +17,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Command, Offer, Profile, Registry};
+use ringwright_cluster::{Candidacy, Command, Profile, Registry};
 use ringwright_map::VecMap;
 use ringwright_node::coordination::{Input, ReplicaId, Start};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -24,38 +25,39 @@ use tracing::Instrument;
 
 pub use assignment::{Assigning, Assignment};
 pub use error::ClusterError;
+pub use guard::LeaseGuard;
 pub use leadership::{Leader, Leadership};
 pub(crate) use publisher::Publisher;
 pub use ringwright_cluster::Owner;
-pub use term::Term;
 pub use view::Members;
 
-use crate::directory::{Directory, KeyChange};
+use crate::directory::{KeyChange, PeerDirectory};
 use crate::error::Refusal;
 use crate::replica::{self, OpenError, Parts, Prepared, RegistryState};
 use crate::{BoxFuture, CoordinationRequest, Node, host};
-use candidacy::{Candidacies, Candidacy};
+use candidacy::{Candidacies, CandidacyHandle};
 use publisher::Published;
 
-/// The most bytes of a node's own data.
+/// The maximum length of a node's own data, in bytes.
 pub(crate) const DATA_MAX: usize = 1024;
-/// The name of the registry's replica.
+/// The name of the replica that holds the registry.
 const NAME: &str = "ringwright.cluster";
 
-/// A node's way to its cluster.
+/// The state behind a [`Node`]'s methods for peers, leaders and shards.
 #[derive(Debug)]
 pub(crate) struct Handle {
-    /// Takes the operator's commands for the registry.
+    /// The replica that holds the registry. Commands that change peers or hand over a leadership go to it.
     registry: replica::Handle,
-    /// What the node says about the cluster.
+    /// The channels through which the event loop publishes the cluster's state.
     published: Published,
     /// The program's leaderships and assignments.
     candidacies: Candidacies,
-    /// `None` if a file says where the peers are, and has the key. The directory ends when this is dropped.
+    /// Sends new keys to the peer directory's task, which ends when this sender is dropped. It is `None` on a node whose addresses and key
+    /// come from a corosync.conf.
     key_changes: Option<mpsc::Sender<KeyChange>>,
 }
 
-/// Opens the registry's files. These are the voters at the first start.
+/// Opens the registry's files. `voters` are only used at the first start, when the files are empty.
 pub(crate) async fn prepare(
     voters: VecMap<u32, String>,
     directory: Option<PathBuf>,
@@ -64,12 +66,12 @@ pub(crate) async fn prepare(
     replica::prepare(Box::new(state), NAME, directory, None).await
 }
 
-/// Starts the cluster on a node. The caller starts the heartbeats, on the program's runtime.
+/// Starts the registry's replica and the peer directory on a node. The caller has to start the heartbeats, on the program's runtime.
 pub(crate) fn start(
     node: &Node,
     prepared: Prepared,
     profile: Profile,
-    directory: Option<Directory>,
+    directory: Option<PeerDirectory>,
 ) -> Handle {
     let parts = prepared.into_parts(
         node,
@@ -100,7 +102,7 @@ pub(crate) fn start(
     node.coordinate(CoordinationRequest::Start(Box::new(senders), hosted, input));
     let key_changes = directory.map(|directory| {
         let (sender, changes) = mpsc::channel(1);
-        host::spawn(directory.run(node.apart(), published.view.clone(), changes, key));
+        host::spawn(directory.run(node.without_cluster(), published.view.clone(), changes, key));
         sender
     });
     Handle {
@@ -112,6 +114,7 @@ pub(crate) fn start(
 }
 
 impl Handle {
+    /// Returns true if the node was started by a [`Builder`](crate::Builder).
     pub(crate) fn is_built(&self) -> bool {
         self.key_changes.is_some()
     }
@@ -127,31 +130,38 @@ impl Handle {
             .map_or(Ok(()), |why| Err(ClusterError::Ended(why)))
     }
 
-    fn offer(
+    /// Makes this node a candidate for a leadership or an assignment.
+    fn become_candidate(
         &self,
         node: &Node,
         group: String,
-        offer: Offer,
+        candidacy_request: Candidacy,
         grace: Duration,
-    ) -> Result<Arc<Candidacy>, ClusterError> {
+    ) -> Result<Arc<CandidacyHandle>, ClusterError> {
         self.check()?;
-        Ok(self.candidacies.offer(node, group, offer, grace)?)
+        Ok(self
+            .candidacies
+            .submit(node, group, candidacy_request, grace)?)
     }
 
-    /// Ends a candidacy, and waits until its terms are over.
-    fn resign<'a>(&'a self, candidacy: &'a Candidacy) -> BoxFuture<'a, Result<(), ClusterError>> {
+    /// Ends a candidacy, and waits until its lease guards have become invalid.
+    fn resign<'a>(
+        &'a self,
+        candidacy: &'a CandidacyHandle,
+    ) -> BoxFuture<'a, Result<(), ClusterError>> {
         Box::pin(async move {
             let (sender, flushed) = oneshot::channel();
             candidacy.resign();
             candidacy
                 .node
                 .coordinate(CoordinationRequest::Flush(sender));
-            // The sender is only ever dropped.
+            // The event loop answers by dropping the sender.
             let _ = flushed.await;
             self.check()
         })
     }
 
+    /// Applies a command to the registry, and waits for the result.
     fn apply(&self, command: Command) -> BoxFuture<'_, Result<(), ClusterError>> {
         Box::pin(async move {
             let command =
@@ -172,7 +182,8 @@ impl Handle {
 }
 
 impl Node {
-    /// Returns the way to the cluster. A node that wasn't built joins it now, with its nodelist as the first voters.
+    /// Returns the handle to the cluster. A node from a corosync.conf joins the cluster at the first call, with its nodelist as the first
+    /// voters.
     pub(crate) async fn cluster(&self) -> Result<&Handle, ClusterError> {
         match self.cluster.get() {
             Some(cluster) => Ok(cluster),
@@ -180,6 +191,7 @@ impl Node {
         }
     }
 
+    /// Opens the registry and starts the cluster, unless another call has done so. `voters` replaces the nodelist as the first voters.
     fn join_cluster(
         &self,
         voters: Option<BTreeSet<u32>>,
@@ -206,12 +218,15 @@ impl Node {
         )
     }
 
-    /// Names the first voters of a node that runs from a corosync.conf. Call it before [`Node::lead`], [`Node::replica`] and their like
-    /// if some nodes of the file don't run this program, and on voters that make none of those calls. Default: the nodelist.
+    /// Names the first voters of a node that runs from a corosync.conf. Default: all nodes in the nodelist.
+    ///
+    /// This is needed if some nodes in the file don't run this program. Call it on every voter, before [`Node::lead`], [`Node::replica`]
+    /// and similar calls, and also on voters that make no such calls.
     ///
     /// Cancel safe: if the future is dropped, the node has no voters yet, and the call may be repeated.
     ///
     /// # Errors
+    ///
     /// [`Refusal::HasVoters`] if the node has its voters already; [`Refusal::NoVoter`] for an empty list; [`ClusterError::Store`] if its
     /// directory can't be used.
     pub async fn vote_among(

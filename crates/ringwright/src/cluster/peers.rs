@@ -1,4 +1,7 @@
-//! Calls about the cluster's nodes: who is there, who votes, and with which key they speak.
+//! The methods of [`Node`] that manage the cluster's nodes: founding a cluster, watching its members, adding and removing peers, and
+//! changing the key.
+//!
+//! Changes of the peers are commands to the replicated registry.
 
 use std::time::Duration;
 
@@ -17,10 +20,10 @@ use crate::error::{Refusal, Waiting};
 use crate::replica::Forced;
 use crate::secret::Secret;
 
-/// A call waits this long for an agreed change of the peers to reach all that votes.
-const CHANGE_TIME: Duration = Duration::from_mins(1);
+/// How long a call waits for an agreed change of the peers to reach the voters of all replicas.
+const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Ends an operator's request to found the cluster when the call ends, however it does.
+/// Withdraws the request to found the cluster when [`Node::found`] returns or its future is dropped.
 struct FoundingRequest<'a>(&'a Node);
 
 impl Drop for FoundingRequest<'_> {
@@ -30,24 +33,27 @@ impl Drop for FoundingRequest<'_> {
 }
 
 impl Node {
-    /// Founds a new cluster of the peers in this node's list, which must all run with empty directories. It is needed for a node that
-    /// [stores](crate::Builder::store) its state and lists only itself, and for nodes with [`Builder::found_on_request`](crate::Builder::found_on_request).
+    /// Founds a new cluster of the peers in this node's list, all of which must be running with empty directories.
+    ///
+    /// This call is needed for nodes with [`Builder::found_on_request`](crate::Builder::found_on_request), and for a node that
+    /// [stores](crate::Builder::store) its state and lists only itself.
     ///
     /// Call it once, on one node, when an operator asks for it. **Never call it at each start**: after the loss of a disk, that could found
-    /// a second cluster beside the first. It fails on a node that has a cluster, so that such a mistake shows at the first restart.
+    /// a second cluster beside the first. The call fails on a node that has a cluster, so that this mistake shows at the first restart.
     ///
-    /// If the future is dropped, the request ends. The cluster is still founded if the peers had already agreed on that.
+    /// If the future is dropped, the request is withdrawn. The cluster is still founded if the peers had already agreed to that.
     ///
     /// # Errors
-    /// [`Refusal::AlreadyFounded`] if this node belongs to a cluster, or has found one meanwhile. [`ClusterError::Unknown`] after a minute,
-    /// with the peers that are missing.
+    ///
+    /// [`Refusal::AlreadyFounded`] if this node belongs to a cluster, or has discovered one meanwhile. [`ClusterError::Unknown`] after a
+    /// minute, with the peers that are missing.
     pub async fn found(&self) -> Result<(), ClusterError> {
         let cluster = self.cluster().await?;
         let has_cluster = self.query(|core| {
             let view = core.coordinator().and_then(|it| it.view());
             view.is_some_and(|it| it.identity.history.is_some())
         });
-        // The status comes after the input that starts the cluster, and so does the query.
+        // Waiting for the status ensures that the event loop has started the cluster before the query runs.
         cluster
             .registry
             .status()
@@ -64,7 +70,7 @@ impl Node {
                 .await
                 .map(|it| is_founder(&it))
         };
-        match timeout(CHANGE_TIME, served).await {
+        match timeout(CHANGE_TIMEOUT, served).await {
             Ok(Ok(true)) => Ok(()),
             Ok(Ok(false)) => Err(Refusal::AlreadyFounded.into()),
             Ok(Err(_)) => Err(cluster.ended()),
@@ -79,10 +85,12 @@ impl Node {
         }
     }
 
-    /// Returns the present nodes with their data, the agreed peers and the quorum, as a value that can be watched for changes. Cancel safe.
+    /// Returns a channel that shows the present nodes with their data, the agreed peers, and whether there is a quorum. Cancel safe.
     ///
     /// # Errors
-    /// [`ClusterError::Ended`] if a node from a corosync.conf has ended; [`ClusterError::Store`] if its directory can't be used.
+    ///
+    /// Only a node from a corosync.conf fails: with [`ClusterError::Ended`] if it has ended, and with [`ClusterError::Store`] if its
+    /// directory can't be used.
     pub async fn watch_members(&self) -> Result<watch::Receiver<Members>, ClusterError> {
         Ok(self.cluster().await?.published.members.clone())
     }
@@ -102,20 +110,21 @@ impl Node {
         Ok(())
     }
 
-    /// Adds a peer, or changes its address. Call it on one node. The change is agreed and stored, and holds for the quorum, leaders, shards
-    /// and replicas alike.
+    /// Adds a peer, or changes a peer's address. Call it on one node only. The change is replicated and stored, and applies to the quorum,
+    /// leaders, shards and replicas alike.
     ///
-    /// Start the new node, before or after this, with all peers in its list. It votes once it runs and has caught up, so a mistake here
-    /// costs no majority. If it is among [`Members::present`] already, this call waits for that. Otherwise the call returns at once, and
-    /// [`Members::voters`] shows when the node votes. Until then, don't rely on its disk.
+    /// Start the new node before or after this call, with all peers in its list. It only gets its vote once it runs and has caught up, so a
+    /// wrong address can't cost the cluster its majority. If the node is already among [`Members::present`], this call waits until it
+    /// votes. Otherwise the call returns at once, and [`Members::voters`] shows when the node votes. Don't rely on its disk before that.
     ///
     /// If the future is dropped, the peer is added completely or not at all. The call may be repeated.
     ///
     /// # Errors
-    /// [`Refusal::InvalidPeer`] if the address is wrong or of the other version of IP; [`Refusal::AddressTaken`];
+    ///
+    /// [`Refusal::InvalidPeer`] if the address is invalid or has the wrong IP version; [`Refusal::AddressTaken`];
     /// [`Refusal::NotInNodelist`]; [`Refusal::Outgrown`] if nodes that could found a cluster by themselves would no longer be a majority.
     /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if the voters don't confirm the change within 5 s, or if
-    /// the replicas haven't followed it after a minute.
+    /// the replicas haven't applied it after a minute.
     pub async fn add_peer(&self, id: u32, address: impl Into<Address>) -> Result<(), ClusterError> {
         let place = address.into().of_peer(id).map_err(Refusal::InvalidPeer)?;
         let (mut address, cluster) = (place.to_string(), self.cluster().await?);
@@ -124,8 +133,11 @@ impl Node {
             .values()
             .filter_map(|it| Address::from(it).parse().ok())
         {
-            other.check_reaches(&place).map_err(Refusal::InvalidPeer)?;
+            other
+                .check_same_ip_version(&place)
+                .map_err(Refusal::InvalidPeer)?;
         }
+        // On a node from a corosync.conf, the file has the addresses, and the registry only has the ids.
         if !cluster.is_built() {
             if !self
                 .nodelist()
@@ -144,26 +156,30 @@ impl Node {
         self.await_change(id, true, is_done).await
     }
 
-    /// Removes a peer, which may be running or gone for good; nothing happens if it is no peer.
-    /// When this returns, the node may be stopped. If it keeps running, it has no
-    /// vote and owns nothing, but still gets all state: [change the key](Node::change_key) to shut it out.
+    /// Removes a peer, which may be running or gone for good. Nothing happens if `id` isn't a peer. When this call returns, the removed
+    /// node may be stopped.
+    ///
+    /// If the node keeps running, it has no vote and owns nothing, but it still receives all replicated state. [Change the
+    /// key](Node::change_key) to lock it out.
     ///
     /// If the future is dropped, the peer is removed completely or not at all. The call may be repeated.
     ///
     /// # Errors
-    /// [`Refusal::Needed`] if no majority of the other voters runs. Otherwise as [`Node::add_peer`].
+    ///
+    /// [`Refusal::Needed`] if no majority of the other voters is running. Otherwise as [`Node::add_peer`].
     pub async fn remove_peer(&self, id: u32) -> Result<(), ClusterError> {
         self.cluster().await?.apply(Command::RemovePeer(id)).await?;
         self.await_change(id, false, |it| it.is_quorate && !it.peers.contains_key(&id))
             .await
     }
 
-    /// Adds a peer in place of another: [`Node::add_peer`], then [`Node::remove_peer`]. A new machine with the old id needs neither.
+    /// Adds the peer `new`, and then removes the peer `old`. A new machine that takes over the old id and address needs no call at all.
     ///
     /// If the future is dropped, the cluster may have both peers. The call may be repeated.
     ///
     /// # Errors
-    /// As those two. The new peer stays if the old one can't be removed.
+    ///
+    /// As [`Node::add_peer`] and [`Node::remove_peer`]. The new peer stays if the old peer can't be removed.
     pub async fn replace_peer(
         &self,
         old: u32,
@@ -178,7 +194,7 @@ impl Node {
         }
     }
 
-    /// Waits until the list is as `is_done` says, and this node's replicas have followed it.
+    /// Waits until the members satisfy `is_done`, and this node's replicas have added (`votes`) or removed the voter `id`.
     async fn await_change(
         &self,
         id: u32,
@@ -186,7 +202,7 @@ impl Node {
         is_done: impl Fn(&Members) -> bool,
     ) -> Result<(), ClusterError> {
         let cluster = self.cluster().await?;
-        let followed = async {
+        let applied = async {
             let mut members = cluster.published.members.clone();
             let is_voter = members
                 .wait_for(is_done)
@@ -195,14 +211,14 @@ impl Node {
                 .voters
                 .contains(&id);
             if is_voter != votes {
-                // The new peer doesn't run yet.
+                // The new peer isn't running yet, so there is nothing more to wait for.
                 return Ok(());
             }
-            let followed = self.until(move |core| {
+            let applied = self.until(move |core| {
                 core.coordinator()
-                    .is_none_or(|it| it.have_replicas_followed(id, votes))
+                    .is_none_or(|it| it.have_replicas_applied(id, votes))
             });
-            followed.await.map_err(ClusterError::of_node)
+            applied.await.map_err(ClusterError::of_node)
         };
         let waiting = || {
             ClusterError::Unknown(Waiting {
@@ -210,17 +226,18 @@ impl Node {
                 ..Waiting::default()
             })
         };
-        timeout(CHANGE_TIME, followed)
+        timeout(CHANGE_TIMEOUT, applied)
             .await
             .map_err(|_| waiting())?
     }
 
-    /// Makes these nodes the only peers, after a majority is gone for good. Each replica needs its own
-    /// [`Replica::force`](crate::Replica::force). **If the missing nodes still run elsewhere, there may be two leaders.**
+    /// Makes these nodes the only peers, after a majority of the voters has been lost for good. Each replica needs its own call of
+    /// [`Replica::force`](crate::Replica::force). **If the missing nodes are still running elsewhere, there may be two leaders.**
     ///
-    /// If the future is dropped, the node still goes on with the call.
+    /// If the future is dropped, the node still carries out the call.
     ///
     /// # Errors
+    ///
     /// [`Refusal::HasMajority`], [`Refusal::Absent`], [`Refusal::NoVoter`]; [`ClusterError::Unknown`] after 5 s.
     pub async fn force_peers(
         &self,
@@ -235,21 +252,23 @@ impl Node {
         Ok(Forced { commands, shut_out })
     }
 
-    /// Lets this node accept a new [key](crate::Builder::key). Call it on every node, in any order. Only when all voters and all other
-    /// members have the new key do they change to it, and refuse the old one; [`Members::other_keys`] says who is awaited.
+    /// Makes this node accept a new [key](crate::Builder::key). Call it on every node, in any order. The nodes only switch to the new key,
+    /// and refuse the old key, when all voters and all other members have the new key. [`Members::other_keys`] lists the nodes that are
+    /// still missing.
     ///
-    /// Until then, a later call corrects an earlier one, and a call with the old key rolls the change back. For the next start, give
-    /// [`Builder::previous_key`](crate::Builder::previous_key) the old key until the change is over.
+    /// Until then, a later call replaces an earlier call, and a call with the old key rolls the change back. If the node may restart before
+    /// the change is complete, pass the old key to [`Builder::previous_key`](crate::Builder::previous_key).
     ///
     /// If the future is dropped, the node accepts the key completely or not at all.
     ///
     /// # Errors
+    ///
     /// [`Refusal::KeyTooShort`], [`Refusal::KeyFromConf`]; [`ClusterError::Ended`] if the node has ended.
     pub async fn change_key(&self, secret: impl AsRef<[u8]>) -> Result<(), ClusterError> {
         let (secret, cluster) = (Secret::new(secret.as_ref()), self.cluster().await?);
         let changes = cluster.key_changes.as_ref().ok_or(Refusal::KeyFromConf)?;
         let (reply, answer) = oneshot::channel();
-        // If the directory has ended, so has the answer.
+        // If the peer directory's task has ended, the reply channel is closed too, which is reported below.
         let _ = changes.send((secret, reply)).await;
         Ok(answer.await.map_err(|_| cluster.ended())??)
     }

@@ -1,4 +1,7 @@
-//! Shows the program what the sans-IO node says about the cluster: its members, and the terms that this node has.
+//! Publishes the coordinator's outputs to the program: the cluster's members, and the leaderships and shards that this node owns.
+//!
+//! The [`Publisher`] runs in the event loop, and writes to `watch` channels that the program's handles read. It also logs these changes and
+//! updates the metrics.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +13,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tracing::{error, info, warn};
 
-use super::term::{Holding, Holdings, Phase};
+use super::guard::{Ownership, Ownerships, Phase};
 use super::view::Members;
 use crate::clock::Clock;
 use crate::error::list;
@@ -19,32 +22,33 @@ use crate::{CoordinationRequest, host};
 /// The program's ends of the publisher's channels. They close when the cluster ends.
 #[derive(Clone, Debug)]
 pub(super) struct Published {
-    /// All that the node knows of its cluster.
+    /// Everything that the node knows about its cluster.
     pub(super) view: watch::Receiver<View>,
     /// The last registry, while the node is quorate.
     pub(super) registry: watch::Receiver<Option<Arc<Registry>>>,
     /// The present nodes, the peers and the quorum.
     pub(super) members: watch::Receiver<Members>,
-    /// The items that this node owns.
-    pub(super) holdings: watch::Receiver<Holdings>,
+    /// The leaderships and items that this node owns.
+    pub(super) ownerships: watch::Receiver<Ownerships>,
 }
 
+/// The event loop's ends of the channels in [`Published`].
 pub(crate) struct Publisher {
     /// This node's id.
     me: u32,
-    /// Converts the node's times.
+    /// Converts the node's times to tokio's instants.
     clock: Clock,
-    /// Tells the node when the last term of a recalled item is dropped.
+    /// Tells the event loop when the last guard of a recalled item has been dropped.
     node: mpsc::UnboundedSender<CoordinationRequest>,
     /// The fingerprint of this node's newest key.
     key: watch::Receiver<u32>,
-    /// The processes whose list of peers was compared with the agreed one, and whether they were peers then.
+    /// The processes whose own list of peers was already compared with the agreed list, each with whether its node was a peer at the time.
     compared: BTreeSet<(u64, bool)>,
-    /// The items with the changes of this turn, if there are any.
-    changed_holdings: Option<Holdings>,
-    /// The length of the leases, as the metrics have it.
+    /// A copy of the ownerships with the changes of this turn, if there are any. It is published at the end of the turn.
+    changed_ownerships: Option<Ownerships>,
+    /// The length of the lease that was last written to the metrics.
     lease: Duration,
-    /// When the lease ends.
+    /// When this process's lease ends.
     until: watch::Sender<Instant>,
     /// See [`Published::view`].
     view: watch::Sender<View>,
@@ -52,16 +56,16 @@ pub(crate) struct Publisher {
     registry: watch::Sender<Option<Arc<Registry>>>,
     /// See [`Published::members`].
     members: watch::Sender<Members>,
-    /// See [`Published::holdings`].
-    holdings: watch::Sender<Holdings>,
+    /// See [`Published::ownerships`].
+    ownerships: watch::Sender<Ownerships>,
 }
 
-/// The cluster has ended, or the node's thread has panicked: all terms are over.
+/// The cluster has ended, or the node's thread has panicked, so all ownerships are lost.
 impl Drop for Publisher {
     fn drop(&mut self) {
-        let published = self.holdings.send_replace(Holdings::new());
-        for holding in published.values() {
-            holding.phase.send_replace(Phase::Lost);
+        let published = self.ownerships.send_replace(Ownerships::new());
+        for ownership in published.values() {
+            ownership.phase.send_replace(Phase::Lost);
         }
         self.registry.send_replace(None);
         self.members.send_modify(|members| {
@@ -79,61 +83,65 @@ impl Publisher {
             node: node.coordination.clone(),
             key,
             compared: BTreeSet::new(),
-            changed_holdings: None,
+            changed_ownerships: None,
             lease: Duration::ZERO,
             until: watch::Sender::new(Instant::now()),
             view: watch::Sender::default(),
             registry: watch::Sender::default(),
             members: watch::Sender::default(),
-            holdings: watch::Sender::default(),
+            ownerships: watch::Sender::default(),
         };
         let receivers = Published {
             view: publisher.view.subscribe(),
             registry: publisher.registry.subscribe(),
             members: publisher.members.subscribe(),
-            holdings: publisher.holdings.subscribe(),
+            ownerships: publisher.ownerships.subscribe(),
         };
         (publisher, receivers)
     }
 
-    fn holdings(&mut self) -> &mut Holdings {
-        let published = || self.holdings.borrow().clone();
-        self.changed_holdings.get_or_insert_with(published)
+    /// Returns this turn's copy of the ownerships, for modification.
+    fn ownerships_mut(&mut self) -> &mut Ownerships {
+        let published = || self.ownerships.borrow().clone();
+        self.changed_ownerships.get_or_insert_with(published)
     }
 
     pub(crate) fn on_output(&mut self, output: Output) {
         match output {
             Output::Won { group, key, fence } => {
                 let token = fence.token;
-                info!("{group}: this node has won token {token}");
+                info!("{group}: this node is now the owner, with fencing token {token}");
                 let (phase, until) = (watch::Sender::new(Phase::Held), self.until.subscribe());
-                let holding = Holding {
+                let ownership = Ownership {
                     group,
                     key,
                     fence,
                     phase,
                     until,
                 };
-                self.holdings().insert(token, Arc::new(holding));
+                self.ownerships_mut().insert(token, Arc::new(ownership));
             }
             Output::Recalled(token) => {
-                let (holding, node) = (self.holdings()[&token].clone(), self.node.clone());
-                holding.phase.send_replace(Phase::Recalled);
+                let (ownership, node) = (self.ownerships_mut()[&token].clone(), self.node.clone());
+                ownership.phase.send_replace(Phase::Recalled);
                 host::spawn(async move {
-                    // An item whose terms are never dropped is taken away.
-                    holding.phase.closed().await;
-                    let _ = node.send(ClusterInput::LetGo(token).into());
+                    // The item is released when the program has dropped all its guards. If the program never does, the core takes the item
+                    // away after the grace period.
+                    ownership.phase.closed().await;
+                    let _ = node.send(ClusterInput::Release(token).into());
                 });
             }
             Output::Lost(token, why) => {
-                let holding = self.holdings().remove(&token).expect("it was won");
-                holding.phase.send_replace(Phase::Lost);
-                let group = &holding.group;
-                if why == Loss::LetGo {
-                    info!("{group}: this node has let go of token {token}");
+                let ownership = self.ownerships_mut().remove(&token).expect("it was won");
+                ownership.phase.send_replace(Phase::Lost);
+                let group = &ownership.group;
+                if why == Loss::Released {
+                    info!("{group}: this node has released its ownership (fencing token {token})");
                 } else {
-                    warn!("{group}: this node has lost token {token}: {why}");
-                    metrics::counter!("ringwright_terms_lost_total", "node" => self.me.to_string())
+                    warn!(
+                        "{group}: this node has lost its ownership (fencing token {token}): {why}"
+                    );
+                    metrics::counter!("ringwright_ownerships_lost_total", "node" => self.me.to_string())
                         .increment(1);
                 }
             }
@@ -161,12 +169,13 @@ impl Publisher {
         }
     }
 
-    /// Ends a turn. The program only sees new items now, after the lease on them.
+    /// Ends a turn of the event loop. New ownerships are only published now, so that the program never sees one before the lease that
+    /// covers it.
     pub(crate) fn flush(&mut self) {
-        if let Some(holdings) = self.changed_holdings.take() {
-            let count = u32::try_from(holdings.len()).unwrap_or(u32::MAX);
-            metrics::gauge!("ringwright_terms", "node" => self.me.to_string()).set(count);
-            self.holdings.send_replace(holdings);
+        if let Some(ownerships) = self.changed_ownerships.take() {
+            let count = u32::try_from(ownerships.len()).unwrap_or(u32::MAX);
+            metrics::gauge!("ringwright_ownerships", "node" => self.me.to_string()).set(count);
+            self.ownerships.send_replace(ownerships);
         }
         if self.key.has_changed().unwrap_or(false) {
             self.publish_members();
@@ -185,7 +194,7 @@ impl Publisher {
         }
     }
 
-    /// Logs each process that was started with other peers than the agreed ones, or is none of them.
+    /// Logs each process that was started with a list of peers other than the agreed list, or whose node isn't a peer.
     fn compare_lists(&mut self, registry: &Registry) {
         let peers: BTreeSet<u32> = registry.peers().keys().copied().collect();
         let before = std::mem::take(&mut self.compared);
@@ -204,7 +213,7 @@ impl Publisher {
                 );
             } else if profile.listed != peers && !before.contains(&(process, false)) {
                 warn!(
-                    "node {node} was started with the peers {listed}, but the cluster has agreed on {agreed}, and that list holds"
+                    "node {node} was started with the peers {listed}, but the cluster has agreed on {agreed}, and the agreed list applies"
                 );
             }
         }

@@ -1,4 +1,4 @@
-//! What a node knows of its cluster.
+//! [`Members`], the summary of the cluster that a program can watch. The `Publisher` derives it from the coordinator's view.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,16 +8,17 @@ use ringwright_cluster::Registry;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Members {
-    /// True if a majority of the voters is present, and agrees. While the members change, it keeps its value.
+    /// True if a majority of the voters is present and has agreed on the cluster's state. It keeps its value while the membership is
+    /// changing.
     pub is_quorate: bool,
-    /// The nodes that are in touch with this one, this one included, each with its [data](crate::Builder::data). A node's data is empty
+    /// The nodes that are connected to this node, including this node, each with its [data](crate::Builder::data). A node's data is empty
     /// until a majority has stored it.
     pub present: BTreeMap<u32, Vec<u8>>,
-    /// The agreed peers with their addresses, and those of them that vote. Both are empty until the node was first quorate.
+    /// The agreed peers, with their addresses. It is empty until this node has been quorate once.
     pub peers: BTreeMap<u32, String>,
-    /// See [`Members::peers`].
+    /// The peers that vote. A new peer only votes once it has caught up.
     pub voters: BTreeSet<u32>,
-    /// The present nodes whose newest key isn't this node's. A [change](crate::Node::change_key) waits for them.
+    /// The present nodes whose newest key differs from this node's. A [change of the key](crate::Node::change_key) waits for them.
     pub other_keys: BTreeSet<u32>,
 }
 

@@ -1,19 +1,20 @@
-//! Feeds the node the inputs for its replicas, leaders and shards.
+//! The step of the event loop that feeds the node its inputs for replicas, leaders and shards. The module `coordination` prepares those
+//! inputs.
 
 use ringwright_node::{Input, Node};
 
 use super::Driver;
-use crate::coordination::Fed;
+use crate::coordination::InputKind;
 use crate::{Ended, Transport};
 
 impl<T: Transport> Driver<T> {
-    /// Feeds the node the inputs that wait, and handles all of its outputs.
+    /// Feeds the node all waiting inputs for replicas, leaders and shards, and carries out all of its outputs.
     pub(super) async fn coordinate(&mut self) -> Result<(), Ended> {
         loop {
             while let Some(node) = &self.node
                 && let Some(input) = self.coordination.next_input(node.coordinator())
             {
-                let fed = Fed::of(&input);
+                let fed = InputKind::of(&input);
                 let result = self.feed(Input::Coordination(Box::new(input)));
                 let core = self.node.as_ref().and_then(Node::coordinator);
                 self.coordination
@@ -23,7 +24,7 @@ impl<T: Transport> Driver<T> {
             self.coordination
                 .flush(self.node.as_ref().and_then(Node::coordinator));
             if std::mem::take(&mut self.coordination.is_retired) {
-                // The successor can't have this node's links until this node is gone.
+                // This node has to leave, because the other nodes can't open links to its successor while it still answers.
                 self.reason = Some(Ended::Retired);
                 self.leave()?;
                 self.input(Input::Leave);

@@ -1,4 +1,5 @@
-//! Handles the node's outputs.
+//! The step of the event loop that carries out the sans-IO node's outputs: it sends datagrams, stores state, and passes events to the
+//! program.
 
 use std::time::Duration;
 
@@ -17,8 +18,8 @@ use crate::{Ended, Socket, Transport};
 /// Minimum time between two logged send failures.
 const UNSENT_LOG_PERIOD: Duration = Duration::from_secs(10);
 
-/// Maximum number of consecutive deliveries, weighted by pages of payload, before sessions on the same thread get a turn to read.
-/// Otherwise, a burst would make them look slow.
+/// After this many deliveries in a row, the loop yields so that sessions on the same thread can read. Otherwise a burst would overflow
+/// their queues. Each 4 KiB of payload counts as one more delivery.
 const CONSECUTIVE_DELIVERIES_MAX: usize = 64;
 
 impl<T: Transport> Driver<T> {
@@ -35,7 +36,7 @@ impl<T: Transport> Driver<T> {
             }
             match output {
                 Output::Store(stable) => self.store(stable).await?,
-                Output::Reserve(stable) => self.saver.reserve(stable),
+                Output::Preallocate(stable) => self.saver.preallocate(stable),
                 Output::Transmit { to, bytes } => self.outgoing.push((to, bytes)),
                 Output::Group(event) => {
                     self.feed.send_group(&event);
@@ -78,6 +79,7 @@ impl<T: Transport> Driver<T> {
         Ok(())
     }
 
+    /// Sends the queued datagrams. A failure is counted, and logged at most every 10 s.
     async fn send_queued(&mut self) {
         let sent = match &mut self.socket {
             Some(socket) if !self.outgoing.is_empty() => socket.send(&self.outgoing).await,
@@ -111,6 +113,7 @@ impl<T: Transport> Driver<T> {
             Event::ConfigTooOld { own, highest } => {
                 self.reason = Some(Ended::ConfigTooOld { own, highest });
             }
+            // The ring has delivered this node's own announcement, so all members have it, and the next step is safe.
             Event::Rekey { by, phase } if Some(by) == self.me() => self.rekey(phase),
             Event::Killed { by, .. } => self.reason = Some(Ended::Killed { by }),
             _ => {}

@@ -1,4 +1,6 @@
-//! Handles requests from handles and sessions.
+//! The step of the event loop that handles requests from the program's handles and group sessions.
+//!
+//! A request that finds the node's send queue full is kept and retried, which makes the senders wait.
 
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
@@ -24,30 +26,30 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    /// Retries requests that the node had no room for, then takes a bounded number of pending ones.
+    /// Retries the requests that found the node's send queue full, and then takes a bounded number of new requests.
     pub(super) fn take_requests(&mut self) {
         if self.node.is_none() {
             return;
         }
         self.announce_rekey();
         let now = self.clock.now();
-        while let Some(request) = self.held.pop_front() {
+        while let Some(request) = self.blocked_requests.pop_front() {
             if let Some(refused) = self.try_request(now, request) {
-                self.held.push_front(refused);
+                self.blocked_requests.push_front(refused);
                 return;
             }
         }
         if self.leaving {
-            // The node has every request made before the order to leave, so now forward the order itself.
+            // The node has accepted every request that was made before the order to leave, so it can now be told to leave.
             self.input(Input::Leave);
             return;
         }
         self.take_pending(REQUESTS_MAX);
     }
 
-    /// Handles up to `max` pending requests. Taking them together wakes waiting senders once.
+    /// Handles up to `max` waiting requests, and returns their number. Taking them together wakes the blocked senders only once.
     fn take_pending(&mut self, max: usize) -> usize {
-        // The loop registers its own waker when it waits.
+        // No waker is needed here, because the loop registers its own when it waits.
         let mut context = Context::from_waker(Waker::noop());
         let requests = &mut self.inbox.requests;
         let Poll::Ready(count) = requests.poll_recv_many(&mut context, &mut self.taken, max) else {
@@ -62,7 +64,7 @@ impl<T: Transport> Driver<T> {
         count
     }
 
-    /// Takes all pending requests, so that the next one can't overtake them.
+    /// Takes all waiting requests, so that the request that is handled next can't overtake them.
     fn take_all_pending(&mut self) {
         while self.take_pending(REQUESTS_MAX) > 0 {}
     }
@@ -122,6 +124,7 @@ impl<T: Transport> Driver<T> {
 
     /// Applies a new configuration, to the node first: if the node refuses it, nothing changes.
     fn reconfigure(&mut self, config: Config) -> Result<(), Rejected> {
+        // The node hasn't started yet. A temporary node checks the configuration, which then replaces the initial one.
         if let Some(waiting) = &mut self.config {
             let config = config.with_resources(waiting.resources().cloned());
             let node = Node::new(config.clone(), self.stable, self.seed, Instant::ZERO);
@@ -145,14 +148,14 @@ impl<T: Transport> Driver<T> {
         Ok(())
     }
 
-    /// Takes a step to the cluster's new key; the next one follows when the members have received it.
+    /// Takes one step of the change to a new key. The next step follows when the members have received its announcement.
     pub(super) fn rekey(&mut self, step: u32) {
         let next = self.transport.rekey(step, self.socket.as_mut());
         self.rekey_next = next.or(self.rekey_next);
         self.announce_rekey();
     }
 
-    /// Announces the next step to the members as soon as there is room for the message.
+    /// Announces the next step of a key change to the members, as soon as the node's send queue accepts the message.
     fn announce_rekey(&mut self) {
         if let Some(phase) = self.rekey_next
             && self.command(Input::Rekey { phase }).is_ok()
@@ -177,6 +180,7 @@ impl<T: Transport> Driver<T> {
         }
     }
 
+    /// Begins to leave the cluster. A node that hasn't started ends at once.
     pub(super) fn leave(&mut self) -> Result<(), Ended> {
         if self.node.is_none() {
             return Err(Ended::Left);
@@ -189,6 +193,7 @@ impl<T: Transport> Driver<T> {
         Ok(())
     }
 
+    /// Makes the process of a dropped session leave its group.
     pub(super) fn on_dropped(&mut self, dropped: Dropped) {
         self.take_all_pending();
         if self.sessions.remove(&dropped) {
@@ -203,15 +208,15 @@ impl<T: Transport> Driver<T> {
     }
 
     fn on_request_at(&mut self, now: Instant, request: SessionRequest) {
-        // Keep the order: don't overtake held requests.
-        if !self.held.is_empty() {
-            self.held.push_back(request);
+        // A new request must not overtake the blocked requests.
+        if !self.blocked_requests.is_empty() {
+            self.blocked_requests.push_back(request);
         } else if let Some(refused) = self.try_request(now, request) {
-            self.held.push_back(refused);
+            self.blocked_requests.push_back(refused);
         }
     }
 
-    /// Passes a request to the node; returns it if the node has no room.
+    /// Passes a request to the node. Returns the request if the node's send queue is full.
     fn try_request(&mut self, now: Instant, request: SessionRequest) -> Option<SessionRequest> {
         match request {
             SessionRequest::Join {
@@ -219,6 +224,7 @@ impl<T: Transport> Driver<T> {
                 mailbox,
                 reply,
             } => {
+                // The caller has dropped its future, so the process needn't join at all.
                 if mailbox.is_closed() {
                     return None;
                 }

@@ -1,4 +1,5 @@
-//! Starts the event loop.
+//! The `start` functions of [`Driver`]: they load the stored state, check the configuration, spawn the event loop, and return the [`Node`]
+//! handle.
 
 use std::collections::VecDeque;
 use std::io;
@@ -37,13 +38,13 @@ pub enum StartError {
     Thread(io::Error),
 }
 
-/// All that a node starts from, except its network.
+/// Everything that a node starts from, except its transport.
 struct Launch {
     /// The node's configuration, which has been checked.
     config: Config,
     /// The node's only source of randomness.
     seed: u64,
-    /// The state that `store` had.
+    /// The state that was loaded from `store`.
     stable: Stable,
     /// Keeps state across restarts.
     store: Box<dyn DynStore>,
@@ -59,7 +60,7 @@ impl Launch {
     /// Loads the stored state, and checks the configuration. The result has neither resources nor a journal.
     fn load(config: Config, seed: u64, mut store: impl Store) -> Result<Self, StartError> {
         let stable = store.load().map_err(StartError::Store)?;
-        let config = config.with_reservation(true);
+        let config = config.with_preallocation(true);
         // Report configuration errors now, not when the address appears.
         Core::new(config.clone(), stable, seed, Instant::ZERO).map_err(StartError::Config)?;
         Ok(Self {
@@ -118,7 +119,7 @@ impl<T: Transport> Driver<T> {
         Self::start_on(thread, config, seed, transport, store, address)
     }
 
-    /// Like [`Driver::start`], on a thread that runs already.
+    /// Like [`Driver::start`], on a thread that is already running.
     pub(crate) fn start_on(
         thread: NodeThread,
         config: Config,
@@ -131,6 +132,7 @@ impl<T: Transport> Driver<T> {
         Ok(Self::launch(thread, launch, transport, address))
     }
 
+    /// Starts a thread for the node, unless the transport needs the caller's runtime.
     fn thread_for(config: &Config, transport: &T) -> Result<NodeThread, StartError> {
         if transport.needs_callers_runtime() {
             Ok(NodeThread::of_caller())
@@ -281,7 +283,7 @@ impl<T: Transport> Driver<T> {
             inbox,
             has_handles: true,
             leaving: false,
-            held: VecDeque::new(),
+            blocked_requests: VecDeque::new(),
             taken: Vec::new(),
             sessions: Sessions::new(me),
             conditions: Vec::new(),

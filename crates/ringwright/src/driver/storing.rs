@@ -1,4 +1,7 @@
-//! Stores the ring's state: ahead of time while the loop runs, or, if the node can't go on without it, while the loop waits.
+//! Saves the ring's state to the [`Store`](crate::Store).
+//!
+//! Ring sequence numbers are normally saved ahead of their use, while the loop keeps running. Only when the node can't go on without a
+//! saved state does the loop wait for the disk.
 
 use std::future::pending;
 use std::io;
@@ -14,33 +17,35 @@ use crate::request::Control;
 use crate::store::{STORE_PAUSES, SharedStore};
 use crate::{BoxFuture, Ended, Transport};
 
+/// An attempt to save that is in progress.
 type Writing = BoxFuture<'static, io::Result<()>>;
 
-/// Saves one state at a time, and repeats that until it succeeds.
+/// Saves one state at a time, and retries until that succeeds.
 #[derive(Default)]
 pub(super) struct StableSaver {
-    /// The state to save, and the attempt in progress.
+    /// The state that has to be saved next.
     next: Option<Stable>,
+    /// The attempt in progress, with the state that it saves.
     writing: Option<(Stable, Writing)>,
-    /// After a failure: the time of the next attempt, and the pause after it.
+    /// After a failure: the time of the next attempt, and the pause to use if that attempt fails too.
     retry: Option<(Instant, Duration)>,
-    /// The ring sequence that the node waits for.
-    reserving: Option<u64>,
+    /// The preallocated ring sequence number that the node wants to be told about once it is saved.
+    preallocating: Option<u64>,
 }
 
 impl StableSaver {
-    /// Begins to save a reservation.
-    pub(super) fn reserve(&mut self, stable: Stable) {
-        (self.next, self.reserving) = (Some(stable), Some(stable.ring_seq));
+    /// Begins to save a state with preallocated ring sequence numbers, in the background.
+    pub(super) fn preallocate(&mut self, stable: Stable) {
+        (self.next, self.preallocating) = (Some(stable), Some(stable.ring_seq));
     }
 
-    /// Returns the ring sequence of a reservation once it is saved; pending while there is none. Cancel safe.
-    pub(super) async fn reserved(&mut self, store: &Arc<SharedStore>) -> u64 {
+    /// Returns the preallocated ring sequence number once it is saved. Waits for ever if no preallocation is in progress. Cancel safe.
+    pub(super) async fn preallocated(&mut self, store: &Arc<SharedStore>) -> u64 {
         while !self.is_done() {
-            // The attempt has reported its failure.
+            // A failed attempt has already logged its error, and is retried.
             let _ = self.attempt(store).await;
         }
-        match self.reserving.take() {
+        match self.preallocating.take() {
             Some(seq) => seq,
             None => pending().await,
         }
@@ -49,7 +54,7 @@ impl StableSaver {
     /// Completes an attempt in progress. Otherwise it might overwrite what the next node in this directory saves.
     pub(super) async fn finish(&mut self) {
         if let Some((_, writing)) = self.writing.take() {
-            // No ring depends on it.
+            // A failure doesn't matter, because no ring has used these sequence numbers.
             let _ = writing.await;
         }
     }
@@ -92,8 +97,10 @@ impl StableSaver {
 }
 
 impl<T: Transport> Driver<T> {
-    /// Makes a state durable before the node goes on: its first ring sequence, or the expected votes. If storing fails, the node
-    /// pauses and retries. To its peers it looks like a paused process: they continue without it and let it rejoin afterwards.
+    /// Makes a state durable before the node goes on: its first ring sequence number, or the expected votes.
+    ///
+    /// If saving fails, the node pauses and retries. To its peers it then looks like a paused process: they continue without it, and let it
+    /// rejoin afterwards. Meanwhile it still answers queries, and can be told to leave.
     pub(super) async fn store(&mut self, stable: Stable) -> Result<(), Ended> {
         self.saver.next = Some(stable);
         let (mut failure, mut waiting) = (None, Vec::new());

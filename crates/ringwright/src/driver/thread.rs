@@ -1,4 +1,5 @@
-//! The thread that a node runs on, so that a program that blocks its own runtime stalls neither the ring nor the other nodes.
+//! The thread that a node runs on. Each node has its own thread and tokio runtime, so that a program that blocks its own runtime stalls
+//! neither this node nor the ring.
 
 use std::convert::Infallible;
 use std::io;
@@ -11,7 +12,8 @@ use tracing::{Dispatch, dispatcher};
 
 use crate::host;
 
-/// The place where a node's tasks run. A thread of its own ends when this value is dropped, and drops the tasks that are left.
+/// The runtime on which a node's tasks run. If it has a thread of its own, dropping this value ends the thread and drops the remaining
+/// tasks.
 pub(crate) struct NodeThread {
     /// The runtime for the node's tasks.
     runtime: Handle,
@@ -37,7 +39,8 @@ impl NodeThread {
         let (hand_over, handed_over) = mpsc::channel::<Runtime>();
         let logger = dispatcher::get_default(Dispatch::clone);
         let run = move || {
-            // The caller may have a subscriber for its own thread only. Without any, a global one may still come later.
+            // The caller's `tracing` subscriber may be set for its own thread only, so it is copied to this thread. If there is none,
+            // nothing is set, because a global subscriber may still be installed later.
             let _logger = (!logger.is::<NoSubscriber>()).then(|| dispatcher::set_default(&logger));
             if let Ok(runtime) = handed_over.recv() {
                 let Err(_) = runtime.block_on(dropped);

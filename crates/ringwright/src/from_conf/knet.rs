@@ -1,4 +1,4 @@
-//! The links of `transport: knet`, and their key.
+//! Builds the [`Knet`] transport from a corosync.conf with `transport: knet`: the links, their timers, and the key.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -16,9 +16,9 @@ use zeroize::Zeroizing;
 use super::ConfError;
 use crate::{Knet, Network};
 
-/// Returns the links of node `me`, and its address on the first.
+/// Returns the transport of node `me`, and its address on the first link.
 pub(super) fn links(config: &Config, me: NodeId) -> Result<(Network, IpAddr), ConfError> {
-    // The only unresolved names are those of link 0, whose addresses are known.
+    // `resolve` has replaced the names on all other links by addresses. The addresses for the names on link 0 are in the node entries.
     let resolved = |name: &str| {
         let mut nodes = config.nodes.iter();
         let node = nodes.find(|node| node.ring0_addr() == Some(name));
@@ -33,7 +33,8 @@ pub(super) fn links(config: &Config, me: NodeId) -> Result<(Network, IpAddr), Co
     Ok((Network::Knet(Box::new(knet)), address))
 }
 
-/// Returns the links of node `me` to the others, and its own address and port on each. `token` is the ring's token timeout.
+/// Returns the configuration of the links from node `me` to the other nodes, and its own address and port on each link. `token` is the
+/// ring's token timeout.
 #[must_use]
 pub fn links_of(
     found: &ringwright_config::Knet,
@@ -79,6 +80,7 @@ fn options(link: &Link) -> LinkOptions {
         .with_pong_count(link.pong_count.into())
 }
 
+/// Reads the key, and combines it with the cipher and the hash.
 fn credentials(crypto: &Crypto) -> Result<Credentials, ConfError> {
     let cipher = crypto
         .cipher

@@ -1,4 +1,7 @@
-//! Encodes records as bytes, each linked to the previous one by its checksum.
+//! The framing of a journal's records. Each record's checksum is seeded with the checksum of the record before it, so that a missing or
+//! misplaced record is detected.
+//!
+//! `PartWriter` writes records through a [`Chain`], and `ringwright-trace` reads them through one.
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -15,17 +18,20 @@ pub struct Chain(u64);
 /// Result of reading at an offset in a part.
 #[derive(Debug)]
 pub enum Found<'a> {
-    /// A record, and the offset of the next one.
+    /// A valid record.
     Record {
+        /// The record's kind; see [`kind`](super::kind).
         kind: u8,
+        /// The record's body.
         body: &'a [u8],
+        /// The offset of the next record, in bytes.
         end: usize,
     },
     /// End of the part.
     End,
     /// A partial record, or zeros, up to the end of the file.
     Torn,
-    /// Data that was never written.
+    /// Data that the writer can't have produced, with a description of the damage.
     Damaged(&'static str),
 }
 
@@ -46,7 +52,7 @@ impl Chain {
         out.extend_from_slice(&[a, b, c, d]);
     }
 
-    /// Reads the record at `offset`.
+    /// Reads the record at `offset`, and advances the running checksum if the record is valid.
     pub fn read<'a>(&mut self, bytes: &'a [u8], offset: usize) -> Found<'a> {
         let rest = bytes.get(offset..).unwrap_or(&[]);
         let Some((&kind, after)) = rest.split_first() else {
@@ -84,6 +90,7 @@ impl Chain {
         };
         let expected = xxh3_64_with_seed(&rest[..header + 1 + len], self.0);
         if expected.to_le_bytes()[..4] != *sum {
+            // A record that is followed only by zeros was being written when the power failed.
             let unwritten = zeros(tail) && (!tail.is_empty() || zeros(sum));
             return if unwritten {
                 Found::Torn
@@ -105,12 +112,13 @@ fn zeros(bytes: &[u8]) -> bool {
     bytes.iter().all(|&byte| byte == 0)
 }
 
+/// Returns the check byte of a record's kind and length.
 fn check(header: &[u8]) -> u8 {
-    // Never zero, unlike unwritten data.
+    // The lowest bit is set so that the byte is never zero, as unwritten data is.
     xxh3_64_with_seed(header, 1).to_le_bytes()[0] | 1
 }
 
-/// Writes seven bits per byte, lowest first; all bytes but the last have the highest bit set.
+/// Appends a varint: seven bits per byte, lowest first, with the highest bit set in all bytes but the last.
 pub fn put_varint(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number.to_le_bytes()[0] | 0x80);
@@ -119,7 +127,7 @@ pub fn put_varint(out: &mut Vec<u8>, mut number: u64) {
     out.push(number.to_le_bytes()[0]);
 }
 
-/// Reads a number off the front. Returns `None` and consumes nothing if it is incomplete or has more than 64 bits.
+/// Reads a varint from the front of `from`. Returns `None` and consumes nothing if it is incomplete or has more than 64 bits.
 pub fn take_varint(from: &mut &[u8]) -> Option<u64> {
     let mut number = 0_u64;
     for (index, &byte) in from.iter().enumerate().take(10) {

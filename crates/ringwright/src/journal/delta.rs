@@ -1,13 +1,15 @@
-//! Delta encoding of datagrams: an idle ring's tokens differ in only a few bytes.
+//! Delta encoding for the datagrams in a journal. It keeps the journal of an idle ring small, because successive tokens differ in only a
+//! few bytes.
 //!
-//! A delta is the length, followed by runs until the datagram is complete: the number of bytes equal to the reference, the number
-//! of new bytes, and the new bytes. All numbers are varints.
+//! A delta begins with the datagram's length, followed by runs until the datagram is complete. Each run has the number of bytes that equal
+//! the reference, the number of new bytes, and the new bytes. All numbers are varints.
 
 use bytes::Bytes;
 
 use super::chain::{put_varint, take_varint};
 
-/// Longer datagrams carry payloads: they are stored unencoded, and never used as references.
+/// The longest datagram that is delta-encoded, in bytes. Longer datagrams carry payloads, so they are stored as they are, and never used as
+/// references.
 const LEN_MAX: usize = 512;
 
 /// Minimum number of consecutive equal bytes that is worth a new run.
@@ -18,7 +20,8 @@ const EQUAL_MIN: usize = 3;
 pub struct References([Bytes; 8]);
 
 impl References {
-    /// Encodes a datagram as a delta, if that is shorter; it becomes the reference for the next one.
+    /// Encodes a datagram as a delta, or returns `None` if that wouldn't be shorter. Either way, the datagram becomes the reference for the
+    /// next datagram of its type.
     pub fn encode(&mut self, datagram: &Bytes) -> Option<Vec<u8>> {
         let slot = slot(datagram)?;
         let reference = std::mem::replace(&mut self.0[slot], datagram.clone());
@@ -49,6 +52,7 @@ fn slot(datagram: &[u8]) -> Option<usize> {
     (datagram.len() <= LEN_MAX).then_some(usize::from(kind & 7))
 }
 
+/// Encodes `datagram` as its difference from `reference`.
 fn delta(reference: &[u8], datagram: &[u8]) -> Vec<u8> {
     let same = |at: usize| reference.get(at).is_some_and(|byte| *byte == datagram[at]);
     let len = datagram.len();
@@ -57,7 +61,7 @@ fn delta(reference: &[u8], datagram: &[u8]) -> Vec<u8> {
     let mut at = 0;
     while at < len {
         let from = (at..len).find(|&i| !same(i)).unwrap_or(len);
-        // A run of new bytes ends where enough equal ones follow.
+        // A run of new bytes ends where enough equal bytes follow.
         let ends = |i: usize| (i..len.min(i + EQUAL_MIN)).all(same);
         let to = (from..len).find(|&i| ends(i)).unwrap_or(len);
         put_varint(&mut out, (from - at) as u64);
@@ -68,6 +72,7 @@ fn delta(reference: &[u8], datagram: &[u8]) -> Vec<u8> {
     out
 }
 
+/// Applies a delta to `reference`. Returns `None` if the delta is malformed.
 fn patched(reference: &[u8], mut delta: &[u8]) -> Option<Bytes> {
     let number = |rest: &mut &[u8]| take_varint(rest).and_then(|n| usize::try_from(n).ok());
     let len = number(&mut delta).filter(|&len| len <= LEN_MAX)?;
@@ -111,7 +116,7 @@ mod tests {
         token[3] = 0;
         let mut next = token;
         next[17] = 8;
-        // slot, length, 17 equal, 1 new, the byte, 52 equal, 0 new
+        // The 7 bytes are: the slot, the length, 17 equal bytes, 1 new byte, its value, 52 equal bytes, and 0 new bytes.
         assert_eq!(
             round_trip(&[&token, &next, &next]),
             [None, Some(7), Some(4)]

@@ -1,4 +1,5 @@
-//! Digest of all of a node's outputs.
+//! A running digest of all of a node's outputs. The journal stores it at checkpoints, so that a replay can tell whether it behaves exactly
+//! like the recorded node.
 
 use std::fmt::{self, Write};
 
@@ -14,7 +15,7 @@ impl Digest {
     /// Adds an output to the digest.
     pub fn output(&mut self, output: &Output) {
         match output {
-            Output::Store(stable) | Output::Reserve(stable) => {
+            Output::Store(stable) | Output::Preallocate(stable) => {
                 self.number(if matches!(output, Output::Store(_)) {
                     1
                 } else {
@@ -52,9 +53,9 @@ impl Digest {
             Output::Left => self.number(7),
             Output::Resource(output) => match &**output {
                 // The `Debug` output would contain the whole configuration twice.
-                ringwright_node::manager::Output::Store(base) => {
+                ringwright_node::manager::Output::Store(config) => {
                     self.number(8);
-                    self.bytes(base.encode().as_bytes());
+                    self.bytes(config.encode().as_bytes());
                 }
                 output => self.debug(9, output),
             },
@@ -69,6 +70,7 @@ impl Digest {
         self.bytes(&number.to_le_bytes());
     }
 
+    /// Adds a value by its `Debug` output, after a number that identifies its kind.
     fn debug(&mut self, kind: u64, value: &dyn fmt::Debug) {
         self.number(kind);
         write!(self, "{value:?}").expect("writing to a digest never fails");

@@ -1,4 +1,4 @@
-//! Errors in a journal.
+//! The errors that reading or replaying a journal can have. Each names the file, and the position of the damage if it is known.
 
 use std::fmt;
 use std::io;
@@ -9,15 +9,16 @@ use ringwright_node::ConfigError;
 use super::head::FORMAT;
 
 /// Why the rest of a journal cannot be read.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {damage}", file.display())]
 pub struct JournalError {
     /// The file.
     pub file: PathBuf,
-    /// The damage.
+    /// What is wrong with the file.
     pub damage: Damage,
 }
 
-/// Damage to a part.
+/// What is wrong with a part of a journal.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Damage {
@@ -27,16 +28,16 @@ pub enum Damage {
     NotAJournal,
     /// This version does not support the format.
     Format {
-        /// The format.
+        /// The number of the file's format.
         format: u32,
-        /// The version that wrote it.
+        /// The version of ringwright that wrote the file.
         version: String,
     },
     /// A record differs from what was written.
     Record {
         /// Offset of the record in the file, in bytes.
         offset: usize,
-        /// Number of the record, counted from 0, the head.
+        /// The number of the record. The head is record 0.
         number: u64,
         /// Description of the damage.
         why: String,
@@ -45,7 +46,7 @@ pub enum Damage {
     Config(ConfigError),
     /// The snapshot does not describe a node of this version.
     Snapshot {
-        /// The version that wrote it.
+        /// The version of ringwright that wrote the snapshot.
         version: String,
         /// Description of the damage.
         why: String,
@@ -54,20 +55,12 @@ pub enum Damage {
     Refused {
         /// Number of the input since the node's start, counted from 1.
         input: u64,
-        /// The version that wrote it.
+        /// The version of ringwright that recorded the input.
         version: String,
         /// Why the input was refused.
         why: String,
     },
 }
-
-impl fmt::Display for JournalError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.file.display(), self.damage)
-    }
-}
-
-impl std::error::Error for JournalError {}
 
 impl fmt::Display for Damage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -1,7 +1,7 @@
-//! Journal files, and the thread that writes them.
+//! The files of a journal, and the thread that writes them, so that the node's event loop never waits for this disk.
 //!
-//! The part being written is `FILE`; once complete, it becomes `FILE.N`, where N is its number, and keeps that name. The writer
-//! holds a lock on `FILE.lock`.
+//! The part that is being written is called `FILE`. Once it is complete, it is renamed to `FILE.N`, where N is its number. The writer holds
+//! a lock on `FILE.lock`.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
@@ -44,6 +44,7 @@ impl Command {
     }
 }
 
+/// The state that the event loop and the thread share.
 #[derive(Debug, Default)]
 struct Shared {
     /// Bytes queued for the disk.
@@ -55,13 +56,17 @@ struct Shared {
 /// The loop's handle to the thread.
 #[derive(Debug)]
 pub(super) struct Files {
+    /// The queue to the thread; `None` after [`Files::close`].
     commands: Option<Sender<Command>>,
+    /// Disconnects when the thread has ended.
     done: Receiver<()>,
+    /// The state shared with the thread.
     shared: Arc<Shared>,
 }
 
 impl Files {
-    /// Renames an earlier journal and starts the thread. Also returns the part's number.
+    /// Locks the journal, renames the part that an earlier process has left, and starts the thread. Also returns the number of the first
+    /// new part.
     pub(super) fn open(path: PathBuf, size: u64) -> io::Result<(Self, u64)> {
         let named = |error: io::Error| {
             let text = format!("{}: {error}", path.display());
@@ -113,7 +118,7 @@ impl Files {
     }
 
     /// Returns true if the queue is less than half full.
-    pub(super) fn has_room(&self) -> bool {
+    pub(super) fn is_half_empty(&self) -> bool {
         self.shared.queued.load(Ordering::Acquire) < QUEUED_MAX / 2
     }
 
@@ -131,10 +136,13 @@ impl Files {
 
 /// The thread's state.
 struct Disk {
+    /// The path of the part that is being written.
     path: PathBuf,
+    /// The limit for all parts together, in bytes.
     size: u64,
     /// The part being written, and its number.
     file: Option<(File, u64)>,
+    /// Keeps other processes from writing the same journal.
     _lock: File,
 }
 
@@ -181,7 +189,7 @@ impl Disk {
         }
     }
 
-    /// Deletes old parts until the next one fits: `initial` bytes, plus its maximum growth.
+    /// Deletes the oldest parts until the next part fits, which starts with `initial` bytes and may grow by an eighth of the limit.
     fn delete_oldest(&self, initial: u64) -> io::Result<()> {
         let mut parts = Vec::new();
         for (number, path) in rotated(&self.path)? {
@@ -189,9 +197,9 @@ impl Disk {
             parts.push((number, path, len));
         }
         let mut total: u64 = parts.iter().map(|(_, _, len)| len).sum();
-        let room = self.size - self.size / 8;
+        let budget = self.size - self.size / 8;
         for (_, path, len) in parts {
-            if total + initial <= room {
+            if total + initial <= budget {
                 break;
             }
             fs::remove_file(path)?;
@@ -239,9 +247,13 @@ fn rotate(path: &Path) -> io::Result<u64> {
     Ok(number + 1)
 }
 
-/// Returns the files of a journal, oldest first, ending with the one at `path`.
+/// Returns the files of a journal, oldest first, ending with the file at `path`.
 ///
-/// `path` may also be a single part, `FILE.N`: then only that one is returned.
+/// `path` may also be a single part, `FILE.N`. Then only that part is returned.
+///
+/// # Errors
+///
+/// Fails if the directory can't be read.
 pub fn parts(path: &Path) -> io::Result<Vec<PathBuf>> {
     let mut parts: Vec<_> = rotated(path)?.into_iter().map(|(_, path)| path).collect();
     if path.exists() || parts.is_empty() {

@@ -1,4 +1,4 @@
-//! Contents of a journal's records.
+//! The types that a journal's records contain. The recorder writes them as CBOR, and `ringwright-trace` reads them.
 
 use ringwright_node::{Config, Input, Instant, Stable};
 use serde::{Deserialize, Serialize};
@@ -12,8 +12,8 @@ pub const FORMAT: u32 = 1;
 /// The head of a part.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Head {
-    /// Time when the process began to write the journal, in nanoseconds since 1970 by the host's clock; the same in all parts of
-    /// one run of a node.
+    /// When the process began to write the journal, in nanoseconds since 1970 by the host's clock. It is the same in all parts of one run
+    /// of a node, and so identifies that run.
     pub life: u64,
     /// The part's number; it increases by one with each part, even across runs.
     pub part: u64,
@@ -21,7 +21,7 @@ pub struct Head {
     pub wall: u64,
     /// The node's time at the beginning of the part, in nanoseconds.
     pub at: u64,
-    /// Progress of the recording before this part.
+    /// How far the recording had got before this part.
     pub before: Continuation,
 }
 

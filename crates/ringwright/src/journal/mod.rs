@@ -49,7 +49,7 @@ pub use digest::Digest;
 pub use error::{Damage, JournalError};
 pub use files::{JOURNAL_SIZE_DEFAULT, JOURNAL_SIZE_MIN, parts};
 pub use head::{Checkpoint, Continuation, FORMAT, Head, Record, Start};
-pub use part::{PartWriter, cbor, kind, sealed};
+pub use part::{PartWriter, cbor, kind, part_with_records};
 pub use recorder::Journal;
 
 pub use crate::optional::HostEvent;

@@ -1,4 +1,5 @@
-//! Reads the beginning of a part: its first line and head.
+//! Reads the beginning of a part of a journal: the first line with the format, and the head record. The recorder needs it to number the
+//! parts, and a reader continues from it.
 
 use serde::de::DeserializeOwned;
 
@@ -12,15 +13,22 @@ const LINE_MAX: usize = 128;
 
 /// The beginning of a part.
 pub struct Opening {
-    /// The version that wrote it.
+    /// The version of ringwright that wrote the part.
     pub version: String,
+    /// The part's first record.
     pub head: Head,
-    /// The checksum so far, and the offset of the next record.
+    /// The running checksum after the head.
     pub chain: Chain,
+    /// The offset of the next record, in bytes.
     pub offset: usize,
 }
 
 impl Opening {
+    /// Reads the first line and the head from a part's bytes.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the bytes aren't a journal, have another format, or have a damaged head.
     pub fn read(bytes: &[u8]) -> Result<Self, Damage> {
         let line = bytes.iter().take(LINE_MAX).position(|&byte| byte == b'\n');
         let line = line.and_then(|end| std::str::from_utf8(&bytes[..end]).ok());
@@ -62,7 +70,11 @@ impl Opening {
     }
 }
 
-/// Decodes a CBOR value, which must fill the body.
+/// Decodes a CBOR value, which must fill the whole body.
+///
+/// # Errors
+///
+/// Returns a message if the value is malformed, or if bytes follow it.
 pub fn decoded<T: DeserializeOwned>(mut body: &[u8]) -> Result<T, String> {
     let value = ciborium::from_reader(&mut body).map_err(|error| match error {
         ciborium::de::Error::Semantic(_, why) => why,

@@ -1,4 +1,4 @@
-//! Writes a part.
+//! Encodes the records of one part of a journal as bytes. The recorder passes these bytes to the thread that writes the files.
 
 use ringwright_node::{Input, Instant};
 use serde::Serialize;
@@ -8,7 +8,7 @@ use super::delta::References;
 use super::head::{Checkpoint, FORMAT, Head, Record, Start};
 use crate::optional::HostEvent;
 
-/// Record kinds.
+/// The values of a record's first byte. The documentation of the module `journal` describes the body of each kind.
 pub mod kind {
     pub const HEAD: u8 = 0;
     pub const START: u8 = 1;
@@ -27,7 +27,10 @@ pub(super) const MAGIC: &str = "ringwright journal ";
 
 /// Builds a part from arbitrary record kinds and bodies, with valid checksums, to test a reader.
 #[must_use]
-pub fn sealed<'a>(head: &Head, records: impl IntoIterator<Item = (u8, &'a [u8])>) -> Vec<u8> {
+pub fn part_with_records<'a>(
+    head: &Head,
+    records: impl IntoIterator<Item = (u8, &'a [u8])>,
+) -> Vec<u8> {
     let mut part = PartWriter::new(head);
     for (kind, body) in records {
         part.body.extend_from_slice(body);
@@ -39,13 +42,17 @@ pub fn sealed<'a>(head: &Head, records: impl IntoIterator<Item = (u8, &'a [u8])>
 /// Builds the bytes of a part, without a file or clock.
 #[derive(Debug)]
 pub struct PartWriter {
+    /// The running checksum.
     chain: Chain,
+    /// The last short datagram of each type, for delta encoding.
     references: References,
     /// Time of the last record.
     at: Instant,
+    /// The encoded bytes that haven't been taken yet.
     out: Vec<u8>,
     /// Number of bytes already taken.
     taken: u64,
+    /// The body of the record that is being built.
     body: Vec<u8>,
 }
 
@@ -125,12 +132,14 @@ impl PartWriter {
         }
     }
 
+    /// Begins a record's body with the time since the last record.
     fn begin(&mut self, at: Instant) {
         let since = at.since(self.at).as_nanos();
         put_varint(&mut self.body, u64::try_from(since).unwrap_or(u64::MAX));
         self.at = self.at.max(at);
     }
 
+    /// Frames the body as a record of this kind, and appends it to the output.
     fn end(&mut self, kind: u8) {
         self.chain.write(kind, &self.body, &mut self.out);
         self.body.clear();

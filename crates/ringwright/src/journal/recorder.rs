@@ -1,4 +1,4 @@
-//! Records a running node.
+//! [`Journal`], which records a running node. The event loop passes it every input and output through the `Recorder` trait.
 
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -16,7 +16,7 @@ use crate::optional::{HostEvent, Recorder};
 /// Maximum number of inputs between two checkpoints.
 const CHECKPOINT_INPUTS: u64 = 256;
 
-/// Number of parts in a full journal: each grows to this fraction of its size.
+/// The number of parts in a full journal. A part is completed when it has reached this fraction of the journal's size.
 const PARTS: u64 = 8;
 
 /// Maximum time to wait for the disk when the node ends.
@@ -29,31 +29,44 @@ const TIME_LIMIT: Duration = Duration::from_secs(2);
 /// once, the journal ends there, and the node keeps running.
 #[derive(Debug)]
 pub struct Journal {
+    /// The handle to the thread that writes the files.
     files: Files,
+    /// The limit for all parts together, in bytes.
     size: u64,
+    /// When this journal was created, in nanoseconds since 1970. It identifies this run in the head of each part.
     life: u64,
+    /// The number of the next part.
     number: u64,
-    /// `None` while inputs are being skipped.
+    /// The part that is being written; `None` while inputs are being skipped because the disk is too slow.
     part: Option<PartWriter>,
     /// Length of the part's head and start or snapshot, in bytes.
-    base: u64,
-    /// The input being processed.
+    opening_len: u64,
+    /// The input that the node is processing, with its time. It is recorded once the node has accepted it.
     pending: Option<(Instant, Input)>,
+    /// The node's time at the last call.
     now: Instant,
+    /// How many inputs were recorded and missed so far.
     reached: Continuation,
+    /// The digest of all outputs so far.
     digest: Digest,
+    /// The sockets' latest counters, for the next checkpoint.
     counters: Counters,
-    /// Number of inputs at the last checkpoint, and whether an event since then requires a new one.
+    /// The number of inputs at the last checkpoint.
     checkpointed: u64,
+    /// True if the membership or the quorum has changed since the last checkpoint, so that a new checkpoint is due.
     checkpoint_due: bool,
+    /// True once the node has started.
     started: bool,
 }
 
 impl Journal {
-    /// Creates a journal at `path`, limited to about `size` bytes: at least [`JOURNAL_SIZE_MIN`](super::JOURNAL_SIZE_MIN).
+    /// Creates a journal at `path`, limited to about `size` bytes, but at least [`JOURNAL_SIZE_MIN`](super::JOURNAL_SIZE_MIN).
     ///
-    /// A journal left there by an earlier process is renamed and kept as a part while there is room for it. Fails if the file is not
-    /// a journal, or if another process is writing it.
+    /// A journal that an earlier process has left at `path` is renamed, and kept as a part while it fits into the limit.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the existing file is not a journal, or if another process is writing it.
     pub fn create(path: impl Into<PathBuf>, size: u64) -> std::io::Result<Self> {
         let size = size.max(super::JOURNAL_SIZE_MIN);
         let (files, number) = Files::open(path.into(), size)?;
@@ -63,7 +76,7 @@ impl Journal {
             life: wall(),
             number,
             part: None,
-            base: 0,
+            opening_len: 0,
             pending: None,
             now: Instant::ZERO,
             reached: Continuation::default(),
@@ -77,6 +90,7 @@ impl Journal {
         Ok(journal)
     }
 
+    /// Begins a new part, with a snapshot of `node` if the node is already running.
     fn begin_part(&mut self, node: Option<&Node>) {
         let head = Head {
             life: self.life,
@@ -91,7 +105,7 @@ impl Journal {
             cbor(node, &mut snapshot);
             part.record(self.now, &super::Record::Snapshot(snapshot));
         }
-        self.base = part.written();
+        self.opening_len = part.written();
         let command = Command::Part(self.number, part.take());
         self.number += 1;
         self.part = self.files.send(command).then_some(part);
@@ -114,6 +128,7 @@ impl Journal {
         }
     }
 
+    /// Passes the new bytes to the thread. If its queue is full, the part ends, and inputs are skipped until the disk has caught up.
     fn flush(&mut self) {
         let Some(part) = self.part.as_mut().filter(|part| part.waiting() > 0) else {
             return;
@@ -142,7 +157,7 @@ impl Recorder for Journal {
                     seed,
                 },
             );
-            self.base = part.written();
+            self.opening_len = part.written();
         }
     }
 
@@ -176,10 +191,10 @@ impl Recorder for Journal {
         );
     }
 
-    fn settle(&mut self, node: Option<&Node>, counters: Counters) {
+    fn end_turn(&mut self, node: Option<&Node>, counters: Counters) {
         self.counters = counters;
         if self.part.is_none() {
-            if self.started && self.files.has_room() {
+            if self.started && self.files.is_half_empty() {
                 self.begin_part(node);
             }
             return;
@@ -189,7 +204,7 @@ impl Recorder for Journal {
         }
         self.flush();
         let written = self.part.as_ref().map_or(0, PartWriter::written);
-        if written.saturating_sub(self.base) >= self.size / PARTS && node.is_some() {
+        if written.saturating_sub(self.opening_len) >= self.size / PARTS && node.is_some() {
             self.checkpoint();
             self.flush();
             self.begin_part(node);
@@ -212,7 +227,7 @@ impl Recorder for Journal {
     }
 }
 
-/// If the node panics, the current input is still written.
+/// Writes the remaining records. If the node has panicked, this includes the input that caused the panic.
 impl Drop for Journal {
     fn drop(&mut self) {
         if std::thread::panicking() {

@@ -1,4 +1,6 @@
-//! Monitors this node's addresses, one for each link.
+//! Tracks whether this node's address on each knet link is present on the machine.
+//!
+//! The module `ports` binds and closes each link's socket as its address appears and disappears.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +12,7 @@ use ringwright_map::VecMap;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
-/// Reports for an address whether it is on this machine.
+/// A function that returns a channel which reports whether an address is on this machine.
 type Watch = dyn Fn(IpAddr) -> watch::Receiver<bool> + Send + Sync;
 
 /// The state of an address.
@@ -18,22 +20,24 @@ type Watch = dyn Fn(IpAddr) -> watch::Receiver<bool> + Send + Sync;
 pub(super) struct AddressState {
     /// True if the address is on this machine.
     pub(super) is_present: bool,
-    /// Number of changes: even an address that was only gone for a moment needs a new socket.
+    /// How often the state has changed. It is counted because even an address that was only gone for a moment needs a new socket.
     changes: u32,
 }
 
 /// The state of this node's address on each link.
 pub(super) type AddressStates = [AddressState; LINKS_MAX];
 
-/// The monitored addresses, each with its task.
+/// The monitored address of each link, and the task that monitors it.
 type Tasks = VecMap<u8, (IpAddr, AbortHandle)>;
 
 /// Monitors addresses. Clones share their state.
 #[derive(Clone)]
 pub(super) struct Addresses {
-    /// `None` if addresses aren't monitored: they are then assumed to be present.
+    /// The function that monitors an address. If it is `None`, all addresses are assumed to be present.
     watch: Option<Arc<Watch>>,
+    /// Publishes the state of each link's address.
     states: watch::Sender<AddressStates>,
+    /// The monitoring tasks.
     tasks: Arc<Mutex<Tasks>>,
 }
 
@@ -70,7 +74,7 @@ impl Addresses {
     }
 
     /// Monitors these addresses instead of the previous ones.
-    pub(super) fn follow(&self, own: &BTreeMap<u8, SocketAddr>) {
+    pub(super) fn monitor(&self, own: &BTreeMap<u8, SocketAddr>) {
         let Some(watch) = &self.watch else {
             return;
         };
@@ -91,6 +95,7 @@ impl Addresses {
         }
     }
 
+    /// Starts a task that copies the changes of one address into `states`.
     fn spawn(&self, link: u8, mut address: watch::Receiver<bool>) -> AbortHandle {
         let states = self.states.clone();
         change(&states, link, *address.borrow_and_update());

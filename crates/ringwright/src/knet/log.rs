@@ -1,10 +1,10 @@
-//! Logs link events.
+//! Turns the events of the knet protocol into log lines for the operator: links that fail or work again, and packets that were dropped.
 
 use ringwright_knet::{Cause, Config, DropReason, Event, compress};
 use ringwright_node::NodeId;
 use tracing::{debug, info, warn};
 
-/// Logs an event; lines about a link name its path.
+/// Logs an event. A line about a link names the link, the node and its address.
 pub(super) fn event(config: &Config, event: &Event) {
     let path = |node: NodeId, link: u8| match config.address(node, link) {
         Some(address) => format!("link {link} to node {node} ({})", address.ip()),
@@ -17,10 +17,10 @@ pub(super) fn event(config: &Config, event: &Event) {
         }
         Event::Reachable(node) => debug!("node {node} is reachable"),
         Event::Unreachable(node) => warn!("no link to node {node} works"),
-        Event::Detour { node, through } => {
+        Event::RelayRoute { node, through } => {
             warn!("no link to node {node} works: node {through} forwards messages");
         }
-        Event::Direct(node) => info!("messages to node {node} no longer need a detour"),
+        Event::Direct(node) => info!("messages to node {node} no longer need a relay"),
         Event::Mtu {
             node,
             link,
@@ -33,6 +33,7 @@ pub(super) fn event(config: &Config, event: &Event) {
             count,
         } => {
             let why = reason_text(reason);
+            // These two reasons occur in healthy clusters, for example while a node starts.
             if let DropReason::Early | DropReason::Misdirected = reason {
                 debug!("{count} packets dropped on link {link}, the last from {from}: {why}");
             } else {
@@ -73,7 +74,7 @@ fn reason_text(reason: DropReason) -> String {
         }
         DropReason::Retired => "its node's disk is retired, as another disk has replaced it".into(),
         DropReason::UnknownVoter => {
-            "its node says that this node's disk is retired, but is no voter that this node knows, and is ignored. If all machines were \
+            "its node says that this node's disk is retired, but is not a voter that this node knows, and is ignored. If all machines were \
              replaced, leave this machine off. If that node runs on a copy of this cluster's disks, give the copy another key".into()
         }
         DropReason::Early => "the link has not answered this node's pings yet".into(),

@@ -1,4 +1,6 @@
-//! The sockets of all links.
+//! The UDP sockets of this node's knet links, one for each link.
+//!
+//! A socket is bound while its address is on the machine, and replaced if it fails. `KnetSocket` reads from and writes to these sockets.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -16,22 +18,25 @@ use crate::Counters;
 use crate::udp::echo::Echo;
 use crate::udp::port::Port;
 
-/// Time before a failed socket is replaced, short enough that peers don't notice; and between attempts to bind a socket.
+/// The time before a failed socket is replaced. It is short, so that the peers don't notice.
 const RETRY_FIRST: Duration = Duration::from_millis(100);
+/// The time between two attempts to bind a socket.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// This node's end of a link: the socket, if its address is present, and the pinger for hosts on it.
+/// This node's end of one link.
 #[derive(Debug, Default)]
-pub(super) struct End {
+pub(super) struct LinkEnd {
+    /// The link's socket; `None` while its address is absent or binding fails.
     pub(super) port: Option<Port>,
+    /// Pings other hosts from this link's address.
     pub(super) echo: Echo,
-    /// This node's address on the link, present or not.
+    /// This node's configured address on the link, whether or not it is present.
     pub(super) address: Option<SocketAddr>,
-    /// True if an error was logged: further ones are not.
+    /// True if a failure to bind was logged, so that further failures aren't.
     is_failed: bool,
 }
 
-impl End {
+impl LinkEnd {
     /// Waits for a datagram, an error report or an answer to a ping.
     async fn ready(&self) {
         tokio::select! {
@@ -44,7 +49,7 @@ impl End {
 
 async fn port_ready(port: Option<&Port>) {
     match port {
-        // The next receive returns the error again.
+        // An error is ignored here, because the next receive returns it again.
         Some(port) => port.ready().await.unwrap_or_default(),
         None => pending().await,
     }
@@ -53,9 +58,11 @@ async fn port_ready(port: Option<&Port>) {
 /// The sockets of all links. Each is closed while its address is absent.
 #[derive(Debug)]
 pub(super) struct Ports {
-    pub(super) ends: [End; LINKS_MAX],
+    /// This node's end of each link, by link number.
+    pub(super) ends: [LinkEnd; LINKS_MAX],
+    /// Reports whether each link's address is present.
     states: watch::Receiver<AddressStates>,
-    /// The states of the addresses when the sockets were bound.
+    /// The states of the addresses at the last update.
     seen: AddressStates,
     /// When to retry binding.
     retry: Option<Instant>,
@@ -159,7 +166,7 @@ impl Ports {
     pub(super) fn update(&mut self) -> Vec<u8> {
         let mut lost = Vec::new();
         let before = self.seen;
-        // Without a sender, nothing changes any more.
+        // An error means that the sender is gone, so the states won't change any more.
         if self.states.has_changed().unwrap_or(false) {
             self.seen = *self.states.borrow_and_update();
         }
@@ -215,11 +222,12 @@ impl Ports {
     }
 }
 
+/// Waits until the state of an address changes.
 async fn changed(states: &mut watch::Receiver<AddressStates>) {
     if states.changed().await.is_err() {
         pending::<()>().await;
     }
-    // `Ports::update` still has to read the value.
+    // The value is marked as unseen again, because `Ports::update` still has to read it.
     states.mark_changed();
 }
 

@@ -1,4 +1,7 @@
-//! Connects the protocol with the sockets of all links.
+//! [`KnetSocket`], which connects the sans-IO knet protocol to the UDP sockets of all links.
+//!
+//! To the event loop, it looks like one socket that carries Totem's datagrams. It runs the protocol's pings and timers whenever the loop
+//! sends or waits to receive.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -16,7 +19,7 @@ use tokio::task::yield_now;
 use tokio::time;
 
 use super::ports::{Ports, links};
-use super::{Call, Knet, log};
+use super::{Contact, Knet, log};
 use crate::host::Report;
 use crate::udp::coalesce::Coalescer;
 use crate::udp::port::Port;
@@ -25,21 +28,22 @@ use crate::{Alarm, BATCH_MAX, Batch, Counters, KnetStatistics, Socket, host};
 /// Maximum number of consecutive batches of datagrams before the protocol's timers get a turn.
 const CONSECUTIVE_BATCHES_MAX: u32 = 64;
 
-/// Maximum number of batches to discard: more than the kernel's buffers hold.
+/// The maximum number of batches that are read when pending datagrams are discarded. It is more than the kernel's buffers hold.
 const DRAIN_MAX: usize = 1 << 12;
 
-/// Maximum number of error reports that are read before the datagrams of a socket, since anybody can send such reports.
+/// The maximum number of ICMP error reports that are read before a socket's datagrams. It is limited because anybody can send such reports.
 const REPORTS_MAX: usize = 64;
 
-/// Bytes of messages that are encrypted before they are sent, about one system call's worth. Receivers decrypt them while the next
-/// ones are encrypted.
+/// How many bytes of messages are encrypted before they are sent, which is about what one system call takes. The receivers can then decrypt
+/// them while this node encrypts the next messages.
 const FLUSH_BYTES: usize = 56 << 10;
 
-/// A timer that is later than this may follow a pause of the process: datagrams received meanwhile are then handled first.
+/// If a timer is later than this, the process may have been paused. The datagrams that arrived meanwhile are then handled before the timer.
 const LATE: Duration = Duration::from_millis(5);
 
-/// Number of inputs at the start that are all timed, and the period of samples afterwards: a prime, so that it follows no pattern.
+/// The time taken is measured for each of this many inputs at the start.
 const TIMED_FIRST: u64 = 1000;
+/// After that, one input in this many is measured. The number is prime, so that the samples don't follow a pattern in the traffic.
 const TIMED_PERIOD: u64 = 127;
 
 /// The link, destination and type of a datagram.
@@ -48,49 +52,61 @@ type Path = (u8, SocketAddr, PacketType);
 /// The sockets of a [`Knet`] transport.
 #[derive(Debug)]
 pub struct KnetSocket {
+    /// The protocol with its queues.
     layer: Layer,
+    /// The UDP sockets.
     ports: Ports,
+    /// Joins datagrams that one system call can send.
     coalescer: Coalescer,
+    /// Wakes the task at the protocol's next deadline.
     alarm: Alarm,
-    /// Number of batches since no datagrams were pending.
+    /// The number of batches that were read since the sockets were last empty.
     consecutive_batches: u32,
-    /// The first error since the last call to `send`.
+    /// The first error that occurred since the last call of `send`.
     error: Option<io::Error>,
-    /// Where the transport expects the number of the last message.
-    number: Arc<AtomicU32>,
+    /// Where the sequence number of the last message is saved when this socket is dropped, for the next socket.
+    last_sequence: Arc<AtomicU32>,
 }
 
 impl Drop for KnetSocket {
     fn drop(&mut self) {
-        self.number
+        self.last_sequence
             .store(self.layer.protocol.number(), Ordering::Relaxed);
     }
 }
 
-/// The protocol with its inputs and outputs.
+/// The sans-IO protocol, with the queues for its outputs.
 #[derive(Debug)]
 struct Layer {
+    /// The protocol's state machine.
     protocol: Protocol,
+    /// The protocol's clock.
     clock: Clock,
     /// Datagrams to send.
     outgoing: Vec<(Path, Bytes)>,
-    /// Number of datagrams already sent.
+    /// How many entries of `outgoing` were already sent by a call that was then cancelled.
     sent: usize,
-    /// Messages for the node.
+    /// Decrypted messages that wait for the node.
     arrived: Batch,
+    /// Hints about other nodes that wait for the failure detector.
     hints: VecDeque<LinkHint>,
-    /// Who gets to know the callers, and the sender of the last datagram.
-    callers: Option<mpsc::Sender<Call>>,
+    /// Receives reports of packets from nodes that have no working link.
+    callers: Option<mpsc::Sender<Contact>>,
+    /// The address that the last datagram came from.
     sender: Option<SocketAddr>,
-    /// Number of inputs, and the times of some.
+    /// The number of inputs so far.
     inputs: u64,
+    /// The measured times of some inputs.
     measured: KnetStatistics,
 }
 
-/// The kernel's monotonic clock, which survives a restart of this process, so that the pings in a capture are in order.
+/// The protocol's clock. It follows the kernel's monotonic clock, which keeps running when this process restarts, so that the timestamps in
+/// this node's pings never go back.
 #[derive(Debug)]
 struct Clock {
+    /// The instant of tokio's clock at which this clock was started.
     origin: time::Instant,
+    /// The kernel's monotonic time at that instant.
     at_origin: Duration,
 }
 
@@ -126,7 +142,7 @@ fn monotonic() -> io::Result<Duration> {
     since_1970.map_err(io::Error::other)
 }
 
-/// Returns bytes that nobody can predict, except in a simulation.
+/// Returns a random seed for the encryption. In a simulation, it is derived from the simulation's seed.
 fn secret() -> io::Result<[u8; 32]> {
     let mut secret = [0; 32];
     match host::simulated() {
@@ -146,7 +162,7 @@ impl Layer {
         self.inputs += 1;
         let is_timed = self.inputs <= TIMED_FIRST || self.inputs.is_multiple_of(TIMED_PERIOD);
         let before = is_timed.then(|| (self.protocol.stats(), time::Instant::now()));
-        // Only a message to a node that was just removed from the nodelist is refused.
+        // The protocol only refuses a message to a node that was just removed from the nodelist, which may be dropped.
         let _ = self.protocol.handle_input(now, input);
         if let Some((before, begun)) = before {
             self.measured
@@ -162,18 +178,20 @@ impl Layer {
                 } => self.outgoing.push(((link, to, kind), bytes)),
                 Output::Deliver { message, .. } => self.arrived.push_back(message),
                 Output::Relayed(node) => self.hints.push_back(LinkHint::Relayed(node)),
-                Output::Trickling(node) => self.hints.push_back(LinkHint::Trickling(node)),
+                Output::SlowReassembly(node) => {
+                    self.hints.push_back(LinkHint::SlowReassembly(node));
+                }
                 Output::Gone(node) => self.hints.push_back(LinkHint::ProcessGone(node)),
                 Output::Restarted(node) => self.hints.push_back(LinkHint::Restarted(node)),
                 Output::Event(Event::Caller { node, has_cluster }) => {
                     let node = node.0;
-                    self.pass_call(self.sender.map(|from| Call::Ping {
+                    self.pass_call(self.sender.map(|from| Contact::Ping {
                         node,
                         from,
                         has_cluster,
                     }));
                 }
-                Output::Event(Event::Retired) => self.pass_call(Some(Call::Retired)),
+                Output::Event(Event::Retired) => self.pass_call(Some(Contact::Retired)),
                 Output::Event(Event::RetiredCaller { node, disk }) => {
                     if let Some(from) = self.sender {
                         self.protocol.dismiss(node, disk, from);
@@ -189,9 +207,10 @@ impl Layer {
         }
     }
 
-    fn pass_call(&self, call: Option<Call>) {
+    /// Tells the peer directory about a packet from a node that has no working link.
+    fn pass_call(&self, call: Option<Contact>) {
         if let Some((callers, call)) = self.callers.as_ref().zip(call) {
-            // Each call is repeated.
+            // If the queue is full, the report is dropped. The other node repeats its packet.
             let _ = callers.try_send(call);
         }
     }
@@ -204,6 +223,7 @@ impl Layer {
         }
     }
 
+    /// Passes an error report from a link's socket to the protocol.
     fn report(&mut self, link: u8, report: Report) {
         match report {
             Report::Refused(to, quoted) => self.input(Input::Refused {
@@ -237,7 +257,7 @@ impl KnetSocket {
         Ok(Self {
             layer: Layer {
                 protocol: if knet.was_bound {
-                    protocol.resumed(knet.number.load(Ordering::Relaxed))
+                    protocol.resumed(knet.last_sequence.load(Ordering::Relaxed))
                 } else {
                     protocol
                 },
@@ -256,7 +276,7 @@ impl KnetSocket {
             alarm: Alarm::kernel(),
             consecutive_batches: 0,
             error: None,
-            number: Arc::clone(&knet.number),
+            last_sequence: Arc::clone(&knet.last_sequence),
         })
     }
 
@@ -269,7 +289,7 @@ impl KnetSocket {
         }
     }
 
-    /// Takes a step to new credentials. A socket that was bound meanwhile already has them.
+    /// Takes one step of the change to new credentials. A socket that was bound during the change already has them.
     pub(super) fn rekey(&mut self, step: Rekey) {
         self.layer.input(Input::Rekey(step));
     }
@@ -325,14 +345,16 @@ impl KnetSocket {
             return;
         };
         if now - due > LATE {
-            // Lets the runtime poll the sockets.
+            // Yielding lets the runtime poll the sockets, so that pongs which arrived during the pause are seen before a link is declared
+            // down.
             yield_now().await;
             self.read();
         }
         self.layer.input(Input::Timeout);
     }
 
-    /// Sends queued datagrams, grouped by destination.
+    /// Sends the queued datagrams, grouped by destination. If `end_with_token` is true, the last datagram with data is the token, which
+    /// stays last.
     async fn flush(&mut self, end_with_token: bool) {
         let Self {
             layer,
@@ -341,7 +363,7 @@ impl KnetSocket {
             error,
             ..
         } = self;
-        // An earlier call may have been cancelled.
+        // An earlier call may have been cancelled after it had sent some of the datagrams.
         layer.outgoing.drain(..layer.sent);
         layer.sent = 0;
         group(&mut layer.outgoing, end_with_token);
@@ -361,7 +383,7 @@ impl KnetSocket {
             let (errors, retries) = (port.counters.unsent - before.0, port.retries - before.1);
             let to = to.ip();
             if errors + retries > 0 {
-                reports.push(Input::SendTrouble {
+                reports.push(Input::SendFailed {
                     link,
                     to,
                     kind,
@@ -369,7 +391,8 @@ impl KnetSocket {
                     retries,
                 });
             }
-            // Only unanswered pings take a link down: this error may stem from a forged report.
+            // The error is reported, but doesn't take the link down, because it may stem from a forged ICMP packet. Only unanswered pings
+            // do that.
             if let (Err(failed), PacketType::Data) = (sent, kind) {
                 error.get_or_insert(failed);
             }
@@ -383,14 +406,16 @@ impl KnetSocket {
     }
 }
 
-/// Full fragments have more bytes even with the smallest MTU. Shorter datagrams hardly fill a queue.
+/// A datagram with at least this many bytes counts as part of a burst. Full fragments are longer even with the smallest MTU, and shorter
+/// datagrams hardly fill a queue.
 const FRAGMENT_MIN: usize = 400;
 
-/// Groups datagrams by destination. The protocol lets the nodes take turns at the head of a long message, and its choice stays first.
+/// Sorts the datagrams by destination, so that one system call can send several of them. The protocol rotates which node gets the first
+/// copy of a long message, and that node stays first.
 ///
-/// If they `end_with_token`, that stays last. A token that overtook the messages for other nodes would hide the queue of a narrow
-/// uplink from flow control. Its destination's messages go with it, unless it is their turn to lead a burst: a short queue would
-/// otherwise drop every copy for that node.
+/// With `end_with_token`, the token stays last. If it overtook the messages for other nodes, flow control wouldn't see the queue on a
+/// narrow uplink. The messages for the token's receiver normally go just before the token. They don't when it is that node's turn to be
+/// first in a burst, because a short queue would otherwise drop that node's copies every time.
 fn group<A: Copy + Ord>(outgoing: &mut [((u8, A, PacketType), Bytes)], end_with_token: bool) {
     let token = outgoing
         .iter()
@@ -413,9 +438,9 @@ fn group<A: Copy + Ord>(outgoing: &mut [((u8, A, PacketType), Bytes)], end_with_
         .sort_by_key(|((link, to, _), _)| (*link, Some(*to) == last, Some(*to) < first, *to));
 }
 
-/// Returns true if no more datagrams are pending.
+/// Passes a socket's pending datagrams to the protocol, up to one batch. Returns true if no more are pending.
 fn read_port(layer: &mut Layer, link: u8, port: &mut Port) -> io::Result<bool> {
-    // Datagrams that are dropped must not keep the loop from its timers either.
+    // The number of calls is limited too, so that a flood of invalid datagrams can't keep the loop from its timers.
     for _ in 0..BATCH_MAX {
         if layer.arrived.len() >= BATCH_MAX {
             break;
@@ -443,7 +468,7 @@ impl Socket for KnetSocket {
         for (to, message) in datagrams {
             self.layer.input(Input::Send { to: *to, message });
             bytes += message.len();
-            // The token leaves at once, so that the next node can begin.
+            // A datagram for a single node is the token. It is sent at once, so that the next node can begin.
             if bytes >= FLUSH_BYTES || *to != Target::All {
                 bytes = 0;
                 self.flush(*to != Target::All).await;
@@ -509,7 +534,7 @@ impl Socket for KnetSocket {
         }
     }
 
-    /// Discards only messages, while pings and pongs still update the links.
+    /// Discards the pending messages. Pings and pongs are still processed, so that the links stay up.
     fn drain(&mut self) {
         for _ in 0..DRAIN_MAX {
             let drained = self.read();

@@ -1,9 +1,9 @@
-//! Logs resource events.
+//! Chooses the log level and the rate limit for each event of the resource manager. The module `log` writes the lines.
 
 use ringwright_node::manager::Event;
 use tracing::Level;
 
-use super::{CHANGE, Log, REPEATABLE, Style};
+use super::{CHANGE_LINES, Log, REPEATABLE_LINES, Style};
 
 impl Log {
     /// Logs a resource event.
@@ -12,13 +12,14 @@ impl Log {
     }
 }
 
+/// Returns how to log a resource event.
 fn style(event: &Event) -> Style {
     use Event as E;
     let (level, kind, free) = match event {
-        E::NotPlaced(why) => (Level::ERROR, format!("not placed: {why}"), REPEATABLE),
+        E::NotPlaced(why) => (Level::ERROR, format!("not placed: {why}"), REPEATABLE_LINES),
         E::Fenced { node, failure } => {
             let level = failure.as_ref().map_or(Level::WARN, |_| Level::ERROR);
-            (level, format!("fenced {node}"), CHANGE)
+            (level, format!("fenced {node}"), CHANGE_LINES)
         }
         E::Done {
             node,
@@ -31,23 +32,41 @@ fn style(event: &Event) -> Style {
             let expected = (*status, code) == (0, expected);
             let level = if expected { Level::INFO } else { Level::WARN };
             let kind = format!("{resource} {operation} {node} {status} {code}");
-            (level, kind, CHANGE / 4)
+            (level, kind, CHANGE_LINES / 4)
         }
-        E::NotRenewed { resource, .. } => {
-            (Level::WARN, format!("not renewed {resource}"), REPEATABLE)
+        E::NotRenewed { resource, .. } => (
+            Level::WARN,
+            format!("not renewed {resource}"),
+            REPEATABLE_LINES,
+        ),
+        E::Dropped { from, why } => (
+            Level::WARN,
+            format!("dropped {from} {why}"),
+            REPEATABLE_LINES,
+        ),
+        E::LeaveBlockedByMaintenance { .. } | E::LeaveBlockedByFailedStop { .. } => {
+            (Level::WARN, "stays".into(), CHANGE_LINES)
         }
-        E::Dropped { from, why } => (Level::WARN, format!("dropped {from} {why}"), REPEATABLE),
-        E::Stays { .. } | E::Stuck { .. } => (Level::WARN, "stays".into(), CHANGE),
-        E::Lapsed { resource } => (Level::WARN, format!("lapsed {resource}"), CHANGE / 4),
-        E::Pauses { resource, .. } => (Level::WARN, format!("pauses {resource}"), CHANGE / 4),
-        E::Resets => (Level::ERROR, "resets".into(), CHANGE),
-        E::Stranger { .. } => (Level::ERROR, "stranger".into(), CHANGE / 4),
-        E::Features { .. } => (Level::WARN, "features".into(), CHANGE / 4),
-        E::Waits { resource, .. } => (Level::INFO, format!("waits {resource}"), CHANGE / 4),
-        E::Settled { .. } => (Level::INFO, "settled".into(), CHANGE),
-        E::Planned { .. } => (Level::INFO, "planned".into(), CHANGE),
-        E::Ended { .. } => (Level::INFO, "ended".into(), CHANGE),
-        _ => (Level::INFO, "resources".into(), CHANGE),
+        E::LeaseExpired { resource } => {
+            (Level::WARN, format!("lapsed {resource}"), CHANGE_LINES / 4)
+        }
+        E::RestartDelayed { resource, .. } => {
+            (Level::WARN, format!("pauses {resource}"), CHANGE_LINES / 4)
+        }
+        E::SelfFencing => (Level::ERROR, "resets".into(), CHANGE_LINES),
+        E::ForeignConfiguration { .. } => (
+            Level::ERROR,
+            "foreign configuration".into(),
+            CHANGE_LINES / 4,
+        ),
+        E::MixedVersions { .. } => (Level::WARN, "features".into(), CHANGE_LINES / 4),
+        E::WaitingForLeases { resource, .. } => {
+            (Level::INFO, format!("waits {resource}"), CHANGE_LINES / 4)
+        }
+        E::Settled { .. } => (Level::INFO, "settled".into(), CHANGE_LINES),
+        E::Planned { .. } => (Level::INFO, "planned".into(), CHANGE_LINES),
+        E::Ended { .. } => (Level::INFO, "ended".into(), CHANGE_LINES),
+        _ => (Level::INFO, "resources".into(), CHANGE_LINES),
     };
     Style::new(level, kind, free)
 }

@@ -1,4 +1,6 @@
-//! Backups: a snapshot in a file of its own.
+//! The file format of backups, which [`Replica::backup`](super::Replica::backup) writes and
+//! [`Replication::restore`](super::Replication::restore) reads. A backup is a snapshot with a header. The numbers are offsets and sizes in
+//! bytes:
 //!
 //! ```text
 //!  0  "rwbackup"   8  length (8)   16  XXH3 (8)   24  version (8)   32  commands (8)   40  token (8)
@@ -9,22 +11,24 @@ use std::io::{self, BufReader, Write};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use ringwright_replica::File as Id;
+use ringwright_replica::SnapshotFile as Id;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::snapshots::{BUFFER, Slot, Writer};
 use super::state::DynMachine;
 use crate::files;
 
+/// The first bytes of a backup.
 const MAGIC: [u8; 8] = *b"rwbackup";
+/// The length of the header, in bytes.
 const HEADER_LEN: u64 = 56;
 
-/// What a backup says about its state.
+/// The facts that a backup's header has besides the snapshot's checksum.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Content {
     /// The number of commands in the state.
     pub(super) commands: u64,
-    /// No fencing token that its cluster had given out is higher than this.
+    /// An upper bound for the fencing tokens that the backup's cluster had issued.
     pub(super) token: u64,
 }
 
@@ -35,7 +39,7 @@ fn header(id: Id, Content { commands, token }: Content) -> Vec<u8> {
     header
 }
 
-/// Writes a snapshot to a file, which only gets its name once it is complete and was read back.
+/// Copies a snapshot into a backup file. The file only gets its final name once it is complete and has been verified.
 pub(super) fn write(path: &Path, snapshot: &Slot, id: Id, content: Content) -> io::Result<()> {
     let partial = path.with_added_extension("partial");
     let write = || {
@@ -61,7 +65,7 @@ pub(super) fn write(path: &Path, snapshot: &Slot, id: Id, content: Content) -> i
     write().inspect_err(|_| drop(files::remove(&partial)))
 }
 
-/// Replaces a state by the one in a backup. Returns `None` if there is no such file.
+/// Replaces `state` by the state in a backup. Returns `None` if there is no such file.
 pub(super) fn read(path: &Path, state: &mut dyn DynMachine) -> io::Result<Option<Content>> {
     let Some(file) = files::open(path)? else {
         return Ok(None);
@@ -76,7 +80,7 @@ pub(super) fn read(path: &Path, state: &mut dyn DynMachine) -> io::Result<Option
     if header(id, content) != words.as_flattened() || !slot.holds(id, HEADER_LEN) {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,
-            "it is no backup of a replica, or a damaged one",
+            "the file is not a replica's backup, or it is damaged",
         ));
     }
     state.load_snapshot(version, commands, &mut slot.reader(HEADER_LEN, len))?;

@@ -1,4 +1,6 @@
-//! The callers that wait for the answers to their commands.
+//! Tracks the calls of [`Replica::apply`](super::Replica::apply) on this node that are waiting for their reply.
+//!
+//! The event loop registers each caller under its command's number, and the task that applies the command sends the reply.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,21 +11,21 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use super::error::ApplyError;
 use crate::error::Waiting;
 
-/// Gets the result of a call. The caller may be gone, so a reply may fail.
+/// The channel for the result of a call. The caller may have gone, so sending on it may fail.
 pub(super) type Reply<T> = oneshot::Sender<Result<T, ApplyError>>;
 
 /// The caller of one command.
 pub(crate) struct Caller {
-    /// `None` once the caller was told of a timeout.
+    /// The channel for the encoded reply; `None` once the caller was told of a timeout.
     pub(super) reply: Option<Reply<Vec<u8>>>,
-    /// The command keeps this share of the limit on pending commands until it is applied or withdrawn.
-    #[expect(dead_code, reason = "dropping it frees the room")]
-    pub(super) room: OwnedSemaphorePermit,
+    /// The command's share of the limit on commands in flight. It is released when the command is applied or withdrawn.
+    #[expect(dead_code, reason = "dropping it releases the permit")]
+    pub(super) permit: OwnedSemaphorePermit,
 }
 
-/// The callers by the numbers of their commands, in ascending order.
+/// The waiting callers, in ascending order of their commands' numbers.
 ///
-/// The node's thread adds them. The task that has the state answers them itself, which saves the way through the node's thread.
+/// The node's thread adds them. The task that owns the state answers them directly, which saves a round trip through the node's thread.
 #[derive(Clone, Default)]
 pub(super) struct Callers(Arc<Mutex<VecDeque<(u64, Caller)>>>);
 
@@ -32,13 +34,13 @@ impl Callers {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds the callers of consecutive commands, of which the last has this number.
+    /// Adds the callers of consecutive commands. `last` is the number of the last of these commands.
     pub(super) fn add(&self, last: u64, callers: Vec<Caller>) {
         let first = last + 1 - callers.len() as u64;
         self.lock().extend((first..).zip(callers));
     }
 
-    /// Passes on answers. A command that nobody waits for, such as a fence, has no caller.
+    /// Sends the answers to their callers. Some commands, such as a fence, have no caller.
     pub(super) fn answer(&self, answers: impl IntoIterator<Item = (u64, Answer)>) {
         let mut callers = self.lock();
         for (number, answer) in answers {
@@ -55,7 +57,7 @@ impl Callers {
         }
     }
 
-    /// Tells a command's caller that its time is over.
+    /// Tells a command's caller that the timeout has passed. `is_withdrawn` is true if the command will certainly never be applied.
     pub(super) fn expire(&self, number: u64, is_withdrawn: bool, waiting: Waiting) {
         let mut callers = self.lock();
         let Some(at) = find(&callers, number) else {
@@ -66,6 +68,7 @@ impl Callers {
             callers.remove(at);
             ApplyError::Unavailable(waiting)
         } else {
+            // The command may still be applied, so it keeps its entry and its permit.
             ApplyError::Unknown(waiting)
         };
         let _ = reply.map(|reply| reply.send(Err(error)));
@@ -77,6 +80,7 @@ impl Callers {
     }
 }
 
+/// Returns the position of the caller of a command.
 fn find(callers: &VecDeque<(u64, Caller)>, number: u64) -> Option<usize> {
     match callers.front()? {
         // Answers nearly always come in order.

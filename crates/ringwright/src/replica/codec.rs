@@ -1,4 +1,7 @@
-//! Encodes states with postcard, as streams, so that no state is in memory a second time as bytes.
+//! Encodes and decodes a program's commands and states with postcard.
+//!
+//! States are written and read as streams, so that a large state never has to be in memory a second time as bytes. This module also
+//! computes the digests by which replicas detect an `apply` that isn't deterministic.
 
 use std::cell::OnceCell;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
@@ -10,10 +13,10 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::snapshots::BUFFER;
 
-/// The longest state that gets a digest, in bytes.
+/// The largest state that gets a digest, in bytes.
 const DIGESTED_MAX: usize = 256 << 10;
 
-/// Encodes a value; `None` unless it can also be decoded, which some of serde's attributes prevent.
+/// Encodes a value. Returns `None` unless the result can also be decoded, which some of serde's attributes prevent.
 pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Option<Vec<u8>> {
     let bytes = postcard::to_extend(value, Vec::with_capacity(120)).ok()?;
     matches!(postcard::take_from_bytes::<T>(&bytes), Ok((_, []))).then_some(bytes)
@@ -23,7 +26,7 @@ fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Er
     io::Error::new(io::ErrorKind::InvalidData, error)
 }
 
-/// Keeps the error that postcard has no room for.
+/// A postcard output that writes to `W`. It saves the I/O error in its second field, because postcard's own error type can't carry one.
 struct Sink<'a, W>(W, &'a mut Option<io::Error>);
 
 impl<W: Write> ser_flavors::Flavor for Sink<'_, W> {
@@ -45,6 +48,7 @@ impl<W: Write> ser_flavors::Flavor for Sink<'_, W> {
     }
 }
 
+/// Encodes a value to a stream.
 pub(super) fn write(value: &impl Serialize, to: &mut dyn Write) -> io::Result<()> {
     let mut failure = None;
     let sink = Sink(BufWriter::with_capacity(BUFFER, to), &mut failure);
@@ -54,11 +58,15 @@ pub(super) fn write(value: &impl Serialize, to: &mut dyn Write) -> io::Result<()
     }
 }
 
+/// A postcard input that reads from a stream.
 struct Source<'de> {
+    /// The stream.
     reader: BufReader<&'de mut dyn Read>,
+    /// Holds the last string or byte array that was read.
     scratch: Vec<u8>,
-    /// A type that borrows from its input needs the rest of it in memory; this is the part that is still unread.
+    /// Holds the rest of the stream, once a type has asked to borrow from its input, which needs the input in memory.
     whole: &'de OnceCell<Vec<u8>>,
+    /// The unread part of `whole`; `None` while the stream is read directly.
     rest: Option<&'de [u8]>,
 }
 
@@ -101,7 +109,7 @@ impl<'de> de_flavors::Flavor<'de> for Source<'de> {
             self.reader.consume(count);
             return Ok(&self.scratch);
         }
-        // A wrong type may take any number for a length, so nothing is reserved ahead.
+        // If the data has another type than expected, `count` may be any number. So no memory is reserved in advance.
         match (&mut self.reader)
             .take(count as u64)
             .read_to_end(&mut self.scratch)
@@ -117,7 +125,7 @@ impl<'de> de_flavors::Flavor<'de> for Source<'de> {
     }
 }
 
-/// Decodes a value from all the bytes.
+/// Decodes a value from a stream, which must have no bytes left afterwards.
 pub(super) fn read<T: DeserializeOwned>(from: &mut dyn Read) -> io::Result<T> {
     let whole = OnceCell::new();
     let mut decoder = postcard::Deserializer::from_flavor(Source {
@@ -134,9 +142,12 @@ pub(super) fn read<T: DeserializeOwned>(from: &mut dyn Read) -> io::Result<T> {
     }
 }
 
-/// Adds up the digests of a value's numbers and strings, so that the order of a `HashMap` doesn't matter.
+/// A postcard output that adds up the hashes of a value's numbers and strings. A sum is used so that the iteration order of a `HashMap`
+/// doesn't matter.
 struct Sum {
+    /// The wrapping sum of the hashes so far.
     sum: u64,
+    /// The work done so far, in bytes, to compare with `DIGESTED_MAX`.
     len: usize,
 }
 
@@ -161,7 +172,7 @@ impl ser_flavors::Flavor for Sum {
     }
 }
 
-/// Returns a number that is the same for equal values; `None` for a long one.
+/// Returns a digest that is the same for equal values, or `None` if the value is too large.
 pub(super) fn digest(value: &impl Serialize) -> Option<u64> {
     postcard::serialize_with_flavor(value, Sum { sum: 0, len: 0 }).ok()
 }

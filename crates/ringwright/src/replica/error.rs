@@ -1,4 +1,4 @@
-//! Errors of replicas.
+//! The errors of opening a replica ([`OpenError`]) and of calling it ([`ApplyError`]).
 
 use std::io;
 use std::path::PathBuf;
@@ -10,7 +10,7 @@ use crate::{ClusterError, Refused};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OpenError {
-    /// The node refuses it, for example because it already has a replica of that name.
+    /// The node refuses to open the replica, for example because it already has a replica of that name.
     #[error("{0}")]
     Refused(Refused),
     /// Neither the node nor the replica has a directory, and it wasn't asked to be [in memory](super::Replication::in_memory).
@@ -18,7 +18,7 @@ pub enum OpenError {
         "the replica has no directory: call `store` on the node's builder, or ask for `in_memory`"
     )]
     NoDirectory,
-    /// Another process, or another replica of this one, has locked this file.
+    /// Another process, or another replica in this process, has locked this file.
     #[error("{} is locked: the replica already runs, probably in another process", .0.display())]
     Locked(PathBuf),
     /// This directory or file can't be read or written.
@@ -30,10 +30,10 @@ pub enum OpenError {
     /// The initial state can't be encoded and decoded again: see [`State`](super::State).
     #[error("the state's type cannot be encoded and decoded again")]
     Unencodable,
-    /// The log in this file has lost its vote for good, in an earlier run.
+    /// The log in this file was permanently excluded from the voters in an earlier run.
     #[error("{shown}: {1}", shown = .0.display())]
     Stopped(PathBuf, Stopped),
-    /// The node is from a corosync.conf, and can't join the cluster whose voters the replica would have.
+    /// The replica would use the cluster's voters, but this node, which is from a corosync.conf, can't join that cluster.
     #[error("{0}")]
     Cluster(ClusterError),
 }
@@ -42,7 +42,7 @@ pub enum OpenError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ApplyError {
-    /// No majority of the voters has served in time. The command was not applied, and never will be.
+    /// No majority of the voters was available in time. The command was not applied, and never will be.
     #[error("timeout: nothing was changed{0}")]
     Unavailable(Waiting),
     /// The reply timed out. The command may have been applied, or may be later.
@@ -51,8 +51,8 @@ pub enum ApplyError {
     /// `apply` has panicked, and all replicas have skipped the command.
     #[error("the command has panicked, and was skipped")]
     Panicked,
-    /// The command's term is over. The command was not applied, and never will be.
-    #[error("this node's term is over: nothing was changed")]
+    /// The lease guard that the command was sent with is no longer valid. The command was not applied, and never will be.
+    #[error("this node is no longer the leader or owner: nothing was changed")]
     Deposed,
     /// The command can't be encoded and decoded again: see [`State`](super::State). It was not applied.
     #[error("the command cannot be encoded and decoded again: nothing was changed")]
@@ -60,7 +60,7 @@ pub enum ApplyError {
     /// The command was applied, but its reply can't be encoded and decoded again.
     #[error("the command was applied, but its reply cannot be encoded and decoded again")]
     UnencodableReply,
-    /// The call makes no sense now. Nothing was changed.
+    /// The call doesn't fit the replica's state. Nothing was changed.
     #[error("{0}")]
     Refused(Refusal),
     /// The replica has ended. The command may have been applied.

@@ -1,5 +1,5 @@
-//! The part of a [`Replica`](super::Replica) that doesn't depend on the type of its state: it starts the replica, and sends requests to
-//! it.
+//! The part of a [`Replica`](super::Replica) that doesn't depend on the type of its state. It starts the replica, and sends the program's
+//! requests to the node's event loop.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::callers::{Caller, Callers};
 use super::error::{ApplyError, OpenError};
-use super::hosted::{Ends, Hosted};
+use super::hosted::{HandleChannels, HostedReplica};
 use super::jobs::Files;
 use super::message::{ForcedVoters, Mailbox, Message, Query};
 use super::open;
@@ -25,17 +25,21 @@ use super::worker::Worker;
 use crate::error::Stopped;
 use crate::{BoxFuture, CoordinationRequest, Node, Refused};
 
-/// Backpressure: at most this many KiB of a process's commands are uncommitted at a time, and further commands wait. A command counts as
-/// at least 1 KiB.
-const ROOM: u32 = 4096;
+/// Backpressure: at most 4 MiB of a process's commands are uncommitted at a time, and `apply` waits beyond that. A command counts as at
+/// least 1 KiB, so at most 4,096 commands are in flight.
+const IN_FLIGHT_KIB_MAX: u32 = 4096;
 
-/// A replica whose files are open, and that still needs a node.
+/// A replica whose files are open, but that hasn't been started on a node yet.
 pub(crate) struct Prepared {
+    /// The replica's name.
     name: String,
+    /// The state, the log and the files.
     opened: open::Opened,
-    claim: open::Claim,
+    /// The lock that marks the replica as in use.
+    claim: open::InUseLock,
 }
 
+/// Checks the name, and opens the replica's files.
 pub(crate) async fn prepare(
     state: Box<dyn DynMachine>,
     name: &str,
@@ -51,17 +55,20 @@ pub(crate) async fn prepare(
     })
 }
 
-/// A replica that is ready for its node: the handle, the part for the node's thread, and the input that opens it.
+/// The parts of a replica that is ready to be started.
 pub(crate) struct Parts {
+    /// The handle for the program.
     pub(crate) handle: Handle,
-    pub(crate) hosted: Box<Hosted>,
+    /// The part that runs on the node's thread.
+    pub(crate) hosted: Box<HostedReplica>,
+    /// The input that opens the replica in the sans-IO node.
     pub(crate) open: Open,
-    /// The registry's first state; `None` for the program's replicas.
+    /// The initial registry; `None` for the program's own replicas.
     pub(crate) registry: Option<Registry>,
 }
 
 impl Prepared {
-    /// Returns what its log is.
+    /// Returns the ids of the cluster, of this disk and of the voters' disks, as the log has them.
     pub(crate) fn identity(&self) -> Identity {
         self.opened.log.identity()
     }
@@ -101,7 +108,7 @@ impl Prepared {
             }),
         );
         let (reply, answer) = oneshot::channel();
-        // If this future is dropped from here on, so is the handle, which closes the replica.
+        // If this future is dropped from here on, the handle is dropped too, which closes the replica.
         node.coordinate(CoordinationRequest::Open(id, hosted, input, reply));
         match answer.await {
             Ok(opened) => opened.map_err(|why| OpenError::Refused(Refused::Rejected(why)))?,
@@ -111,7 +118,7 @@ impl Prepared {
         Ok(Arc::new(handle))
     }
 
-    /// Divides the replica into its parts. One of the program's replicas gets a task for its state.
+    /// Splits the replica into its parts. A replica of the program also gets a task that owns its state.
     pub(crate) fn into_parts(
         self,
         node: &Node,
@@ -138,7 +145,7 @@ impl Prepared {
             end: Arc::default(),
             node: None,
             claim,
-            room: Arc::new(Semaphore::new(ROOM as usize)),
+            in_flight: Arc::new(Semaphore::new(IN_FLIGHT_KIB_MAX as usize)),
             timeout,
         };
         let (mut registry, mut worker) = (None, None);
@@ -153,7 +160,7 @@ impl Prepared {
                 callers.clone(),
             ));
         }
-        let ends = Ends {
+        let ends = HandleChannels {
             changes,
             end: handle.end.clone(),
             claim: Arc::downgrade(&handle.claim),
@@ -172,7 +179,7 @@ impl Prepared {
         );
         Parts {
             handle,
-            hosted: Box::new(Hosted::new(
+            hosted: Box::new(HostedReplica::new(
                 (shown, path),
                 mailbox,
                 files,
@@ -192,22 +199,22 @@ impl Prepared {
     }
 }
 
-/// The callers' way to a replica. The program's replicas end when this is dropped.
+/// The untyped handle to a replica. Dropping it closes the replica, unless the replica is the registry.
 pub(crate) struct Handle {
     /// The replica's name.
     pub(super) name: String,
-    /// Takes its requests.
+    /// Sends requests to the replica on the node's thread.
     mailbox: Mailbox,
-    /// The number of entries that this node's copy has applied.
+    /// The index of the last entry that this node's copy has applied.
     pub(super) changes: watch::Receiver<u64>,
     /// Why the replica has ended.
     end: Arc<OnceLock<Stopped>>,
     /// Keeps the node running; `None` for the registry, whose handle belongs to the node.
     node: Option<Node>,
     /// Keeps other replicas from opening the same files.
-    claim: Arc<open::Claim>,
-    /// One permit for each KiB of [`ROOM`].
-    room: Arc<Semaphore>,
+    claim: Arc<open::InUseLock>,
+    /// The permits for commands in flight, one for each KiB of [`IN_FLIGHT_KIB_MAX`].
+    in_flight: Arc<Semaphore>,
     /// The timeout of commands and reads.
     timeout: Duration,
 }
@@ -220,7 +227,7 @@ impl std::fmt::Debug for Handle {
 
 impl Drop for Handle {
     fn drop(&mut self) {
-        // The registry has to tell the others that the node leaves, so it ends with the node.
+        // The registry stays open until the node ends, because it has to tell the other nodes that this node is leaving.
         if self.mailbox.id != ReplicaId::REGISTRY {
             self.mailbox.send(Message::Close);
         }
@@ -235,29 +242,36 @@ impl Handle {
         fence: Option<Fence>,
     ) -> BoxFuture<'_, Result<Vec<u8>, ApplyError>> {
         Box::pin(async move {
-            let share = u32::try_from(command.len() >> 10).map_or(ROOM, |it| it.clamp(1, ROOM));
-            let room = match self.room.clone().try_acquire_many_owned(share) {
-                Ok(room) => room,
-                // The box keeps the future of the usual case small.
-                Err(_) => Box::pin(self.wait_for_room(share)).await?,
+            let share = u32::try_from(command.len() >> 10)
+                .map_or(IN_FLIGHT_KIB_MAX, |it| it.clamp(1, IN_FLIGHT_KIB_MAX));
+            let permit = match self.in_flight.clone().try_acquire_many_owned(share) {
+                Ok(permit) => permit,
+                // The slow path is boxed, which keeps the future of the usual case small.
+                Err(_) => Box::pin(self.wait_for_permit(share)).await?,
             };
             let caller = |reply| Caller {
                 reply: Some(reply),
-                room,
+                permit,
             };
             self.ask(|reply| Message::Command(command, fence, caller(reply)))
                 .await?
         })
     }
 
-    async fn wait_for_room(&self, share: u32) -> Result<OwnedSemaphorePermit, ApplyError> {
-        match timeout(self.timeout, self.room.clone().acquire_many_owned(share)).await {
-            Ok(Ok(room)) => Ok(room),
+    /// Waits until `share` KiB more may be in flight, or until the timeout.
+    async fn wait_for_permit(&self, share: u32) -> Result<OwnedSemaphorePermit, ApplyError> {
+        match timeout(
+            self.timeout,
+            self.in_flight.clone().acquire_many_owned(share),
+        )
+        .await
+        {
+            Ok(Ok(permit)) => Ok(permit),
             _ => Err(ApplyError::Unavailable(self.status().await?.into())),
         }
     }
 
-    /// Has `query` called with the state. If the replica has ended, `query` is dropped.
+    /// Asks the replica to call `query` with the state. If the replica has ended, `query` is dropped.
     pub(super) fn query(&self, query: Query, linearizable: bool) {
         self.mailbox.send(if linearizable {
             Message::Read(query)
@@ -278,7 +292,8 @@ impl Handle {
         })
     }
 
-    /// Goes on with these voters. Returns the number of commands that they have, and the earlier voters that are shut out.
+    /// Forces the replica to continue with these voters. Returns the number of commands that they have, and the former voters that are shut
+    /// out.
     pub(crate) fn force(
         &self,
         voters: BTreeSet<u32>,
@@ -299,6 +314,7 @@ impl Handle {
         Box::pin(self.ask(Message::Status))
     }
 
+    /// Sends a request that carries a reply channel, and waits for the reply.
     async fn ask<T>(
         &self,
         request: impl FnOnce(oneshot::Sender<T>) -> Message,
@@ -315,7 +331,7 @@ impl Handle {
         self.end.get().cloned()
     }
 
-    /// Returns why a reply was dropped.
+    /// Returns the reason to report when a reply channel was closed without a reply.
     pub(crate) fn why_ended(&self) -> Stopped {
         self.end().unwrap_or(Stopped::NodeEnded)
     }

@@ -1,4 +1,7 @@
-//! A replica on the node's thread: passes its callers' requests to the sans-IO node, and carries out what that returns.
+//! The part of a replica that runs on the node's thread.
+//!
+//! [`HostedReplica`] passes the callers' requests to the sans-IO node, and carries out its outputs: log records go to `jobs`, and committed
+//! commands go to the `worker` that owns the program's state.
 
 use std::collections::VecDeque;
 use std::mem::take;
@@ -17,26 +20,28 @@ use super::callers::{Caller, Callers, Reply};
 use super::error::ApplyError;
 use super::jobs::{Files, SnapshotThread};
 use super::message::{Done, ForcedVoters, Mailbox, Message, Query};
-use super::open::{self, Claim};
+use super::open::{self, InUseLock};
 use super::state::RegistryState;
 use super::worker::Work;
 use crate::error::{Refusal, Stopped, Waiting, list};
 use crate::host;
 
-/// A call that the sans-IO node knows by its number.
+/// A call that is waiting for the sans-IO node, which knows it only by its number.
 enum Call {
-    /// Queries that came together, and true if they are linearizable.
+    /// Queries that arrived in the same turn of the event loop, and whether they are linearizable.
     Queries(Vec<Query>, bool),
+    /// A call that adds or removes a voter.
     ChangeVoter(Reply<()>),
+    /// A call of `force`.
     Force(Reply<ForcedVoters>),
 }
 
-/// The requests of one turn of the event loop, which share an input.
+/// The requests that arrived in one turn of the event loop. Requests of the same kind are passed to the sans-IO node in one input.
 #[derive(Default)]
 struct Gathered {
-    /// The commands.
+    /// The encoded commands, each with its fence if it has one.
     commands: Vec<(Vec<u8>, Option<Fence>)>,
-    /// Their callers, until the commands have numbers.
+    /// The callers of these commands, until the commands have been given their numbers.
     callers: Vec<Caller>,
     /// The linearizable queries.
     reads: Vec<Query>,
@@ -45,51 +50,52 @@ struct Gathered {
 }
 
 /// What a replica's handle shares with the node's thread.
-pub(super) struct Ends {
-    /// Gets the index of the last entry that the state has.
+pub(super) struct HandleChannels {
+    /// Publishes the index of the last entry that the state has applied.
     pub(super) changes: watch::Sender<u64>,
-    /// Gets the reason why the replica has ended.
+    /// Publishes the reason why the replica has ended.
     pub(super) end: Arc<OnceLock<Stopped>>,
-    /// The lock on its files, which is given up when it ends.
-    pub(super) claim: Weak<Claim>,
+    /// The lock on the replica's files, which is released when the replica ends.
+    pub(super) claim: Weak<InUseLock>,
 }
 
-pub(crate) struct Hosted {
-    /// The replica, as log lines name it.
+/// The state of one replica in the node's event loop.
+pub(crate) struct HostedReplica {
+    /// The replica's name as it appears in log lines.
     name: String,
-    /// Gets its messages.
+    /// Sends messages to this replica. Background jobs report their results through clones of it.
     mailbox: Mailbox,
-    /// Its files.
+    /// The log file and the snapshots.
     files: Files,
-    /// The path of its log; `None` in memory.
+    /// The path of the log; `None` for a replica in memory.
     path: Option<PathBuf>,
-    /// Leads to the task with the program's state; `None` for the registry, whose state the sans-IO node keeps.
+    /// The queue of the task that owns the program's state; `None` for the registry, whose state the sans-IO node keeps.
     worker: Option<mpsc::UnboundedSender<Work>>,
     /// Makes and loads the registry's snapshots.
     thread: SnapshotThread,
-    /// The callers of its commands.
+    /// The callers that wait for replies to their commands.
     callers: Callers,
-    /// The requests that the sans-IO node doesn't have yet.
+    /// The requests that haven't been passed to the sans-IO node yet.
     gathered: Gathered,
-    /// The other calls, by number.
+    /// The waiting calls other than commands, by number.
     calls: VecMap<u64, Call>,
     /// The number of the last call.
     last_call: u64,
-    /// What it waits for, once a call has timed out in this turn of the event loop.
+    /// What the replica is waiting for. It is computed at most once in each turn of the event loop, when a call times out.
     waiting: Option<Waiting>,
-    /// Why the state has last stopped at a command.
+    /// The message of the last command that failed.
     failure: String,
     /// True once the state has met a command that it can't decode.
     has_unknown_command: bool,
     /// The committed voters that were logged last.
     voters: Voters,
-    /// What its handle sees.
-    ends: Ends,
+    /// The channels to the replica's handle.
+    ends: HandleChannels,
 }
 
-impl Drop for Hosted {
+impl Drop for HostedReplica {
     fn drop(&mut self) {
-        // Callers ask for the reason when their replies are dropped.
+        // The reason is set first, because callers ask for it as soon as their reply channels are closed.
         self.ends.end.get_or_init(|| Stopped::NodeEnded);
         self.callers.clear();
         if let Some(claim) = self.ends.claim.upgrade() {
@@ -98,13 +104,13 @@ impl Drop for Hosted {
     }
 }
 
-impl Hosted {
+impl HostedReplica {
     pub(super) fn new(
         (name, path): (String, Option<PathBuf>),
         mailbox: Mailbox,
         files: Files,
         (worker, callers): (Option<mpsc::UnboundedSender<Work>>, Callers),
-        ends: Ends,
+        ends: HandleChannels,
     ) -> Self {
         Self {
             name,
@@ -131,7 +137,8 @@ impl Hosted {
         self.last_call
     }
 
-    /// Handles a message, and queues the inputs that follow from it. Breaks if the replica has to end, with a reason unless it is closed.
+    /// Handles a message, and queues the inputs that follow from it. Returns `Break` if the replica has to end, with the reason unless the
+    /// program has closed it.
     pub(crate) fn on_message(
         &mut self,
         message: Message,
@@ -180,7 +187,8 @@ impl Hosted {
         Continue(())
     }
 
-    /// Queues the inputs for the requests of this turn. [`Hosted::on_commands_issued`] must follow the input with the commands.
+    /// Queues the inputs for the requests of this turn. After the input with the commands has been fed, the caller must call
+    /// [`Self::on_commands_issued`].
     pub(crate) fn pass_requests(&mut self, inputs: &mut VecDeque<Input>) {
         let id = self.mailbox.id;
         let Gathered {
@@ -203,17 +211,17 @@ impl Hosted {
         }
     }
 
-    /// The sans-IO node has taken the commands of this turn, and has given the last of them this number.
+    /// Registers this turn's callers, now that the sans-IO node has numbered their commands. `last` is the number of the last command.
     pub(crate) fn on_commands_issued(&mut self, last: u64) {
         self.callers.add(last, take(&mut self.gathered.callers));
     }
 
     fn send_work(&self, work: Work) {
-        // If the worker is gone, it has sent a message that ends this replica.
+        // If the worker is gone, it has already sent a message that ends this replica.
         let _ = self.worker.as_ref().map(|worker| worker.send(work));
     }
 
-    /// Carries out an output of the protocol. Breaks if the replica has to end.
+    /// Carries out an output of the replication protocol. Returns `Break` if the replica has to end.
     pub(crate) fn on_output(&mut self, output: Output) -> ControlFlow<Option<Stopped>> {
         match output {
             Output::Save { id, record } => self.files.save(id, record),
@@ -239,59 +247,61 @@ impl Hosted {
                 }
             }
             Output::Voters(voters) => self.log_voters(voters),
-            // The registry's commands never fail, unless they can't be decoded.
-            Output::Failed(culprit, _) if self.has_unknown_command || self.worker.is_none() => {
-                return Break(Some(Stopped::UnknownCommand(culprit)));
+            // The registry has no worker. Its commands only fail if they can't be decoded.
+            Output::Failed(command, _) if self.has_unknown_command || self.worker.is_none() => {
+                return Break(Some(Stopped::UnknownCommand(command)));
             }
             Output::Diverged => {
                 error!(
                     "{} has commands that the other nodes have lost. It takes their state, and keeps its own files as *.diverged",
                     self.name
                 );
-                self.files.keep();
+                self.files.keep_diverged();
             }
             Output::Stop(why) => return Break(Some(why.into())),
             Output::Failed(..) | Output::Differs { .. } | Output::Unrelated(_) => {
-                self.log_trouble(&output);
+                self.log_problem(&output);
             }
             Output::Send { .. } => unreachable!("the node sends datagrams itself"),
         }
         Continue(())
     }
 
-    fn log_trouble(&self, output: &Output) {
+    /// Logs a failed command, a command that had different effects on two nodes, or a node of another cluster.
+    fn log_problem(&self, output: &Output) {
         let name = &self.name;
         match output {
-            Output::Failed(culprit, failure) => {
+            Output::Failed(command, failure) => {
                 let then = match failure {
                     Failure::Panicked => {
-                        "It is skipped once a majority has panicked too; until then, this replica waits in front of it"
+                        "It is skipped once a majority has panicked too; until then, this replica applies no later command"
                     }
                     Failure::Transient => "It is tried again every second",
                 };
-                error!("{name}: {culprit} has failed: {}. {then}", self.failure);
+                error!("{name}: {command} has failed: {}. {then}", self.failure);
             }
             Output::Differs {
                 node,
-                culprit,
+                command,
                 equal,
             } => {
-                let range = if equal + 1 == culprit.index {
+                let range = if equal + 1 == command.index {
                     String::new()
                 } else {
                     format!(", or one before it and after command {equal},")
                 };
                 error!(
-                    "{name}: {culprit}{range} has had another effect on node {node}: `apply` isn't deterministic"
+                    "{name}: {command}{range} has had another effect on node {node}: `apply` isn't deterministic"
                 );
             }
             Output::Unrelated(node) => {
-                warn!("{name} ignores node {node}, whose log is from another installation");
+                warn!("{name} ignores node {node}, whose log is from another cluster");
             }
             _ => {}
         }
     }
 
+    /// Logs how the committed voters have changed.
     fn log_voters(&mut self, voters: Voters) {
         let name = &self.name;
         if voters.nodes() != self.voters.nodes() {
@@ -318,7 +328,8 @@ impl Hosted {
         self.thread.run(&self.mailbox, Box::new(job));
     }
 
-    fn load_registry(&mut self, id: ringwright_replica::File, commands: u64) {
+    /// Loads the registry from a snapshot, on the snapshot thread.
+    fn load_registry(&mut self, id: ringwright_replica::SnapshotFile, commands: u64) {
         let (load, mailbox) = (self.files.load(id, commands), self.mailbox.clone());
         let job = move || {
             let mut state = RegistryState(Arc::default());
@@ -331,7 +342,7 @@ impl Hosted {
         self.thread.run(&self.mailbox, Box::new(job));
     }
 
-    /// Returns what the replica waits for.
+    /// Returns what the replica is waiting for, for the error of a call that has timed out.
     pub(crate) fn waiting(&mut self, core: &Coordinator) -> Waiting {
         let find = || Waiting {
             disk_error: self.files.error,
@@ -340,11 +351,12 @@ impl Hosted {
         self.waiting.get_or_insert_with(find).clone()
     }
 
+    /// Handles a report of the coordinator about this replica: a change of its availability, a timeout, or the end of a call.
     pub(crate) fn on_report(&mut self, report: Report, core: &Coordinator) {
         match report {
             Report::Serves(true) => info!("{} is ready for commands", self.name),
             Report::Serves(false) => info!("{} pauses commands", self.name),
-            Report::Obstacle => {
+            Report::Unavailable => {
                 let waiting = self.waiting(core);
                 warn!("{} takes no commands{waiting}", self.name);
             }
@@ -357,7 +369,7 @@ impl Hosted {
             }
             Report::Call(call, outcome) => self.end_call(call, outcome, core),
             Report::Backup(file, commands) => {
-                // Tokens follow the time of day, but a restore may have raised them beyond it.
+                // Fencing tokens normally follow the time of day, but an earlier restore may have raised them beyond it.
                 let now = u64::try_from(host::since_1970().as_micros()).unwrap_or(0);
                 let token = core.view().map_or(0, |view| view.registry.last_token());
                 self.files.write_backups(file, commands, token.max(now));
@@ -365,6 +377,7 @@ impl Hosted {
         }
     }
 
+    /// Sends the result of a call to its caller.
     fn end_call(&mut self, call: u64, outcome: Outcome, core: &Coordinator) {
         let result = match outcome {
             Outcome::Changed => Ok(ForcedVoters::default()),
@@ -403,7 +416,7 @@ impl Hosted {
         }
     }
 
-    /// Ends a turn in which all outputs were carried out: starts to write the log, and tells the watchers of new commands.
+    /// Ends a turn in which all outputs were carried out: starts to write the log, and notifies the watchers of newly applied commands.
     pub(crate) fn flush(&mut self, core: &Coordinator, inputs: &mut VecDeque<Input>) {
         let id = self.mailbox.id;
         self.waiting = None;
@@ -420,7 +433,7 @@ impl Hosted {
         changes.send_if_modified(|known| std::mem::replace(known, applied) != applied);
     }
 
-    /// Logs why the replica ends, and lets its callers find that reason.
+    /// Logs why the replica ends, and makes that reason available to its callers.
     pub(crate) fn announce_end(&self, why: &Stopped) {
         error!("{} stops, and keeps its log: {why}", self.name);
         self.ends.end.get_or_init(|| why.clone());
@@ -431,10 +444,10 @@ impl Hosted {
         self.ends.end.get_or_init(|| Stopped::Retired);
     }
 
-    /// Ends the replica. If that is for good, a file first says so, which keeps the log from being opened again.
+    /// Ends the replica. If it was excluded for good, this first writes a marker file, which keeps the log from being opened again.
     pub(crate) async fn record_end(self: Box<Self>, why: Stopped) {
         if let Some(path) = self.path.clone() {
-            // If this fails, the other nodes refuse the log again.
+            // A failure is harmless: the other nodes then refuse the log again after a restart.
             let _ = host::on_disk(move || open::mark_stopped(&path, &why)).await;
         }
     }

@@ -1,4 +1,7 @@
-//! A replica's files, and the work on them that other threads do: the log, snapshots and backups.
+//! Does a replica's disk work on other threads, so that the node's event loop never waits for a disk: writing the log, and making, sending,
+//! receiving and loading snapshots and backups.
+//!
+//! Each job reports its result to the replica as a [`Done`] message.
 
 use std::io::{self, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,7 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_node::coordination::ReplicaInput;
-use ringwright_replica::{Compaction, File as Id, Part, Record, Replica};
+use ringwright_replica::{Compaction, Part, Record, Replica, SnapshotFile as Id};
 use tokio::sync::oneshot;
 use tracing::{error, info};
 
@@ -20,13 +23,15 @@ use super::state::{DynMachine, Job};
 use crate::error::Stopped;
 use crate::{files, host};
 
-/// A state whose last snapshot had at most this many bytes is encoded at once, which takes less than making a copy.
-const SMALL: u64 = 1 << 20;
+/// If a state's last snapshot had at most this many bytes, the state itself is encoded for the next snapshot. That is faster than
+/// rebuilding a copy of it from the last snapshot and the log.
+const SMALL_STATE_BYTES: u64 = 1 << 20;
 /// Time between attempts to store the log after an error.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A closure for another thread.
 type Call = Box<dyn FnOnce() + Send>;
-/// Work for another thread, and its result for the replica.
+/// A job for another thread, which may return a result for the replica.
 pub(super) type FileJob = Box<dyn FnOnce() -> Option<Done> + Send>;
 
 fn panicked() -> Stopped {
@@ -41,7 +46,7 @@ fn finish(job: FileJob) -> Option<Message> {
     }
 }
 
-/// Returns a call that finishes a job, and reports its end to a replica.
+/// Returns a closure that runs a job, and sends its result to a replica.
 fn reporting(mailbox: Mailbox, job: FileJob) -> Call {
     Box::new(move || {
         if let Some(message) = finish(job) {
@@ -64,13 +69,15 @@ fn spawn(mailbox: &Mailbox, job: FileJob) {
     });
 }
 
-/// The thread for the jobs that build a state. All of a replica's share one thread, because the allocator keeps freed memory apart for
-/// each thread. It starts with the first job.
+/// The thread for the jobs that build a state in memory. It starts with the first job.
+///
+/// All such jobs of a replica run on one thread, because the allocator keeps freed memory separately for each thread, and a state may be
+/// large.
 #[derive(Clone, Default)]
 pub(super) struct SnapshotThread(Arc<Mutex<Option<mpsc::Sender<Call>>>>);
 
 impl SnapshotThread {
-    /// Returns the way to the thread; `None` in a simulation, or if no thread can be started.
+    /// Returns the thread's queue; `None` in a simulation, or if no thread can be started.
     fn sender(&self) -> Option<mpsc::Sender<Call>> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.is_none() && host::simulated().is_none() {
@@ -111,24 +118,25 @@ impl SnapshotThread {
 
 /// A snapshot that is about to be made.
 pub(super) struct Snapshot {
-    /// The way from the last snapshot to the new one; `None` for the registry.
+    /// The commands between the last snapshot and the new snapshot; `None` for the registry.
     compaction: Option<Compaction>,
-    /// The last snapshot, if it is large enough to be copied.
+    /// The last snapshot, if the state is so large that the new snapshot is made from it instead of from the state.
     last: Option<(Id, Arc<Slot>)>,
-    /// The new file, if the snapshot needs one.
+    /// The writer for the new file, if the snapshot needs a file.
     writer: io::Result<Option<Writer>>,
 }
 
 impl Snapshot {
-    /// Does the part that needs the state, and returns the rest. `stored` is the number of commands that the state's own store had when it
-    /// was opened.
+    /// Does the part of the work that needs the state, and returns a job for the rest. `stored` is the number of commands that the state's
+    /// own store had when it was opened.
     pub(super) fn begin(self, state: &mut dyn DynMachine, stored: u64) -> FileJob {
         let Self {
             compaction,
             last,
             writer,
         } = self;
-        // After a restart, a store is ahead of the log until the entries are committed again.
+        // After a restart, the state's own store is ahead of the log until the entries are committed again. A snapshot would then have the
+        // wrong index.
         if compaction.as_ref().is_some_and(|it| stored > it.commands) {
             return Box::new(|| Some(Done::Compacted(Err(io::ErrorKind::WouldBlock.into()), None)));
         }
@@ -180,11 +188,11 @@ impl Snapshot {
 
 /// A snapshot that is about to replace a state.
 pub(super) struct Load {
-    /// The snapshot.
+    /// The id of the snapshot.
     pub(super) id: Id,
     /// The number of commands in it.
     commands: u64,
-    /// Its bytes, if they are still there.
+    /// The snapshot's bytes, if they still exist.
     slot: Option<Arc<Slot>>,
 }
 
@@ -201,40 +209,41 @@ impl Load {
     }
 }
 
-/// A replica's files.
+/// A replica's log file and snapshots, and the jobs that work on them.
 pub(super) struct Files {
-    /// The replica, as log lines name it.
+    /// The replica's name as it appears in log lines.
     name: String,
-    /// Gets the ends of the jobs.
+    /// Receives the results of the jobs.
     mailbox: Mailbox,
     /// True if the log has no file.
     in_memory: bool,
-    /// The log's file, unless it is being written.
+    /// The log's file; `None` while a job is writing to it.
     file: Option<LogFile>,
     /// Records to be written.
     records: Vec<Record>,
-    /// The number of the last record, while the replica waits for it.
+    /// The number of the last queued record, which the replica is told once that record is durable.
     last: Option<u64>,
     /// Why the last write of the log has failed, if it has.
     pub(super) error: Option<io::ErrorKind>,
     /// True during the pause after a failed write.
     is_paused: bool,
-    /// The snapshots to be kept for an operator together with the log before the next write.
+    /// The snapshots to copy for an operator, together with the log, before the next write replaces them. It is set when the log has
+    /// diverged.
     kept: Option<Vec<Arc<Slot>>>,
     /// All snapshots.
     snapshots: Snapshots,
-    /// The snapshot that is being fetched, between its parts.
+    /// The snapshot that is being fetched from another node, while no job is writing to it.
     download: Option<Writer>,
-    /// True if the next snapshot mustn't rely on the last one.
-    is_copy_useless: bool,
-    /// The last error of a snapshot, which isn't logged again.
+    /// True if the next snapshot must be made from the state itself, because making it from the last snapshot has failed.
+    must_encode_state: bool,
+    /// The last error of making a snapshot. The same error isn't logged again.
     failure: String,
     /// The backups that wait for a snapshot, each with its path and its caller.
     pub(super) backups: Vec<(PathBuf, oneshot::Sender<io::Result<u64>>)>,
 }
 
 impl Files {
-    /// `first` is a record that has to be written before the replica's own.
+    /// Creates the file handling for a replica. `first` is a record that has to be written before the replica's own records.
     pub(super) fn new(
         name: String,
         mailbox: Mailbox,
@@ -254,7 +263,7 @@ impl Files {
             kept: None,
             snapshots,
             download: None,
-            is_copy_useless: false,
+            must_encode_state: false,
             failure: String::new(),
             backups: Vec::new(),
         }
@@ -267,20 +276,22 @@ impl Files {
     /// Queues a record for [`Files::flush`].
     pub(super) fn save(&mut self, id: u64, record: Record) {
         self.last = Some(id);
+        // A record with the whole log replaces all earlier records.
         if record.is_whole_log() {
             self.records.clear();
         }
         self.records.extend((!self.in_memory).then_some(record));
     }
 
-    /// Has the present log and snapshots copied for an operator before the next write.
-    pub(super) fn keep(&mut self) {
+    /// Arranges for the present log and snapshots to be copied for an operator before the next write.
+    pub(super) fn keep_diverged(&mut self) {
         self.kept = Some(self.snapshots.all());
     }
 
+    /// Prepares a new snapshot.
     pub(super) fn snapshot(&mut self, compaction: Option<Compaction>) -> Snapshot {
         let last = compaction.as_ref().and_then(|it| it.from);
-        let last = last.filter(|id| id.len > SMALL && !self.is_copy_useless);
+        let last = last.filter(|id| id.len > SMALL_STATE_BYTES && !self.must_encode_state);
         let needs_file = compaction.as_ref().is_none_or(|it| it.needs_file);
         Snapshot {
             compaction,
@@ -294,10 +305,12 @@ impl Files {
         Load { id, commands, slot }
     }
 
+    /// Reads a part of a snapshot that another node is fetching.
     pub(super) fn read_part(&mut self, part: Part) {
         if let Some(slot) = self.snapshots.get(part.file) {
             let (id, whole) = (part.file, slot.clone());
-            // The other node only notices damage at the end, and then asks again.
+            // The whole snapshot is verified when its last part is read. The other node would only notice damage at the end, and would then
+            // ask for the same snapshot again.
             if part.offset + part.len as u64 == id.len {
                 self.spawn(move || Done::Checked(id, whole.holds(id, 0)));
             }
@@ -309,6 +322,7 @@ impl Files {
         }
     }
 
+    /// Writes a part of a snapshot that this node is fetching, and verifies the checksum after the last part.
     pub(super) fn write_part(&mut self, id: Id, offset: u64, bytes: Bytes) {
         let begun = self.download.take().filter(|_| offset > 0);
         let writer = begun.map_or_else(|| self.snapshots.writer(), Ok);
@@ -328,7 +342,7 @@ impl Files {
         });
     }
 
-    /// Writes the backups that have waited for this snapshot. No token of the cluster so far exceeds `token`.
+    /// Writes the backups that were waiting for this snapshot. `token` is an upper bound for the cluster's fencing tokens so far.
     pub(super) fn write_backups(&mut self, id: Id, commands: u64, token: u64) {
         for (path, reply) in std::mem::take(&mut self.backups) {
             let slot = self.snapshots.get(id).expect("the snapshot was just made");
@@ -342,15 +356,15 @@ impl Files {
         }
     }
 
-    /// Starts to write the queued records, and to empty the snapshots that the replica no longer needs. Returns an input if the records
-    /// need no disk.
+    /// Starts to write the queued records, and to delete the snapshots that the replica no longer needs. For a replica in memory, it
+    /// returns the input that confirms the records at once.
     pub(super) fn flush(&mut self, replica: &Replica) -> Option<ReplicaInput> {
         while let Some((number, slot)) = self
             .snapshots
             .unused(|id| replica.files().any(|it| it == id))
         {
             self.spawn(move || {
-                // It is tried again before the slot is filled.
+                // If this fails, the file is removed again before its slot is reused.
                 let _ = slot.path().map(files::remove);
                 Done::Emptied(number)
             });
@@ -374,7 +388,7 @@ impl Files {
                 .into_iter()
                 .chain(snapshots)
             {
-                // A full disk mustn't prevent the repair.
+                // Errors are ignored, because a full disk must not prevent the repair.
                 let _ = files::keep_copy(path, &path.with_added_extension("diverged"));
             }
             let written = file.write(&records).map(|()| last);
@@ -383,7 +397,7 @@ impl Files {
         None
     }
 
-    /// Handles the end of a job, and passes what the replica has to know of it to `tell`.
+    /// Handles the result of a job, and passes the inputs that follow from it to `tell`.
     pub(super) fn on_done(&mut self, done: Done, tell: &mut dyn FnMut(ReplicaInput)) {
         let name = &self.name;
         match done {
@@ -443,6 +457,7 @@ impl Files {
         }
     }
 
+    /// Forgets a damaged snapshot, and returns the input that makes the replica create a new one.
     fn on_damaged(&mut self, id: Id) -> ReplicaInput {
         error!(
             "{}: its snapshot is damaged, so it makes another one",
@@ -452,22 +467,23 @@ impl Files {
         ReplicaInput::FileDamaged(id)
     }
 
+    /// Handles the result of making a snapshot, and returns the input for the replica.
     fn on_compacted(&mut self, made: io::Result<Option<(Id, Arc<Slot>)>>) -> ReplicaInput {
         let error = match made {
             Ok(made) => {
-                (self.is_copy_useless, self.failure) = (false, String::new());
+                (self.must_encode_state, self.failure) = (false, String::new());
                 return ReplicaInput::Compacted(made.map(|(id, slot)| {
                     self.snapshots.keep(id, slot);
                     id
                 }));
             }
-            // The state's store is still ahead of the log, which is no fault.
+            // The state's own store is still ahead of the log, which is not an error.
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 return ReplicaInput::CompactionPostponed;
             }
             Err(error) => error,
         };
-        self.is_copy_useless = error.kind() == io::ErrorKind::Other;
+        self.must_encode_state = error.kind() == io::ErrorKind::Other;
         if std::mem::replace(&mut self.failure, error.to_string()) != self.failure {
             error!(
                 "{} can't make a snapshot, so its log grows: {error}",

@@ -1,43 +1,54 @@
-//! A replica's log file: batches of records, each synced before the next is written.
+//! The file format of a replica's log: batches of records, each synced before the next is written. The numbers are offsets and sizes in
+//! bytes:
 //!
 //! ```text
-//! batch   0  "rwreplic"   8  length (8)   16  XXH3 of the content (8)   24  content: the records, a stamp   then  "end."
-//! seal    0  "rwsealed"   8  length (8)   16  XXH3 of the content (8)   24  content: a stamp                then  "end."
+//! batch           0  "rwreplic"   8  length (8)   16  XXH3 of the content (8)   24  content: the records, a stamp   then  "end."
+//! commit marker   0  "rwsealed"   8  length (8)   16  XXH3 of the content (8)   24  content: a stamp                then  "end."
 //! ```
 //!
 //! Zeros follow the last batch. Overwriting them doesn't change the file's size, so a sync needn't wait for the file system's journal.
 //!
-//! A write that a power failure has torn was never acknowledged, and costs nothing. Everything else that differs from what was written
-//! may have lost acknowledged records, and these signs tell the two apart:
+//! A write that was torn by a power failure was never acknowledged, so losing it is harmless. Any other damage may have lost acknowledged
+//! records, and then the log must not vote. The reader tells the two cases apart by these signs:
 //!
-//! * After its sync, a batch gets a *seal*, which the next batch overwrites. A broken batch before a seal or a batch is damaged.
-//! * A torn batch still has zeros at its end, or in a whole sector. A broken batch without them is damaged.
-//! * The file's length is always [`ODD`] bytes more than a multiple of [`PAGE`]. Otherwise its end is lost.
-//! * A *stamp* holds the file's identity and the time. If the file has another identity, or was written later, it is a copy.
+//! * After a batch is synced, a *commit marker* is written behind it, which the next batch overwrites. A broken batch that is followed by a
+//!   marker or by another batch is damaged.
+//! * A torn batch still has zeros at its end, or in a whole sector. A broken batch without such zeros is damaged.
+//! * The file's length is always [`LENGTH_REMAINDER`] bytes more than a multiple of [`PAGE`]. Any other length means that its end was lost.
+//! * A *stamp* holds the file's identity and the time of the write. If the file has another identity, or was modified later, it is a copy,
+//!   and may be out of date.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ringwright_replica::{Log, Record, Trust};
+use ringwright_replica::{Log, LogCondition, Record};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::files::{self, Facts, File, Lock};
+use crate::files::{self, File, FileMetadata, Lock};
 use crate::host;
 
+/// The first bytes of a batch.
 const BATCH: [u8; 8] = *b"rwreplic";
-const SEAL: [u8; 8] = *b"rwsealed";
+/// The first bytes of a commit marker.
+const COMMIT_MARKER: [u8; 8] = *b"rwsealed";
+/// The last bytes of a batch or a commit marker.
 const END: &[u8; 4] = b"end.";
+/// The length of the magic, the length field and the checksum, in bytes.
 const HEADER_LEN: usize = 24;
+/// The length of a stamp, in bytes.
 const STAMP_LEN: usize = 16;
-const SEAL_LEN: usize = HEADER_LEN + STAMP_LEN + END.len();
+/// The length of a commit marker, in bytes.
+const COMMIT_MARKER_LEN: usize = HEADER_LEN + STAMP_LEN + END.len();
 
 /// The smallest unit that a disk writes as a whole.
 const SECTOR: usize = 512;
+/// The file grows in multiples of this many bytes.
 const PAGE: u64 = 4096;
-const ODD: u64 = 4093;
+/// The file's length modulo [`PAGE`]. A file that was cut short is unlikely to have this remainder.
+const LENGTH_REMAINDER: u64 = 4093;
 
-/// The longest time from a stamp to the end of its write.
+/// How much later than its last stamp a file's modification time may be. Beyond that, the file counts as a copy.
 const STAMP_SLACK: Duration = Duration::from_millis(500);
 
 /// Zeros that are appended whenever the file has to grow.
@@ -45,32 +56,38 @@ static ZEROS: [u8; 256 << 10] = [0; 256 << 10];
 
 /// The file of a replica's log.
 pub(crate) struct LogFile {
+    /// The file's path.
     path: PathBuf,
     /// The file and its identity; `None` until a whole log is written.
     file: Option<(File, u64)>,
-    /// Length of the complete batches and of the file, in bytes.
+    /// The length of the complete batches, in bytes.
     len: u64,
+    /// The length of the file, in bytes.
     end: u64,
-    /// A batch whose write has failed, and the number of its records. It is repeated byte for byte: what a power failure leaves of two
-    /// different batches in one place would look like damage.
+    /// A batch whose write has failed, and the number of its records. The next attempt writes exactly the same bytes, because a mixture of
+    /// two different batches after a power failure would look like damage.
     unsynced: Option<(Vec<u8>, usize)>,
+    /// Keeps a later replica from opening the file while this value can still write to it.
     _lock: Lock,
 }
 
-/// A batch or a seal.
+/// A batch or a commit marker that was read from the file.
 struct Frame<'a> {
+    /// The encoded records; empty in a commit marker.
     records: &'a [u8],
     /// The file's identity, and the time since 1970.
     stamp: (u64, Duration),
+    /// The length of the whole frame, in bytes.
     len: usize,
 }
 
-/// The magic counts too, or a batch that is torn just after it would make the seal before it look like a batch.
+/// Returns the checksum of a frame's content. It includes the magic. Otherwise a batch that was torn just after its magic would turn the
+/// commit marker that it overwrites into a valid batch.
 fn checksum(magic: [u8; 8], content: &[u8]) -> u64 {
     xxh3_64_with_seed(content, u64::from_le_bytes(magic))
 }
 
-/// Returns the frame with this magic at the start; `None` if it is incomplete or damaged.
+/// Returns the frame with this magic at the start of `bytes`; `None` if it is incomplete or damaged.
 fn frame(magic: [u8; 8], bytes: &[u8]) -> Option<Frame<'_>> {
     let numbers = |bytes: &[u8; 16]| [0, 1].map(|at| u64::from_le_bytes(bytes.as_chunks().0[at]));
     let (head, rest) = bytes.strip_prefix(&magic)?.split_first_chunk()?;
@@ -85,7 +102,7 @@ fn frame(magic: [u8; 8], bytes: &[u8]) -> Option<Frame<'_>> {
     })
 }
 
-/// Completes a frame whose bytes are the room for a header, and the records.
+/// Completes a frame. `bytes` has space for the header, followed by the records.
 fn finish(magic: [u8; 8], mut bytes: Vec<u8>, identity: u64) -> Vec<u8> {
     let millis = u64::try_from(host::since_1970().as_millis()).unwrap_or(u64::MAX);
     bytes.extend([identity, millis].map(u64::to_le_bytes).as_flattened());
@@ -103,6 +120,7 @@ fn finish(magic: [u8; 8], mut bytes: Vec<u8>, identity: u64) -> Vec<u8> {
     bytes
 }
 
+/// Encodes records as a batch.
 fn batch(records: &[Record], identity: u64) -> Vec<u8> {
     let mut head = Vec::with_capacity(1024);
     head.resize(HEADER_LEN, 0);
@@ -114,23 +132,26 @@ fn batch(records: &[Record], identity: u64) -> Vec<u8> {
     )
 }
 
-/// Returns the length of a file with room for this many bytes and a seal.
+/// Returns a valid file length with space for `len` bytes and a commit marker.
 fn padded(len: u64) -> u64 {
-    (len + SEAL_LEN as u64).next_multiple_of(PAGE) + ODD
+    (len + COMMIT_MARKER_LEN as u64).next_multiple_of(PAGE) + LENGTH_REMAINDER
 }
 
 /// The intact part of a log's file, and how far that file can be trusted.
 #[derive(Debug, PartialEq, Eq)]
 struct Content {
+    /// The log that the intact batches describe.
     log: Log,
     /// Length of the complete batches, in bytes.
     len: usize,
-    /// True if nothing but a seal follows them.
+    /// True if at most a commit marker follows the complete batches.
     is_clean: bool,
-    trust: Trust,
+    /// Whether the file is sound, damaged or a copy.
+    trust: LogCondition,
 }
 
-fn read(bytes: &[u8], facts: Facts) -> Content {
+/// Parses a log file, and judges whether it is sound, damaged or a copy.
+fn read(bytes: &[u8], facts: FileMetadata) -> Content {
     let (mut log, mut len, mut stamp) = (Log::default(), 0, None);
     while let Some(frame) = frame(BATCH, &bytes[len..])
         && let Ok((records, [])) = postcard::take_from_bytes::<Vec<Record>>(frame.records)
@@ -145,17 +166,19 @@ fn read(bytes: &[u8], facts: Facts) -> Content {
         .rposition(|byte| *byte != 0)
         .map_or(0, |at| at + 1);
     let rest = bytes.get(len..written).unwrap_or_default();
-    let seal = frame(SEAL, &bytes[len..]);
-    let is_clean = rest.len() <= seal.as_ref().map_or(0, |it| it.len);
-    let stamp = seal.map(|it| it.stamp).or(stamp);
-    let is_cut = bytes.len() as u64 % PAGE != ODD;
+    let marker = frame(COMMIT_MARKER, &bytes[len..]);
+    let is_clean = rest.len() <= marker.as_ref().map_or(0, |it| it.len);
+    let stamp = marker.map(|it| it.stamp).or(stamp);
+    let is_cut = bytes.len() as u64 % PAGE != LENGTH_REMAINDER;
     let trust = match stamp {
-        Some(_) if is_cut || !is_clean && !is_torn(rest, len) => Trust::Damaged,
-        // The first batch is never torn, as the file gets its name afterwards.
-        None => Trust::Damaged,
-        Some((identity, _)) if identity != facts.identity => Trust::Copied,
-        Some((_, time)) if is_clean && facts.modified > Some(time + STAMP_SLACK) => Trust::Copied,
-        Some(_) => Trust::Sound,
+        Some(_) if is_cut || !is_clean && !is_torn(rest, len) => LogCondition::Damaged,
+        // The first batch can't be torn, because the file only gets its name after that batch is synced.
+        None => LogCondition::Damaged,
+        Some((identity, _)) if identity != facts.identity => LogCondition::Copied,
+        Some((_, time)) if is_clean && facts.modified > Some(time + STAMP_SLACK) => {
+            LogCondition::Copied
+        }
+        Some(_) => LogCondition::Sound,
     };
     Content {
         log,
@@ -165,14 +188,15 @@ fn read(bytes: &[u8], facts: Facts) -> Content {
     }
 }
 
-/// Returns true if these bytes after the last complete batch, at this offset, can be what a power failure has left of the next one.
+/// Returns true if `rest`, the bytes after the last complete batch, can be what a power failure has left of the next batch. `offset` is
+/// their position in the file.
 fn is_torn(rest: &[u8], offset: usize) -> bool {
     let is_frame = |at: usize| {
-        [BATCH, SEAL]
+        [BATCH, COMMIT_MARKER]
             .iter()
             .any(|magic| frame(*magic, &rest[at..]).is_some())
     };
-    // A complete batch that can't be decoded may have been acknowledged too.
+    // A later complete frame proves that this batch was synced. And a complete batch that can't be decoded may have been acknowledged too.
     if frame(BATCH, rest).is_some() || (1..rest.len()).any(is_frame) {
         return false;
     }
@@ -180,24 +204,25 @@ fn is_torn(rest: &[u8], offset: usize) -> bool {
     let sectors = rest
         .get(offset.next_multiple_of(SECTOR) - offset..)
         .unwrap_or_default();
-    let lacks_start = rest.starts_with(&SEAL) || rest.get(..BATCH.len()).is_none_or(is_zero);
-    // The seal after a complete batch may be torn itself.
+    let lacks_start =
+        rest.starts_with(&COMMIT_MARKER) || rest.get(..BATCH.len()).is_none_or(is_zero);
+    // The batch may be complete but damaged, and be followed by a commit marker that is torn itself.
     let ends_at = |at: usize| {
         rest[..at].ends_with(END)
             && rest[at..]
                 .iter()
-                .zip(SEAL)
+                .zip(COMMIT_MARKER)
                 .all(|(one, other)| *one == other)
     };
-    rest.len() <= SEAL_LEN
-        || !(rest.len() - SEAL_LEN..=rest.len()).any(ends_at)
+    rest.len() <= COMMIT_MARKER_LEN
+        || !(rest.len() - COMMIT_MARKER_LEN..=rest.len()).any(ends_at)
         || lacks_start
         || sectors.chunks_exact(SECTOR).any(is_zero)
 }
 
 impl LogFile {
     /// Reads the log, as far as it is intact. Also returns how far its file can be trusted.
-    pub(super) fn open(path: PathBuf, lock: Lock) -> io::Result<(Self, Log, Trust)> {
+    pub(super) fn open(path: PathBuf, lock: Lock) -> io::Result<(Self, Log, LogCondition)> {
         let mut this = Self {
             path,
             file: None,
@@ -207,11 +232,11 @@ impl LogFile {
             _lock: lock,
         };
         let Some(file) = files::open(&this.path)? else {
-            return Ok((this, Log::default(), Trust::Blank));
+            return Ok((this, Log::default(), LogCondition::Blank));
         };
-        let facts = file.facts()?;
+        let facts = file.metadata()?;
         let content = read(&files::read(&this.path)?.unwrap_or_default(), facts);
-        if content.is_clean && content.trust == Trust::Sound {
+        if content.is_clean && content.trust == LogCondition::Sound {
             this.file = Some((file, facts.identity));
             (this.len, this.end) = (content.len as u64, facts.len);
         }
@@ -227,7 +252,7 @@ impl LogFile {
         self.file.is_none()
     }
 
-    /// Stores records. After an error, repeat it with the same records first.
+    /// Writes records and syncs them. After an error, the next call must begin with the same records.
     pub(super) fn write(&mut self, records: &[Record]) -> io::Result<()> {
         let began = host::since_1970();
         match records.iter().rposition(Record::is_whole_log) {
@@ -235,29 +260,35 @@ impl LogFile {
             None => self.append(records)?,
         }
         self.unsynced = None;
-        self.seal(began);
+        self.write_commit_marker(began);
         Ok(())
     }
 
-    /// Seals the batch whose write `began` at this time since 1970. If this fails, damage is only harder to recognise.
-    fn seal(&self, began: Duration) {
+    /// Writes the commit marker for the batch whose write began at the time `began` (since 1970). Errors are ignored, because a missing
+    /// marker only makes damage harder to recognise.
+    fn write_commit_marker(&self, began: Duration) {
         let Some((file, identity)) = &self.file else {
             return;
         };
-        let _ = file.write_all_at(&finish(SEAL, vec![0; HEADER_LEN], *identity), self.len);
-        // A power failure may keep the seal's time and lose its bytes. After a slow sync, the file would then look like a copy.
+        let _ = file.write_all_at(
+            &finish(COMMIT_MARKER, vec![0; HEADER_LEN], *identity),
+            self.len,
+        );
+        // A power failure may keep the file's new modification time and lose the marker. After a slow sync, the file would then look like a
+        // copy. So the time is set back.
         if host::since_1970() > began + STAMP_SLACK / 2 {
             let _ = file.set_modified(began);
         }
     }
 
+    /// Atomically replaces the file by a new file with these records, the first of which has the whole log.
     fn replace(&mut self, records: &[Record]) -> io::Result<()> {
         let draft = self.path.with_extension("new");
         let write = || {
             files::remove(&draft)?;
             let file = files::open_or_create(&draft)?;
-            // A backup may lack the seal, so the batch itself needs the identity.
-            let identity = file.facts()?.identity;
+            // A backup of the file may lack the commit marker, so the batch itself has to carry the identity.
+            let identity = file.metadata()?.identity;
             let mut bytes = batch(records, identity);
             let len = bytes.len() as u64;
             bytes.resize(usize::try_from(padded(len)).map_err(io::Error::other)?, 0);
@@ -266,13 +297,14 @@ impl LogFile {
             files::publish(&draft, &self.path)?;
             Ok((files::open_or_create(&self.path)?, identity, len))
         };
-        // A draft that stays would take the room for the next attempt.
+        // A draft that was left behind would use up the disk space that the next attempt needs.
         let (file, identity, len) =
             write().inspect_err(|_: &io::Error| drop(files::remove(&draft)))?;
         (self.file, self.len, self.end) = (Some((file, identity)), len, padded(len));
         Ok(())
     }
 
+    /// Appends records. If an earlier batch has failed, that batch is repeated first.
     fn append(&mut self, records: &[Record]) -> io::Result<()> {
         let (file, identity) = self.file.as_ref().expect("a whole log was written first");
         loop {
@@ -280,11 +312,11 @@ impl LogFile {
                 .unsynced
                 .get_or_insert_with(|| (batch(records, *identity), records.len()));
             let len = self.len + bytes.len() as u64;
-            if len + SEAL_LEN as u64 > self.end {
+            if len + COMMIT_MARKER_LEN as u64 > self.end {
                 let end = padded(len + ZEROS.len() as u64);
                 file.set_len(end)?;
                 self.end = end;
-                // A disk that is nearly full still takes records.
+                // Errors are ignored, so that a disk that is nearly full still takes the records themselves.
                 let _ = file.write_all_at(&ZEROS, len);
             }
             file.write_all_at(bytes, self.len)?;
@@ -350,12 +382,13 @@ mod tests {
         log
     }
 
-    fn open(directory: &Path) -> (LogFile, Log, Trust) {
+    fn open(directory: &Path) -> (LogFile, Log, LogCondition) {
         LogFile::open(directory.join("log"), Arc::new(())).unwrap()
     }
 
-    /// Returns the file before and after the last record, with the bytes of that one's batch, and the facts of the file.
-    fn files(records: &[Record]) -> ([Vec<u8>; 2], std::ops::Range<usize>, Facts) {
+    /// Returns the file's contents before and after the last record was written, the byte range of the last record's batch, and the file's
+    /// metadata.
+    fn files(records: &[Record]) -> ([Vec<u8>; 2], std::ops::Range<usize>, FileMetadata) {
         let directory = tempfile::tempdir().unwrap();
         let (mut file, ..) = open(directory.path());
         let (last, first) = records.split_last().unwrap();
@@ -364,7 +397,7 @@ mod tests {
         }
         let (before, start) = (fs::read(file.path()).unwrap(), file.len);
         file.write(std::slice::from_ref(last)).unwrap();
-        let mut facts = file.file.as_ref().unwrap().0.facts().unwrap();
+        let mut facts = file.file.as_ref().unwrap().0.metadata().unwrap();
         facts.modified = None;
         let [start, end] = [start, file.len].map(|it| usize::try_from(it).unwrap());
         ([before, fs::read(file.path()).unwrap()], start..end, facts)
@@ -382,7 +415,7 @@ mod tests {
             torn[batch.end..].fill(0);
             torn[missing.clone()].copy_from_slice(&before[missing.clone()]);
             let content = read(&torn, facts);
-            assert_eq!(content.trust, Trust::Sound, "{missing:?}");
+            assert_eq!(content.trust, LogCondition::Sound, "{missing:?}");
             assert_eq!(content.log, replayed(&records[..records.len() - 1]));
         }
     }
@@ -391,17 +424,17 @@ mod tests {
     fn any_flipped_bit_and_any_lost_end_is_noticed_or_harmless() {
         let records = records();
         let ([_, sealed], batch, facts) = files(&records);
-        for seal in [0, 3, 20, SEAL_LEN] {
+        for marker in [0, 3, 20, COMMIT_MARKER_LEN] {
             let mut whole = sealed.clone();
-            whole[batch.end + seal..].fill(0);
-            assert_eq!(read(&whole, facts).trust, Trust::Sound);
-            for at in 0..batch.end + SEAL_LEN {
+            whole[batch.end + marker..].fill(0);
+            assert_eq!(read(&whole, facts).trust, LogCondition::Sound);
+            for at in 0..batch.end + COMMIT_MARKER_LEN {
                 let mut flipped = whole.clone();
                 flipped[at] ^= 1 << (at % 8);
                 for bytes in [&flipped, &whole[..at]] {
                     let Content { log, trust, .. } = read(bytes, facts);
                     assert!(
-                        trust == Trust::Damaged || log == replayed(&records),
+                        trust == LogCondition::Damaged || log == replayed(&records),
                         "byte {at}"
                     );
                 }
@@ -415,22 +448,22 @@ mod tests {
         let (mut file, ..) = open(directory.path());
         file.write(&records()).unwrap();
         let began = host::since_1970().saturating_sub(STAMP_SLACK * 4);
-        file.seal(began);
-        let facts = file.file.as_ref().unwrap().0.facts().unwrap();
+        file.write_commit_marker(began);
+        let facts = file.file.as_ref().unwrap().0.metadata().unwrap();
         assert!(facts.modified <= Some(began));
-        assert_eq!(open(directory.path()).2, Trust::Sound);
+        assert_eq!(open(directory.path()).2, LogCondition::Sound);
     }
 
     #[test]
-    fn a_copy_of_a_new_log_is_noticed_without_its_seal() {
+    fn a_copy_of_a_new_log_is_noticed_without_its_commit_marker() {
         let directory = tempfile::tempdir().unwrap();
         let (mut file, ..) = open(directory.path());
         file.replace(&records()).unwrap();
-        let mut facts = file.file.as_ref().unwrap().0.facts().unwrap();
+        let mut facts = file.file.as_ref().unwrap().0.metadata().unwrap();
         (facts.identity, facts.modified) = (!facts.identity, None);
         assert_eq!(
             read(&fs::read(file.path()).unwrap(), facts).trust,
-            Trust::Copied
+            LogCondition::Copied
         );
     }
 
@@ -438,26 +471,30 @@ mod tests {
     fn a_copy_in_place_of_the_file_is_noticed() {
         let (directory, records) = (tempfile::tempdir().unwrap(), records());
         let (mut file, _, trust) = open(directory.path());
-        assert!(trust == Trust::Blank && file.needs_whole_log());
+        assert!(trust == LogCondition::Blank && file.needs_whole_log());
         file.write(&records).unwrap();
         let (reopened, log, trust) = open(directory.path());
         assert_eq!(
             (log, trust, reopened.needs_whole_log()),
-            (replayed(&records), Trust::Sound, false)
+            (replayed(&records), LogCondition::Sound, false)
         );
 
         let (path, copy) = (file.path(), directory.path().join("copy"));
         let opened = fs::File::options().write(true).open(path).unwrap();
         let written = opened.metadata().unwrap().modified().unwrap();
         opened.set_modified(written + STAMP_SLACK * 2).unwrap();
-        assert_eq!(open(directory.path()).2, Trust::Copied, "written over");
+        assert_eq!(
+            open(directory.path()).2,
+            LogCondition::Copied,
+            "written over"
+        );
 
         fs::copy(path, &copy).unwrap();
         fs::rename(&copy, path).unwrap();
         fs::File::open(path).unwrap().set_modified(written).unwrap();
         assert_eq!(
             open(directory.path()).2,
-            Trust::Copied,
+            LogCondition::Copied,
             "replaced, with its time"
         );
     }

@@ -1,4 +1,5 @@
-//! What reaches a replica on the node's thread: its callers' requests, and the results of work that was done elsewhere.
+//! The messages that reach a replica on the node's thread: requests from its callers, and the results of work that other tasks and threads
+//! have done.
 
 use std::any::Any;
 use std::collections::BTreeSet;
@@ -7,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use ringwright_node::coordination::ReplicaId;
-use ringwright_replica::{Applied, Fence, File as Id, Part, Record, Status};
+use ringwright_replica::{Applied, Fence, Part, Record, SnapshotFile as Id, Status};
 use tokio::sync::{mpsc, oneshot};
 
 use super::callers::{Caller, Reply};
@@ -20,9 +21,10 @@ use crate::error::Stopped;
 /// Runs a caller's closure on the state, or tells the caller why there is none.
 pub(super) type Query = Box<dyn FnOnce(Result<&dyn DynMachine, ApplyError>) + Send>;
 
-/// The number of commands that forced voters have, and the earlier voters that are shut out.
+/// The result of forcing: the number of commands that the new voters have, and the former voters that are shut out.
 pub(super) type ForcedVoters = (u64, BTreeSet<u32>);
 
+/// A message to a replica on the node's thread.
 pub(crate) enum Message {
     /// Commits an encoded command.
     Command(Vec<u8>, Option<Fence>, Caller),
@@ -30,47 +32,53 @@ pub(crate) enum Message {
     Read(Query),
     /// Runs a query on the state as it is.
     Peek(Query),
-    /// Adds (true) or removes a voter.
+    /// Adds (true) or removes (false) the voter with this id.
     ChangeVoter(u32, bool, Reply<()>),
-    /// Lets these voters go on.
+    /// Forces the replica to continue with these voters.
     Force(BTreeSet<u32>, Reply<ForcedVoters>),
     /// Writes a backup. The reply has the number of commands in it.
     Backup(PathBuf, oneshot::Sender<io::Result<u64>>),
+    /// Returns the replica's status.
     Status(oneshot::Sender<Status>),
-    /// The state has taken a batch. The text says why it has stopped at a command, if it has.
+    /// The state has applied a batch of commands. If it stopped at a command that failed, the text says why.
     Applied(Box<Applied>, Option<String>),
     /// The state has met a command that this program can't decode.
     UnknownCommand(Box<Applied>),
-    /// Work on a file has ended.
+    /// A job on a file has ended.
     Done(Box<Done>),
-    /// The replica can't go on.
+    /// The replica has to stop, for this reason.
     Stop(Stopped),
-    /// The last handle is dropped.
+    /// The program has dropped its last handle.
     Close,
 }
 
-/// Work on a file that has ended.
+/// The result of a job on a replica's files.
 pub(crate) enum Done {
-    /// The number of the last record, or the records that could not be stored.
+    /// The log was written. This returns the file, and either the number of the last record, or the error with the records that could not
+    /// be stored.
     Saved(LogFile, Result<u64, (io::Error, Vec<Record>)>),
     /// The time for another attempt to store the log has come.
     Retry,
-    /// The new snapshot, and the last one if it has turned out to be damaged.
+    /// Making a snapshot has ended. This has the new snapshot, and the id of the previous snapshot if that turned out to be damaged.
     Compacted(io::Result<Option<(Id, Arc<Slot>)>>, Option<Id>),
-    /// The state has taken this snapshot, unless that is damaged (false). For the registry, this is the new state.
+    /// Loading this snapshot has ended. The flag is false if the snapshot is damaged. For the registry, the last field is the loaded state.
     Loaded(Id, bool, Option<Box<dyn Any + Send>>),
+    /// A part of a snapshot was read for another node.
     PartRead(Part, io::Result<Vec<u8>>),
+    /// A part of a snapshot from another node was written.
     PartWritten(Id, io::Result<Writer>),
-    /// A snapshot, and true if it still has its checksum.
+    /// A snapshot was verified. The flag is true if its checksum is still right.
     Checked(Id, bool),
-    /// The slot with this number is empty.
+    /// The snapshot in the slot with this number was deleted.
     Emptied(usize),
 }
 
-/// Sends messages to one replica. Each sender waits for its answer, or is bounded otherwise, so the queue needs no limit.
+/// Sends messages to one replica. The queue needs no limit, because each sender either waits for its answer or is bounded in another way.
 #[derive(Clone, Debug)]
 pub(crate) struct Mailbox {
+    /// The replica that gets the messages.
     pub(super) id: ReplicaId,
+    /// The event loop's queue.
     pub(super) queue: mpsc::UnboundedSender<crate::CoordinationRequest>,
 }
 

@@ -1,9 +1,10 @@
-//! A replica's status in the text format of Prometheus.
+//! Formats a replica's status as Prometheus metrics, for [`Replica::metrics`](super::Replica::metrics).
 
 use std::fmt::Write;
 
-use ringwright_replica::{Status, Trust};
+use ringwright_replica::{LogCondition, Status};
 
+/// Returns the metrics of the replica called `name`, in Prometheus's text format.
 pub(super) fn page(name: &str, status: &Status) -> String {
     let name = name
         .replace('\\', "\\\\")
@@ -57,7 +58,7 @@ fn figures(status: &Status) -> [(&'static str, &'static str, u64); 11] {
         (
             "log_sound",
             "1 unless its log waits for a repair.",
-            (status.trust == Trust::Sound).into(),
+            (status.log_condition == LogCondition::Sound).into(),
         ),
         (
             "stalled",

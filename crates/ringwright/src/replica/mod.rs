@@ -1,4 +1,8 @@
-//! Replicated state, which is the same on every node and durable once acknowledged.
+//! Replicated state: a state machine that is the same on every node, and that loses no acknowledged command while a majority of the disks
+//! survives.
+//!
+//! Implement [`State`] for a type in memory, or [`Storage`] for a database of your own. Then open a [`Replica`] with [`Node::replica`],
+//! which has an example.
 
 mod backup;
 mod callers;
@@ -27,35 +31,37 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_replica::Fence;
-pub use ringwright_replica::{Culprit, Failure, Obstacle, Status, Trust};
+pub use ringwright_replica::{CommandExcerpt, Failure, LogCondition, Status, UnavailabilityReason};
 use tokio::sync::{oneshot, watch};
 use tracing::Instrument;
 
 pub use crate::error::Waiting;
 use crate::error::list;
-use crate::{BoxFuture, Node, Term};
+use crate::{BoxFuture, LeaseGuard, Node};
 pub use error::{ApplyError, OpenError};
 pub(crate) use handle::{Handle, Parts, Prepared, prepare};
-pub(crate) use hosted::Hosted;
+pub(crate) use hosted::HostedReplica;
 pub(crate) use message::Message;
 use state::DynMachine;
 pub(crate) use state::RegistryState;
 pub use state::{Checkpoint, Earlier, Machine, State, Storage, Stored};
 pub(crate) use worker::Progress;
 
-/// Default timeout of commands and reads. A sequencer that is lost is replaced in less than a second.
+/// The default timeout of commands and reads. It is ample, because a lost sequencer (the node that orders the commands) is replaced in less
+/// than a second.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Settings of a replica: see [`Node::replica`]. Await it to start the replica.
+/// The settings of a replica; see [`Node::replica`]. Await this value to start the replica.
 #[must_use]
 #[derive(Debug)]
 pub struct Replication<S> {
     /// The initial state.
     state: S,
-    /// All that doesn't depend on the type of the state.
+    /// The settings that don't depend on the type of the state.
     settings: Settings,
 }
 
+/// The settings of a replica that don't depend on the type of its state.
 #[derive(Debug)]
 struct Settings {
     /// The node on whose ring the replica runs.
@@ -64,9 +70,9 @@ struct Settings {
     name: String,
     /// The replica's first voters; `None` if the replica follows the cluster's voters.
     among: Option<BTreeSet<u32>>,
-    /// The directory of its files.
+    /// The directory for the replica's files.
     directory: Option<PathBuf>,
-    /// True if it is meant to have no files.
+    /// True if the program has asked for a replica without files.
     in_memory: bool,
     /// The backup to take the initial state from.
     backup: Option<PathBuf>,
@@ -75,6 +81,7 @@ struct Settings {
 }
 
 impl Settings {
+    /// Opens the replica's files and starts it. This isn't generic, so that it is only compiled once.
     fn start(
         self,
         state: Box<dyn DynMachine>,
@@ -92,9 +99,9 @@ impl Settings {
 }
 
 impl Node {
-    /// Starts a replica of a state that is the same on every node.
+    /// Starts this node's replica of the replicated state called `name`.
     ///
-    /// ```no_run
+    /// ```
     /// use ringwright::State;
     /// use serde::{Deserialize, Serialize};
     ///
@@ -104,28 +111,29 @@ impl Node {
     /// impl State for Counter {
     ///     type Command = u64;
     ///     type Reply = u64;
-    ///     fn apply(&mut self, more: u64) -> u64 {
-    ///         self.total += more;
-    ///         self.total
-    ///     }
+    ///     fn apply(&mut self, more: u64) -> u64 { self.total += more; self.total }
     /// }
     ///
-    /// # async fn run(node: ringwright::Node) -> Result<(), Box<dyn std::error::Error>> {
-    /// let counter = node.replica("hits", Counter::default()).await?;  // stored in the node's directory
-    /// let now = counter.apply(1).await?;                   // answered once a majority has stored it
-    /// let seen = counter.read(|it| it.total).await?;       // has every command acknowledged before, on any node
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let node = ringwright::Node::builder(1).peers([(1, "127.77.0.4:7400")]).clear_text().start().await?;
+    /// // Without `in_memory`, the replica is stored in the node's directory.
+    /// let counter = node.replica("hits", Counter::default()).in_memory().await?;
+    /// assert_eq!(counter.apply(2).await?, 2); // Returns once a majority has the command.
+    /// assert_eq!(counter.read(|it| it.total).await?, 2); // Sees every acknowledged command, from any node.
     /// # Ok(())
     /// # }
     /// ```
     ///
-    /// `state` is a [`State`], or a [`Storage`] in [`Stored`]. It only matters when the replica is created: one node's then becomes that
-    /// of all. A majority of the voters creates it.
-    /// `docs/embedding/replicas.md` describes the guarantees and their cost.
+    /// `state` is a [`State`], or a [`Storage`] wrapped in [`Stored`]. Its value only matters when the replica is first created, which
+    /// needs a majority of the voters: one node's initial state then becomes the state of all nodes. `docs/embedding/replicas.md` describes
+    /// the guarantees and their cost.
     ///
     /// The state lives on the tokio runtime that awaits this call. Cancel safe: if the future is dropped, the replica is closed again.
     ///
     /// # Errors
-    /// When awaited: an [`OpenError`], for example if there is no directory, or the replica runs already.
+    ///
+    /// When awaited: an [`OpenError`], for example if there is no directory, or if the replica is already running.
     pub fn replica<S: Machine>(&self, name: &str, state: S) -> Replication<S> {
         let settings = Settings {
             node: self.clone(),
@@ -141,37 +149,37 @@ impl Node {
 }
 
 impl<S: Machine> Replication<S> {
-    /// Gives the replica *voters* of its own: a command is committed once a majority of them has stored it. These are the first ones, the
-    /// same on all nodes; [`Replica::add`] and [`Replica::remove`] change them.
+    /// Gives the replica its own set of *voters*: a command is committed once a majority of them has stored it. `nodes` are the first
+    /// voters, and must be the same on all nodes. [`Replica::add`] and [`Replica::remove`] change them later.
     ///
-    /// Default: the cluster's voters, which [`Node::add_peer`] changes. For a node from a corosync.conf, the cluster's first voters are the
-    /// nodelist, or the nodes given to [`Node::vote_among`]. If `among` is used on a node from a corosync.conf, the replica needs no
-    /// cluster, but is only created once all of the replica's voters have opened it.
+    /// By default, a replica uses the cluster's voters, which [`Node::add_peer`] changes. On a node from a corosync.conf, the cluster's
+    /// first voters are the nodelist, or the nodes given to [`Node::vote_among`]. If `among` is used on such a node, the replica needs no
+    /// cluster, but it is only created once all of its voters have opened it.
     pub fn among(mut self, nodes: impl IntoIterator<Item = u32>) -> Self {
         self.settings.among = Some(nodes.into_iter().collect());
         self
     }
 
-    /// Stores the replica in this directory. Default: the node's, from [`Builder::store`](crate::Builder::store).
+    /// Stores the replica in this directory. Default: the node's directory, from [`Builder::store`](crate::Builder::store).
     pub fn store(mut self, directory: impl AsRef<Path>) -> Self {
         (self.settings.directory, self.settings.in_memory) =
             (Some(directory.as_ref().to_owned()), false);
         self
     }
 
-    /// Keeps the replica in memory only. Acknowledged commands are then lost if a majority of the voters stops at the same time, and
-    /// after that it takes all voters to go on.
+    /// Keeps the replica in memory only. Acknowledged commands are then lost if a majority of the voters stops at the same time. After such
+    /// a loss, the replica only resumes when all voters are present.
     pub fn in_memory(mut self) -> Self {
         (self.settings.directory, self.settings.in_memory) = (None, true);
         self
     }
 
     /// Creates the replica from a [backup](Replica::backup), if it doesn't exist yet. Give this setting to all nodes, or at least to a
-    /// majority: any majority without it could create an empty replica.
+    /// majority, because any majority without it could create an empty replica.
     ///
-    /// The setting may stay in place. A node that has a log ignores it, and a node that joins a running replica gets that replica's state.
-    /// If the file is missing, this node still joins a running replica, but keeps the others from creating one. The cluster's fencing tokens
-    /// go on above those of the backup's cluster, even if the clocks are behind.
+    /// The setting may stay in place afterwards. A node that has a log ignores it, and a node that joins a running replica gets that
+    /// replica's state. If the file is missing, this node still joins a running replica, but keeps the other nodes from creating a new one.
+    /// After a restore, fencing tokens continue above the tokens of the backup's cluster, even if the clocks are behind.
     pub fn restore(mut self, backup: impl AsRef<Path>) -> Self {
         self.settings.backup = Some(backup.as_ref().to_owned());
         self
@@ -194,7 +202,8 @@ impl<S: Machine> IntoFuture for Replication<S> {
     }
 }
 
-/// A handle to this node's replica. Clones refer to the same one; it ends when the last is dropped.
+/// A handle to this node's replica; see [`Node::replica`], which has an example. Clones refer to the same replica, which is closed when the
+/// last clone is dropped.
 pub struct Replica<S: Machine>(Arc<Handle>, PhantomData<fn() -> S>);
 
 impl<S: Machine> Clone for Replica<S> {
@@ -209,13 +218,13 @@ impl<S: Machine> fmt::Debug for Replica<S> {
     }
 }
 
-/// The result of [`Replica::force`]. Its text says what may be lost.
+/// The result of [`Replica::force`]. Its `Display` output tells the operator what may be lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Forced {
-    /// The number of commands that the state has. Any later one is lost, even if it was acknowledged.
+    /// The number of commands that the state has. Any later command is lost, even if it was acknowledged.
     pub commands: u64,
-    /// The earlier voters that stop if they return with their logs.
+    /// The former voters that were excluded. They stop if they return with their old logs.
     pub shut_out: BTreeSet<u32>,
 }
 
@@ -243,31 +252,38 @@ impl<S: Machine> Replica<S> {
         Self(handle, PhantomData)
     }
 
-    /// Applies a command on all replicas, once, and returns its reply when it is committed.
+    /// Applies a command on all replicas, exactly once, and returns its reply when it is committed.
     ///
     /// If the future is dropped, the command is applied once or never, as after [`ApplyError::Unknown`]. Later commands aren't affected.
     ///
     /// # Errors
-    /// [`ApplyError::Unavailable`] if it was not applied and never will be, [`ApplyError::Unknown`] if it may be. Both name the nodes
-    /// that were awaited. [`ApplyError::effect`] tells the same for every error.
+    ///
+    /// [`ApplyError::Unavailable`] if the command was not applied and never will be, and [`ApplyError::Unknown`] if it may be. Both name
+    /// the nodes that the replica was waiting for. For any error, [`ApplyError::effect`] tells whether the command was applied.
     pub async fn apply(&self, command: S::Command) -> Result<S::Reply, ApplyError> {
         self.issue(command, None).await
     }
 
-    /// Like [`Replica::apply`], for a command that only a leader, or the owner of a shard, may issue. However late it arrives, it is never
-    /// applied after the next owner's node has read or changed this replica.
+    /// Like [`Replica::apply`], for a command that only a leader or the owner of a shard may issue. The command carries the guard's fencing
+    /// token. However late it arrives, it is never applied after the next owner's node has read or changed this replica.
     ///
     /// If the future is dropped, the command is applied once or never.
     ///
     /// # Errors
-    /// [`ApplyError::Deposed`] if the term is over. Otherwise as [`Replica::apply`].
-    pub async fn apply_as(&self, term: &Term, command: S::Command) -> Result<S::Reply, ApplyError> {
-        if !term.is_valid() {
+    ///
+    /// [`ApplyError::Deposed`] if the guard is no longer valid. Otherwise as [`Replica::apply`].
+    pub async fn apply_as(
+        &self,
+        guard: &LeaseGuard,
+        command: S::Command,
+    ) -> Result<S::Reply, ApplyError> {
+        if !guard.is_valid() {
             return Err(ApplyError::Deposed);
         }
-        self.issue(command, Some(term.fence())).await
+        self.issue(command, Some(guard.fence())).await
     }
 
+    /// Encodes and commits a command, and decodes its reply.
     async fn issue(
         &self,
         command: S::Command,
@@ -278,13 +294,17 @@ impl<S: Machine> Replica<S> {
         postcard::from_bytes(&reply).map_err(|_| ApplyError::UnencodableReply)
     }
 
-    /// Reads the state once this node has every command that was acknowledged before, on any node. While nothing changes, this asks a
-    /// majority at most every 8 ms on a voter near the sequencer, and never waits for a disk.
+    /// Reads the state linearizably: the closure runs once this node has applied every command that was acknowledged before the call, on
+    /// any node.
+    ///
+    /// A read never waits for a disk. While the state doesn't change, a voter that is close to the sequencer asks a majority at most every
+    /// 8 ms, and answers the other reads locally.
     ///
     /// Cancel safe. If the future is dropped, the closure may still run.
     ///
     /// # Errors
-    /// [`ApplyError::Unavailable`] if no majority serves in time.
+    ///
+    /// [`ApplyError::Unavailable`] if no majority is available in time.
     pub async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
@@ -292,12 +312,13 @@ impl<S: Machine> Replica<S> {
         self.query(read, true).await
     }
 
-    /// Reads this node's copy, which may lag behind.
+    /// Reads this node's copy of the state without asking other nodes. The copy may lag behind.
     ///
     /// Cancel safe. If the future is dropped, the closure may still run.
     ///
     /// # Errors
-    /// [`ApplyError::Unavailable`] if the copy is damaged or being replaced, and isn't back in time.
+    ///
+    /// [`ApplyError::Unavailable`] if the copy is damaged or being replaced, and isn't restored in time.
     pub async fn peek<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
@@ -305,13 +326,15 @@ impl<S: Machine> Replica<S> {
         self.query(read, false).await
     }
 
-    /// Adds a voter. It must already run this program, and first has to catch up. Does nothing if it is a voter.
+    /// Makes `node` a voter of this replica. That node must already be running the replica, and only gets its vote once it has caught up.
+    /// Does nothing if it is already a voter.
     ///
     /// If the future is dropped, the change may still be made. The call may be repeated.
     ///
     /// # Errors
-    /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be later. [`ApplyError::Refused`] if the replica has the
-    /// cluster's voters, and this node isn't one: use [`Node::add_peer`].
+    ///
+    /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be committed later. [`ApplyError::Refused`] if the replica
+    /// uses the cluster's voters and `node` isn't one of them: use [`Node::add_peer`] instead.
     pub async fn add(&self, node: u32) -> Result<(), ApplyError> {
         self.0.change_voter(node, true).await
     }
@@ -321,38 +344,45 @@ impl<S: Machine> Replica<S> {
     /// If the future is dropped, the change may still be made. The call may be repeated.
     ///
     /// # Errors
-    /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be later. [`ApplyError::Refused`] for the last voter, and
-    /// for one of the cluster's if the replica has those: use [`Node::remove_peer`].
+    ///
+    /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be committed later. [`ApplyError::Refused`] for the last
+    /// voter, and if the replica uses the cluster's voters and `node` is one of them: use [`Node::remove_peer`] instead.
     pub async fn remove(&self, node: u32) -> Result<(), ApplyError> {
         self.0.change_voter(node, false).await
     }
 
-    /// Goes on with these voters, after a majority is gone for good or too many logs are damaged. They take the most complete log on this
-    /// ring. **Commands that only the missing logs had are lost**, and if the missing nodes still run elsewhere, so is all they do.
+    /// Forces the replica to continue with these voters, after a majority has been lost for good or too many logs are damaged. They adopt
+    /// the most complete log on this ring. **Commands that only the missing logs had are lost.** If the missing nodes are still running
+    /// elsewhere, everything that they commit is lost too.
     ///
     /// If the future is dropped, the replica may still be forced; [`Replica::status`] shows its voters.
     ///
     /// # Errors
-    /// [`ApplyError::Refused`] while a majority is there, or if one of the new voters isn't; [`ApplyError::Unknown`] after the timeout.
+    ///
+    /// [`ApplyError::Refused`] while a majority is present, or if one of the new voters is absent; [`ApplyError::Unknown`] after the
+    /// timeout.
     pub async fn force(&self, voters: impl IntoIterator<Item = u32>) -> Result<Forced, ApplyError> {
         let (commands, shut_out) = self.0.force(voters.into_iter().collect()).await?;
         Ok(Forced { commands, shut_out })
     }
 
-    /// Writes this node's copy to a file for [`Replication::restore`], while commands go on. Returns the number of commands in it. To
-    /// include all that were acknowledged on other nodes, call [`Replica::read`] first. It waits while the replica has no state.
+    /// Writes this node's copy of the state to a file for [`Replication::restore`], without stopping commands. Returns the number of
+    /// commands in the backup.
     ///
-    /// If the future is dropped, the file may still be written. It is either complete or not there.
+    /// To include all commands that were acknowledged on other nodes, call [`Replica::read`] first. The call waits while the replica has no
+    /// state. If the future is dropped, the file may still be written; it is either complete or absent.
     ///
     /// # Errors
-    /// If the snapshot or the file can't be written, or the replica ends. An earlier file at this path then stays as it is.
+    ///
+    /// Fails if the snapshot or the file can't be written, or if the replica ends. An earlier file at this path is then left as it was.
     pub async fn backup(&self, path: impl AsRef<Path>) -> io::Result<u64> {
         self.0.backup(path.as_ref().to_owned()).await
     }
 
-    /// Returns the voters, who is awaited, how far each is, and what is wrong. Cancel safe.
+    /// Returns the replica's status: its voters, how far each has got, which nodes it is waiting for, and any problems. Cancel safe.
     ///
     /// # Errors
+    ///
     /// [`ApplyError::Ended`], with the reason.
     pub async fn status(&self) -> Result<Status, ApplyError> {
         self.0.status().await
@@ -367,12 +397,13 @@ impl<S: Machine> Replica<S> {
         Ok(metrics::page(&self.0.name, &self.status().await?))
     }
 
-    /// Returns a receiver that is notified of every change of this node's copy.
+    /// Returns a receiver that is notified whenever this node's copy changes. Its value is the index of the last applied log entry.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.0.changes.clone()
     }
 
+    /// Runs a closure on the state, after a linearizable read barrier or at once.
     async fn query<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
@@ -389,7 +420,7 @@ impl<S: Machine> Replica<S> {
         let result = answer
             .await
             .map_err(|_| ApplyError::Ended(self.0.why_ended()))??;
-        // The closure's panic belongs to its caller, not to the replica's task.
+        // A panic of the closure is passed on to its caller, so that it doesn't end the replica's task.
         Ok(result.unwrap_or_else(|panic| resume_unwind(panic)))
     }
 }

@@ -1,4 +1,6 @@
-//! Opens a replica's files, and loads its state from them.
+//! Opens a replica: locks its files, reads its log, checks both for damage, and loads the state from the last snapshot or from a backup.
+//!
+//! This runs before the replica is handed to the node's event loop.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -6,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use ringwright_replica::{Config, Consent, Log, Trust};
+use ringwright_replica::{Config, Consent, Log, LogCondition};
 use tokio::time::sleep;
 use tracing::{error, info, warn};
 
@@ -19,20 +21,21 @@ use crate::error::Stopped;
 use crate::files::{self, Lock};
 use crate::host;
 
-/// A process that was just told to end may still run, so its claim is tried this often, with this pause.
+/// How often a locked replica is tried. A previous process that is just ending may still hold the lock.
 const CLAIM_ATTEMPTS: u32 = 20;
+/// The pause between two attempts to lock the files.
 const LOCK_PAUSE: Duration = Duration::from_millis(25);
 
-/// The extension of a file that says why a log has lost its vote for good. Without it, that log would wait for a majority after each
-/// restart, and only learn the reason when it meets the other nodes again.
+/// The extension of the marker file that says why a log was permanently excluded from the voters. Without that file, such a log would wait
+/// for a majority after each restart, and only learn the reason when it meets the other nodes again.
 const STOPPED: &str = "stopped";
-/// The reasons, as that file has them.
+/// The contents of that marker file for each reason.
 const REASONS: [(&str, Stopped); 2] = [
     ("retired\n", Stopped::Retired),
     ("shut out\n", Stopped::ShutOut),
 ];
 
-/// Keeps a log from being opened again, if it has stopped for a reason that lasts.
+/// Writes the marker file that keeps a log from being opened again, if the reason is permanent.
 pub(super) fn mark_stopped(log: &Path, why: &Stopped) -> io::Result<()> {
     let Some((text, _)) = REASONS.iter().find(|(_, reason)| reason == why) else {
         return Ok(());
@@ -41,7 +44,7 @@ pub(super) fn mark_stopped(log: &Path, why: &Stopped) -> io::Result<()> {
     files::replace(mark.parent().unwrap_or(&mark), &mark, text.as_bytes()).map(drop)
 }
 
-/// Returns why a log was stopped for good. If an operator has deleted the log since, its mark is removed.
+/// Returns why a log was stopped for good, if it was. If an operator has deleted the log since, the marker file is removed.
 fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Stopped>> {
     let mark = path.with_extension(STOPPED);
     let text = files::read(&mark)?.unwrap_or_default();
@@ -54,32 +57,37 @@ fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Stopped>> {
     Ok(found.map(|(_, why)| why))
 }
 
-/// The lock that says that a replica is in use. It is given up at once when the replica ends, while its last writes may take any time:
-/// those hold a second lock, for which the next replica waits.
+/// The lock that marks a replica as in use. It is released as soon as the replica ends.
+///
+/// The replica's last writes may take any time after that. They hold a second lock, for which the next replica waits instead of failing.
 #[derive(Default)]
-pub(super) struct Claim(Mutex<Option<Lock>>);
+pub(super) struct InUseLock(Mutex<Option<Lock>>);
 
-impl Claim {
+impl InUseLock {
     pub(super) fn release(&self) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
     }
 }
 
-/// A replica before it joins the others.
+/// A replica whose files have been read, before it is started.
 pub(super) struct Opened {
+    /// The program's state.
     pub(super) state: Box<dyn DynMachine>,
-    /// The number of commands that the state has, if the log has no snapshot; and that its own store has.
+    /// The number of commands that the state has, if the log has no snapshot.
     pub(super) commands: u64,
+    /// The number of commands that the state's own store has.
     pub(super) stored: u64,
+    /// The log, as far as it was intact.
     pub(super) log: Log,
-    /// `None` for memory.
+    /// The log's file; `None` for a replica in memory.
     pub(super) file: Option<LogFile>,
     /// True if the first write must be the whole log.
     pub(super) needs_whole_log: bool,
+    /// The snapshot files.
     pub(super) snapshots: Snapshots,
-    /// The highest token of the cluster whose backup the state is from; 0 if it is from none.
+    /// The highest fencing token of the cluster whose backup the state was restored from; 0 without a restore.
     pub(super) restored_token: u64,
-    /// True if the state should be from a backup, but that file is missing.
+    /// True if the state should have been restored from a backup, but that file is missing.
     pub(super) lacks_backup: bool,
 }
 
@@ -98,8 +106,8 @@ fn log_path(directory: &Path, name: &str) -> PathBuf {
     ))
 }
 
-/// Returns the claim on a log, and the lock that whatever writes to its files must hold.
-async fn lock(directory: &Path, log: &Path) -> Result<(Claim, Lock), OpenError> {
+/// Takes both locks on a log: the lock that marks it as in use, and the lock that every writer must hold.
+async fn lock(directory: &Path, log: &Path) -> Result<(InUseLock, Lock), OpenError> {
     let (mut claim, mut attempts) = (None, 0);
     loop {
         let (within, path) = (directory.to_owned(), log.to_owned());
@@ -118,7 +126,7 @@ async fn lock(directory: &Path, log: &Path) -> Result<(Claim, Lock), OpenError> 
         let lock;
         (claim, lock) = locks.map_err(|error| OpenError::Store(directory.to_owned(), error))?;
         if let Some(lock) = lock {
-            return Ok((Claim(Mutex::new(claim)), lock));
+            return Ok((InUseLock(Mutex::new(claim)), lock));
         }
         attempts += 1;
         if attempts == CLAIM_ATTEMPTS {
@@ -134,13 +142,14 @@ async fn lock(directory: &Path, log: &Path) -> Result<(Claim, Lock), OpenError> 
     }
 }
 
+/// Opens a replica's files, and loads `state` from them or from `backup`.
 pub(super) async fn open(
     state: Box<dyn DynMachine>,
     name: &str,
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
-) -> Result<(Opened, Claim), OpenError> {
-    let (mut place, mut claim) = (None, Claim::default());
+) -> Result<(Opened, InUseLock), OpenError> {
+    let (mut place, mut claim) = (None, InUseLock::default());
     if let Some(directory) = directory {
         let path = log_path(&directory, name);
         let (claimed, lock) = lock(&directory, &path).await?;
@@ -166,7 +175,7 @@ pub(super) async fn open(
             }
             opened.inspect(file, log, trust, &lock).map_err(failed)?;
         }
-        // A replica that has a log was created long ago, from this backup or otherwise.
+        // A replica that already has a log was created earlier, so the backup is ignored.
         let backup = backup.filter(|_| opened.log.is_empty());
         opened.load(backup.as_deref()).map(|()| opened)
     });
@@ -174,17 +183,17 @@ pub(super) async fn open(
 }
 
 impl Opened {
-    /// Takes the log as it was read, and finds its snapshot.
+    /// Takes the log as it was read, finds its snapshot, and reports any damage.
     fn inspect(
         &mut self,
         file: LogFile,
         mut log: Log,
-        trust: Trust,
+        trust: LogCondition,
         lock: &Lock,
     ) -> io::Result<()> {
         let path = file.path();
         let (wanted, shown) = (log.snapshot().and_then(|(file, _)| file), path.display());
-        self.snapshots = Snapshots::open(path, lock, wanted, trust == Trust::Damaged)?;
+        self.snapshots = Snapshots::open(path, lock, wanted, trust == LogCondition::Damaged)?;
         let lost = match log.snapshot() {
             Some((Some(id), _)) if self.snapshots.get(id).is_none() => {
                 Some("its snapshot is missing or damaged")
@@ -194,16 +203,16 @@ impl Opened {
             }
             _ => None,
         };
-        log.doubt(trust);
-        if let Some(why) = lost.or((trust == Trust::Damaged).then_some("it is damaged")) {
+        log.set_found_condition(trust);
+        if let Some(why) = lost.or((trust == LogCondition::Damaged).then_some("it is damaged")) {
             let aside = path.with_extension("damaged");
-            // A full disk mustn't prevent the repair.
+            // Errors are ignored, because a full disk must not prevent the repair.
             let _ = files::keep_copy(path, &aside);
             error!(
-                "{shown}: {why}; kept as {}. This replica counts again once the others have repaired it",
+                "{shown}: {why}; kept as {}. This replica votes again once the other nodes have repaired it",
                 aside.display()
             );
-        } else if trust == Trust::Copied {
+        } else if trust == LogCondition::Copied {
             warn!(
                 "{shown} is a copy, perhaps an old one. It counts as a new disk, and votes once it has caught up with the others"
             );
@@ -231,9 +240,10 @@ impl Opened {
             .with_commands(self.commands)
     }
 
+    /// Loads the state from the backup or from the log's snapshot. Without either, it checks that the initial state can be encoded.
     fn load(&mut self, backup: Option<&Path>) -> Result<(), OpenError> {
         let state = &mut *self.state;
-        // Without an entry, the next term begins with a first state anyway.
+        // A log without entries needs no snapshot, because its first term begins with an initial state anyway.
         let snapshot = self.log.snapshot().filter(|_| !self.log.is_empty());
         let restored = backup.map(|path| restore(path, state)).transpose()?;
         self.lacks_backup = matches!(restored, Some(None));
@@ -267,9 +277,10 @@ impl Opened {
     }
 }
 
-/// Replaces the state by a backup; `None` if the file is missing.
+/// Replaces the state by a backup. Returns `None` if the file is missing.
 ///
-/// That is no error, because a node may lose its disk long after the backup was deleted, and must still join its cluster.
+/// A missing file is not an error, because a node may lose its disk long after the backup was deleted, and must still be able to join its
+/// cluster.
 fn restore(path: &Path, state: &mut dyn DynMachine) -> Result<Option<backup::Content>, OpenError> {
     let content =
         backup::read(path, state).map_err(|error| OpenError::Store(path.into(), error))?;
@@ -284,6 +295,7 @@ fn restore(path: &Path, state: &mut dyn DynMachine) -> Result<Option<backup::Con
     Ok(content)
 }
 
+/// Checks that the state can be encoded and decoded again.
 fn check_encoding(state: &mut dyn DynMachine) -> io::Result<()> {
     if state.has_own_store() {
         return Ok(());

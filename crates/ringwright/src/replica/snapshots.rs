@@ -1,27 +1,33 @@
-//! The bytes of a replica's snapshots: files with numbers for names, which the log knows by their checksums; or memory.
+//! Stores the bytes of a replica's snapshots, in numbered files (*slots*) or in memory.
+//!
+//! The log refers to a snapshot by its length and checksum, not by its file name. So a snapshot needs no rename when it is complete, and a
+//! damaged file is never mistaken for it.
 
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use ringwright_map::VecMap;
-use ringwright_replica::File as Id;
+use ringwright_replica::SnapshotFile as Id;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::files::{self, File, Lock};
 
-/// The number of files: for the log, for the one before it, for one that is being made or fetched, and for members that fetch older ones.
+/// The maximum number of snapshot files. They are needed for the current and the previous log, for a snapshot that is being made or
+/// fetched, and for older snapshots that other nodes are still fetching.
 const SLOTS: usize = 16;
 
-/// A long file is synced after this many bytes, so that no sync of the log waits for all of it.
+/// A long snapshot is synced after each this many bytes, so that a sync of the log never has to wait for the whole snapshot.
 const SYNC_BYTES: u64 = 2 << 20;
 
 /// Size of the buffers for reading and writing, in bytes.
 pub(super) const BUFFER: usize = 128 << 10;
 
-/// The place of one snapshot.
+/// The storage for one snapshot.
 pub(crate) enum Slot {
+    /// The bytes of a snapshot of a replica in memory.
     Memory(RwLock<Vec<u8>>),
+    /// A file: its path, its handle once it is open, and the lock that keeps a later replica from using the file meanwhile.
     File(
         PathBuf,
         std::sync::OnceLock<File>,
@@ -51,7 +57,7 @@ impl Slot {
         }
     }
 
-    /// Returns a reader of these bytes.
+    /// Returns a reader of `len` bytes from `offset` on.
     pub(super) fn reader(&self, offset: u64, len: u64) -> impl Read {
         Reader {
             slot: self,
@@ -60,7 +66,7 @@ impl Slot {
         }
     }
 
-    /// Returns true if it has this snapshot at this offset.
+    /// Returns true if the slot has the snapshot with this length and checksum at `offset`.
     pub(super) fn holds(&self, id: Id, offset: u64) -> bool {
         let (mut reader, mut sum, mut buffer) =
             (self.reader(offset, id.len), Xxh3::new(), vec![0; BUFFER]);
@@ -74,9 +80,13 @@ impl Slot {
     }
 }
 
+/// Reads a range of a slot.
 struct Reader<'a> {
+    /// The slot.
     slot: &'a Slot,
+    /// The offset of the next byte.
     offset: u64,
+    /// The offset at which the range ends.
     end: u64,
 }
 
@@ -92,9 +102,13 @@ impl Read for Reader<'_> {
 
 /// Fills a slot from its beginning.
 pub(crate) struct Writer {
+    /// The slot that is being filled.
     pub(super) slot: Arc<Slot>,
+    /// The number of bytes written so far.
     pub(super) len: u64,
+    /// The number of bytes that were synced.
     synced: u64,
+    /// The checksum of the bytes so far.
     sum: Box<Xxh3>,
 }
 
@@ -108,19 +122,20 @@ impl Writer {
         }
     }
 
+    /// Returns the slot's file, and creates it at the first call; `None` for a slot in memory.
     fn file(&self) -> io::Result<Option<&File>> {
         let Slot::File(path, file, _) = &*self.slot else {
             return Ok(None);
         };
         if file.get().is_none() {
-            // The old file may have a second name that keeps it for an operator.
+            // The old file is removed and not overwritten, because it may have a second name that keeps it for an operator.
             files::remove(path)?;
             let _ = file.set(files::open_or_create(path)?);
         }
         Ok(file.get())
     }
 
-    /// Makes the bytes durable, and returns their name.
+    /// Makes the bytes durable, and returns the snapshot's id.
     pub(super) fn finish(&mut self, version: u32) -> io::Result<Id> {
         self.file()?.map_or(Ok(()), File::sync_data)?;
         let (len, sum) = (self.len, self.sum.digest());
@@ -155,15 +170,17 @@ impl Write for Writer {
 /// All snapshots of a replica.
 #[derive(Default)]
 pub(super) struct Snapshots {
-    /// The log's path and its lock; `None` for memory.
+    /// The log's path and its lock; `None` for a replica in memory.
     place: Option<(PathBuf, Lock)>,
-    /// The slots that are in use; `None` while one is being emptied.
+    /// The slots that are in use, by number. The value is `None` while a slot's file is being deleted.
     slots: VecMap<usize, Option<Arc<Slot>>>,
+    /// The slot of each complete snapshot.
     kept: VecMap<Id, Arc<Slot>>,
 }
 
 impl Snapshots {
-    /// Finds the log's snapshot, if its file is intact. Other files are removed if the log is sound, and otherwise kept for an operator.
+    /// Finds the snapshot `wanted` among the files next to the log, if it is intact. The other files are removed. If the log is damaged or
+    /// its snapshot is missing, copies of them are kept for an operator.
     pub(super) fn open(
         log: &Path,
         lock: &Lock,
@@ -180,7 +197,7 @@ impl Snapshots {
             let Some(file) = files::open(&path)? else {
                 continue;
             };
-            let len = file.facts()?.len;
+            let len = file.metadata()?.len;
             let slot = Arc::new(Slot::File(path.clone(), file.into(), lock.clone()));
             match wanted.filter(|id| this.kept.is_empty() && id.len == len && slot.holds(*id, 0)) {
                 Some(id) => {
@@ -192,7 +209,7 @@ impl Snapshots {
         }
         for (path, number) in others {
             if this.kept.is_empty() && (is_damaged || wanted.is_some()) {
-                // A full disk mustn't prevent the repair.
+                // Errors are ignored, because a full disk must not prevent the repair.
                 let _ = files::keep_copy(
                     &path,
                     &log.with_extension(format!("damaged-snapshot-{number}")),
@@ -227,7 +244,8 @@ impl Snapshots {
         Ok(Writer::new(slot))
     }
 
-    /// Records which snapshot a slot has. An equal one that is there already stays, as the log on the disk may need it.
+    /// Records that a slot holds the snapshot `id`. If another slot already holds the same snapshot, that slot stays, because the log on
+    /// disk may need it.
     pub(super) fn keep(&mut self, id: Id, slot: Arc<Slot>) {
         self.kept.entry(id).or_insert(slot);
     }
@@ -237,7 +255,8 @@ impl Snapshots {
         self.kept.remove(&id);
     }
 
-    /// Forgets the snapshots that aren't needed. Returns a slot that nothing uses any more, once; empty it, then call [`Snapshots::free`].
+    /// Forgets the snapshots that aren't needed, and returns a slot that nothing uses any more. The caller has to delete its file, and then
+    /// call [`Snapshots::free`].
     pub(super) fn unused(&mut self, is_needed: impl Fn(Id) -> bool) -> Option<(usize, Arc<Slot>)> {
         if self.slots.len() < 2 {
             return None;
@@ -249,6 +268,7 @@ impl Snapshots {
         })
     }
 
+    /// Makes the slot with this number available again.
     pub(super) fn free(&mut self, number: usize) {
         self.slots.remove(&number);
     }
@@ -258,7 +278,7 @@ impl Snapshots {
 mod tests {
     use super::*;
 
-    /// A second job would remove the next snapshot that gets this number.
+    /// A second job that empties the slot would delete the next snapshot that is written to the slot.
     #[test]
     fn a_slot_is_emptied_once_and_not_filled_meanwhile() {
         let mut snapshots = Snapshots::default();

@@ -1,4 +1,7 @@
-//! A program replicates a [`State`] in memory, or a [`Storage`] of its own.
+//! The traits that a program implements to have its state replicated: [`State`] for a value in memory, and [`Storage`] for a database of
+//! its own.
+//!
+//! The rest of the module hides the difference between the two, and the state's type, from the code that runs a replica.
 
 use std::any::Any;
 use std::io::{self, Read, Write};
@@ -21,25 +24,27 @@ use super::codec;
 /// To change commands in a running cluster, only add variants at the end of an `enum`, and don't use them before all nodes support them.
 /// A node that can't decode a command stops its replica, and keeps its log. To change the state, see [`State::VERSION`].
 pub trait State: Serialize + DeserializeOwned + Send + 'static {
-    /// A change.
+    /// The type of the commands that change the state.
     type Command: Serialize + DeserializeOwned + Send;
-    /// The reply to a change.
+    /// The type of the reply to a command.
     type Reply: Serialize + DeserializeOwned + Send;
 
     /// The version of this type. Raise it with every change of its fields, even one with `#[serde(default)]`, and read the earlier
     /// versions in [`State::migrate`].
     const VERSION: u32 = 0;
 
-    /// Applies a command. The result must depend only on the state and the command: not on a clock, randomness or the node. It must
-    /// change nothing but the state, as commands are applied again after a restart, and to a copy for each snapshot.
+    /// Applies a command. The result must depend only on the state and the command, and not on a clock, on randomness or on the node. The
+    /// method must change nothing but the state, because commands are applied again after a restart, and to a copy of the state for each
+    /// snapshot.
     ///
-    /// It runs on the tokio runtime that has opened the replica. A slow command holds up that runtime's thread and this node's copy, but
-    /// neither the node nor the other replicas.
+    /// It runs on the tokio runtime that opened the replica. A slow command delays that runtime's thread and this node's copy, but neither
+    /// the node nor the other replicas.
     ///
-    /// If it panics on a majority, all replicas undo and skip the command. Prefer errors in the reply: undoing takes as long as a start.
+    /// If it panics on a majority of the voters, all replicas undo the command and skip it. Prefer returning errors in the reply, because
+    /// undoing a command takes as long as a restart.
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
 
-    /// Converts a state that was stored with another [`State::VERSION`]. The default refuses all.
+    /// Converts a state that was stored with another [`State::VERSION`].
     ///
     /// ```
     /// # use serde::{Deserialize, Serialize};
@@ -65,6 +70,10 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     /// #   fn apply(&mut self, (): ()) {}
     /// }
     /// ```
+    ///
+    /// # Errors
+    ///
+    /// Fails if the version is unknown or the state can't be decoded. The default fails for every version.
     fn migrate(earlier: Earlier<'_>) -> io::Result<Self> {
         Err(earlier.unknown())
     }
@@ -85,18 +94,24 @@ impl State for RegistryState {
 
 /// A stored state of another version: see [`State::migrate`].
 pub struct Earlier<'a> {
+    /// The [`State::VERSION`] that the state was stored with.
     version: u32,
+    /// The encoded state.
     bytes: &'a mut dyn Read,
 }
 
 impl Earlier<'_> {
-    /// Returns its [`State::VERSION`].
+    /// Returns the [`State::VERSION`] that the state was stored with.
     #[must_use]
     pub fn version(&self) -> u32 {
         self.version
     }
 
-    /// Decodes it as the type of that version.
+    /// Decodes the state as `T`, which should be the state's type in that version.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the bytes aren't an encoded `T`.
     pub fn read<T: DeserializeOwned>(self) -> io::Result<T> {
         codec::read(self.bytes)
     }
@@ -112,48 +127,71 @@ impl Earlier<'_> {
     }
 }
 
-/// State in a store of the program's own, such as a database. Replicate it as [`Stored`]; `examples/database.rs` has one on redb.
+/// State that the program keeps in a store of its own, such as a database. Wrap it in [`Stored`] to replicate it. `examples/database.rs`
+/// shows a complete implementation on redb.
 ///
-/// The replica's log makes commands durable, so `apply` needn't wait for a disk, and shouldn't: it runs on your tokio runtime. After a
-/// crash, the store may be at any earlier command since the last [`Checkpoint::persist`].
+/// The replica's log makes commands durable, so `apply` needn't wait for a disk. It shouldn't either, because it runs on your tokio
+/// runtime. After a crash, the store may have gone back to any command since the last [`Checkpoint::persist`].
 pub trait Storage: Send + 'static {
-    /// A change.
+    /// The type of the commands that change the store.
     type Command: Serialize + DeserializeOwned + Send;
-    /// The reply to a change.
+    /// The type of the reply to a command.
     type Reply: Serialize + DeserializeOwned + Send;
-    /// The store as it is at one moment.
+    /// A consistent view of the store at one moment.
     type Checkpoint: Checkpoint;
 
     /// The version of the bytes that [`Checkpoint::write`] writes.
     const VERSION: u32 = 0;
 
-    /// Applies a command, and records its index, both or neither. Indices rise. The result must depend only on the store and the command.
+    /// Applies a command and records its index, atomically. Indices rise. The result must depend only on the store and the command.
     ///
     /// # Errors
-    /// If the store fails, not the command: it is tried again every second, while the other replicas go on.
+    ///
+    /// Return an error only if the store itself fails; put a command's own errors into the reply. The command is then tried again every
+    /// second, while the other replicas go on.
     fn apply(&mut self, index: u64, command: Self::Command) -> io::Result<Self::Reply>;
 
     /// Returns the index of the last command in the store; 0 if there is none.
+    ///
+    /// # Errors
+    ///
+    /// After an error, the replica doesn't start, or stops.
     fn applied(&self) -> io::Result<u64>;
 
     /// Returns a view of the store as it is now, which later commands don't change. This must be quick.
+    ///
+    /// # Errors
+    ///
+    /// After an error, no snapshot is made, so the log keeps growing until a later attempt succeeds.
     fn checkpoint(&mut self) -> io::Result<Self::Checkpoint>;
 
-    /// Replaces the content of the store by a snapshot of this version, and records `index` as that of its last command. This runs on
-    /// another thread. If it is interrupted, it is repeated at the next start.
+    /// Replaces the content of the store by a snapshot in the format `version`, and records `index` as the index of its last command. This
+    /// runs on another thread. If it is interrupted, it is repeated at the next start.
+    ///
+    /// # Errors
+    ///
+    /// After an error, the replica stops, and keeps its log.
     fn restore(&mut self, index: u64, version: u32, snapshot: &mut dyn Read) -> io::Result<()>;
 }
 
-/// A view of a [`Storage`]. Its methods run on another thread, while commands go on.
+/// A consistent view of a [`Storage`]. Its methods run on another thread, while commands continue to be applied.
 pub trait Checkpoint: Send + 'static {
     /// Makes the store durable, at least up to this view.
+    ///
+    /// # Errors
+    ///
+    /// After an error, the log isn't compacted until a later attempt succeeds.
     fn persist(&mut self) -> io::Result<()>;
 
-    /// Writes all that the view holds, for [`Storage::restore`]. This is only needed for a backup, or for a node that is far behind.
+    /// Writes the whole content of the view, for [`Storage::restore`]. This is only needed for a backup, or for a node that is far behind.
+    ///
+    /// # Errors
+    ///
+    /// After an error, the snapshot is discarded.
     fn write(&mut self, snapshot: &mut dyn Write) -> io::Result<()>;
 }
 
-/// A [`Storage`] for [`Node::replica`](crate::Node::replica).
+/// Wraps a [`Storage`], so that it can be passed to [`Node::replica`](crate::Node::replica).
 #[derive(Debug)]
 pub struct Stored<S>(pub S);
 
@@ -165,21 +203,22 @@ impl<S> Deref for Stored<S> {
     }
 }
 
-/// A snapshot to make on another thread.
+/// The instructions for making a snapshot on another thread.
 pub struct Job<'a> {
+    /// True if the snapshot's bytes are needed. Otherwise a store only has to make itself durable.
     pub(super) needs_file: bool,
-    /// The last snapshot, its version, and the way from there; unless it is better to save the state itself.
+    /// The last snapshot, its version, and the commands since then; `None` if the state itself is saved.
     pub(super) last: Option<(&'a mut dyn Read, u32, Compaction)>,
 }
 
 /// Writes a snapshot.
 pub(crate) type Save = Box<dyn FnOnce(Job<'_>, &mut dyn Write) -> io::Result<()> + Send>;
 
-/// Implemented by each [`State`], and by [`Stored`].
+/// Anything that can be replicated. It is implemented for every [`State`], and for [`Stored`]; don't implement it yourself.
 pub trait Machine: Send + Sized + 'static {
-    /// A change.
+    /// The type of the commands.
     type Command: Serialize + DeserializeOwned + Send;
-    /// The reply to a change.
+    /// The type of the reply to a command.
     type Reply: Serialize + DeserializeOwned + Send;
 
     #[doc(hidden)]
@@ -190,11 +229,12 @@ pub trait Machine: Send + Sized + 'static {
     #[doc(hidden)]
     fn execute(&mut self, index: u64, command: Self::Command) -> io::Result<Self::Reply>;
 
-    /// Returns the index of the last command that its own store has.
+    /// Returns the index of the last command that the state's own store has.
     #[doc(hidden)]
     fn stored(&self) -> io::Result<u64>;
 
-    /// Does the part of a snapshot that needs the state. With `has_last`, the job gets the last snapshot.
+    /// Does the part of a snapshot that needs the state, and returns the rest as a job. If `has_last` is true, that job will be given the
+    /// last snapshot.
     #[doc(hidden)]
     fn save(&mut self, has_last: bool) -> io::Result<Save>;
 
@@ -209,6 +249,7 @@ pub trait Machine: Send + Sized + 'static {
     fn state_digest(&self) -> Option<u64>;
 }
 
+/// Decodes a state, and migrates it if it has another version.
 fn decode<S: State>(version: u32, bytes: &mut dyn Read) -> io::Result<S> {
     if version == S::VERSION {
         codec::read(bytes)
@@ -241,7 +282,8 @@ impl<S: State> Machine for S {
             let Some((last, version, compaction)) = job.last else {
                 return to.write_all(&bytes);
             };
-            // The state itself can't wait that long, and can't be cloned. So a copy is made from the last snapshot and the log.
+            // A large state can't be blocked while it is encoded, and can't be cloned. So a copy is rebuilt from the last snapshot and the
+            // log.
             let copy = replay(Box::new(decode::<S>(version, last)?), compaction)?;
             codec::write(copy.as_type::<S>(), to)
         }))
@@ -307,8 +349,8 @@ impl<S: Storage> Machine for Stored<S> {
 
 /// A [`Machine`] as a trait object, with commands and replies as bytes.
 ///
-/// The replica's task and its protocol use only this trait. So they are compiled once, in this crate, and not for each type of state in
-/// the program that has it.
+/// The code that runs a replica uses only this trait. So that code is compiled once, in this crate, and not for each type of state in the
+/// program.
 pub(crate) trait DynMachine: Any + Send {
     /// Returns the version of its snapshots.
     fn format(&self) -> u32;
@@ -412,11 +454,11 @@ fn replay(copy: Box<dyn DynMachine>, compaction: Compaction) -> io::Result<Box<d
     Ok(copy.state.expect("the copy has its state"))
 }
 
-/// Applies the protocol's commands to a program's state, and remembers why one has failed.
+/// Applies the committed commands to a program's state, and remembers why a command has failed.
 pub(super) struct Applier {
-    /// `None` while another thread loads it.
+    /// The state; `None` while another thread loads a snapshot into it.
     pub(super) state: Option<Box<dyn DynMachine>>,
-    /// The index of the last command that its own store had when it was opened.
+    /// The index of the last command that the state's own store had when it was opened.
     pub(super) stored: u64,
     /// True once a command could not be decoded.
     pub(super) is_unreadable: bool,
@@ -437,6 +479,7 @@ impl Applier {
 
 impl ringwright_replica::State for Applier {
     fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
+        // After a restart, the log repeats commands that the state's own store already has.
         if index <= self.stored {
             return Ok(None);
         }

@@ -1,4 +1,6 @@
-//! The task that owns a program's state. It runs on the program's runtime, so whatever time the state takes, the node's thread goes on.
+//! The task that owns a program's replicated state, and applies commands and queries to it.
+//!
+//! It runs on the program's runtime and not on the node's thread, so the ring keeps working however long the state takes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,21 +15,26 @@ use super::state::Applier;
 use crate::error::Stopped;
 use crate::{Node, host};
 
-/// Work for the state, which it does in order. The node sends one batch, snapshot and load at a time, and each query has a caller.
+/// Work for the task, which does it in order. The queue is bounded in practice: the node sends only one batch, snapshot and load at a time,
+/// and each query has a waiting caller.
 pub(super) enum Work {
+    /// Apply a batch of committed commands.
     Apply(Box<Apply>),
-    /// Queries, and true if they are linearizable.
+    /// Run these queries. The flag is true if they are linearizable.
     Queries(Vec<Query>, bool),
+    /// Begin a snapshot.
     Snapshot(Box<Snapshot>),
+    /// Replace the state by a snapshot.
     Load(Load),
 }
 
-/// Counts the calls into the program's state: once when a call begins, and once when it returns. So a number that is odd, and stays the
-/// same, shows a call that hangs.
+/// Counts the calls into the program's state, once when a call begins and once when it returns. So a number that stays at the same odd
+/// value shows a call that hangs.
 #[derive(Debug, Default)]
 pub(crate) struct Progress(AtomicU64);
 
 impl Progress {
+    /// Runs a call into the state, and counts its beginning and its end.
     fn during<T>(&self, call: impl FnOnce() -> T) -> T {
         // Only the worker writes the number.
         let count = self.0.load(Ordering::Relaxed);
@@ -43,7 +50,7 @@ impl Progress {
     }
 }
 
-/// Counts the commands that the state takes.
+/// Applies commands, and counts each as a call in [`Progress`].
 struct Counted<'a>(&'a mut Applier, &'a Progress);
 
 impl State for Counted<'_> {
@@ -56,10 +63,11 @@ impl State for Counted<'_> {
     }
 }
 
+/// The state of the task.
 pub(super) struct Worker {
     /// The program's state.
     applier: Applier,
-    /// Leads to the replica on the node's thread.
+    /// Sends results to the replica on the node's thread.
     mailbox: Mailbox,
     /// The callers of this process's commands.
     callers: Callers,
@@ -67,11 +75,11 @@ pub(super) struct Worker {
     progress: Arc<Progress>,
     /// Makes and loads snapshots.
     thread: SnapshotThread,
-    /// True from a command's panic, which may have left the state half changed, until a snapshot has replaced the state.
+    /// True from a command's panic until a snapshot has replaced the state, which the panic may have left half changed.
     has_panicked: bool,
 }
 
-/// The replica can't go on without its state.
+/// Stops the replica, which can't go on without its state.
 impl Drop for Worker {
     fn drop(&mut self) {
         let why = "the task with its state has ended: its runtime is gone, or the state has panicked outside `apply`";
@@ -130,10 +138,10 @@ impl Worker {
             .state
             .as_ref()
             .is_some_and(|it| it.has_own_store());
-        // A store keeps both a command and its index, or neither.
+        // A `Storage` needs no repair after a panic, because it applies a command and its index atomically.
         self.has_panicked |=
             failure.is_some() && applied.failure() == Some(Failure::Panicked) && !has_own_store;
-        // The replica learns of the batch before a caller can make its next call.
+        // The replica is told before the callers, so that it knows of the batch when a caller makes its next call.
         self.mailbox.send(if self.applier.is_unreadable {
             Message::UnknownCommand(Box::new(applied))
         } else {
@@ -151,13 +159,15 @@ impl Worker {
         for query in queries {
             match (self.has_panicked, is_linearizable) {
                 (false, _) => self.progress.during(|| query(Ok(state))),
-                // The replica has granted this query before it knew of the panic. It grants it again once the state is repaired.
+                // The replica allowed this query before it knew of the panic. The query is sent back, and allowed again once the state is
+                // repaired.
                 (true, true) => self.mailbox.send(Message::Read(query)),
                 (true, false) => self.mailbox.send(Message::Peek(query)),
             }
         }
     }
 
+    /// Loads a snapshot into the state, on the snapshot thread.
     async fn load(&mut self, load: Load) -> Result<(), Stopped> {
         let (id, mut state) = (
             load.id,

@@ -1,4 +1,4 @@
-//! Changes of the shared configuration, and resource events.
+//! The methods of [`Node`] for its resource manager: changing the resource configuration, and reading resource events.
 
 use ringwright_node::manager::{Change, CibVersion, Event};
 use tokio::sync::oneshot;
@@ -19,6 +19,11 @@ impl Node {
     }
 
     /// Changes the shared configuration, and waits until every member has stored it. Returns the new version.
+    ///
+    /// # Errors
+    ///
+    /// [`Refused::Change`] with the manager's reason; [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node
+    /// has ended.
     pub async fn change(&self, change: Change) -> Result<CibVersion, Refused> {
         let (reply, answer) = oneshot::channel();
         match self.request(Control::Change(change, reply), answer).await? {

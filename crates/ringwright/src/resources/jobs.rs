@@ -1,9 +1,10 @@
-//! Executor jobs that run concurrently with the loop.
+//! Runs each request of the resource manager as a task on the [`Executor`], so that the event loop never waits for an agent. The tasks'
+//! results become the manager's inputs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ringwright_node::manager::{Input, Ticket};
+use ringwright_node::manager::{Input, RevocationNonce};
 use ringwright_node::resource::{
     Action, AttemptId, Execution, ExitCode, Fencing, Lease, Outcome, Renewal, WatchdogLease,
 };
@@ -17,13 +18,14 @@ use crate::clock::Clock;
 
 /// Executor jobs in progress.
 pub(crate) struct Jobs<E> {
+    /// The executor, shared by all tasks.
     executor: Arc<E>,
-    /// Each task returns its answer, if there is one.
+    /// The running tasks. Each returns the input for the manager, if its request has an answer.
     tasks: JoinSet<Option<Input>>,
-    /// Jobs that can be cancelled.
+    /// The tasks that the manager can cancel, by attempt id.
     acting: BTreeMap<AttemptId, AbortHandle>,
-    /// Closed when the last job that tells the executor something has ended.
-    told: Option<oneshot::Receiver<()>>,
+    /// Closes when the last notification to the executor has ended; see [`Jobs::notify`].
+    last_notification: Option<oneshot::Receiver<()>>,
 }
 
 impl<E: Executor> Jobs<E> {
@@ -32,7 +34,7 @@ impl<E: Executor> Jobs<E> {
             executor: Arc::new(executor),
             tasks: JoinSet::new(),
             acting: BTreeMap::new(),
-            told: None,
+            last_notification: None,
         }
     }
 
@@ -80,7 +82,8 @@ impl<E: Executor> Jobs<E> {
         let executor = Arc::clone(&self.executor);
         let at = clock.at(until);
         self.spawn(async move {
-            // Too late: the kernel has released the resource, or is about to. Don't request a time in the past.
+            // The lease has already ended, so the kernel has released the resource or is about to. The executor is never asked for a time
+            // in the past.
             let renewal = if at <= Instant::now() {
                 Renewal::TooLate
             } else {
@@ -100,13 +103,13 @@ impl<E: Executor> Jobs<E> {
         clock: Clock,
         attempt: AttemptId,
         node: NodeId,
-        ticket: Ticket,
+        nonce: RevocationNonce,
         until: ringwright_node::Instant,
     ) {
         let executor = Arc::clone(&self.executor);
         let until = clock.at(until);
         self.spawn(async move {
-            let revoked = timeout_at(until, executor.revoke(node, ticket)).await;
+            let revoked = timeout_at(until, executor.revoke(node, nonce)).await;
             (revoked == Ok(true)).then_some(Input::Revoked { attempt })
         });
     }
@@ -114,19 +117,19 @@ impl<E: Executor> Jobs<E> {
     /// Passes the current nodelist to the executor.
     pub(crate) fn set_nodes(&mut self, nodes: Vec<NodeEntry>) {
         let executor = Arc::clone(&self.executor);
-        self.tell(async move { executor.set_nodes(&nodes).await });
+        self.notify(async move { executor.set_nodes(&nodes).await });
     }
 
     /// Passes the current members to the executor.
     pub(crate) fn set_members(&mut self, members: Vec<NodeId>) {
         let executor = Arc::clone(&self.executor);
-        self.tell(async move { executor.set_members(&members).await });
+        self.notify(async move { executor.set_members(&members).await });
     }
 
-    /// Passes the ticket that revokes this host's leases to the executor.
-    pub(crate) fn set_ticket(&mut self, ticket: Option<Ticket>) {
+    /// Passes the nonce that revokes this host's leases to the executor.
+    pub(crate) fn set_revocation_nonce(&mut self, nonce: Option<RevocationNonce>) {
         let executor = Arc::clone(&self.executor);
-        self.tell(async move { executor.set_ticket(ticket).await });
+        self.notify(async move { executor.set_revocation_nonce(nonce).await });
     }
 
     /// Passes the watchdog's lease to the executor, before any later action begins.
@@ -135,10 +138,10 @@ impl<E: Executor> Jobs<E> {
             .set_watchdog(lease.map(|lease| lease.map(|at| clock.at(at))));
     }
 
-    /// Runs a job without an answer after the others of its kind, so that the later of two changes wins.
-    fn tell(&mut self, job: impl Future<Output = ()> + Send + 'static) {
+    /// Runs a notification to the executor after all earlier notifications have ended, so that the later of two changes wins.
+    fn notify(&mut self, job: impl Future<Output = ()> + Send + 'static) {
         let (running, ended) = oneshot::channel();
-        let last = self.told.replace(ended);
+        let last = self.last_notification.replace(ended);
         self.spawn(async move {
             if let Some(last) = last {
                 let _ = last.await;
@@ -169,7 +172,7 @@ impl<E: Executor> Jobs<E> {
                     }
                     return input;
                 }
-                // No answer, cancelled, or a bug in the executor: the node treats it as a timeout.
+                // The task had no answer, was cancelled, or has panicked. The manager times out an action whose answer is missing.
                 Some(Ok(None) | Err(_)) => {}
                 None => return std::future::pending().await,
             }

@@ -1,4 +1,7 @@
-//! Executes the decisions of the node's resource manager.
+//! Connects the sans-IO resource manager to the event loop (feature `resources`).
+//!
+//! The manager's outputs become tasks on the program's [`Executor`], or writes to the [`Store`]. Their results are fed back to the manager
+//! as inputs.
 
 mod change;
 mod executor;
@@ -25,11 +28,13 @@ use saver::ConfigSaver;
 
 /// The loop's state for resources.
 pub(crate) struct Resources<E> {
+    /// Saves the resource configuration.
     saver: ConfigSaver,
     /// Work in progress at the executor.
     jobs: Jobs<E>,
-    /// Pending replies to changes, and the number of the last change.
+    /// The callers that wait for the result of a change, by the id of the change.
     changes: BTreeMap<u64, ChangeReply>,
+    /// The id of the last change.
     last_change: u64,
 }
 
@@ -38,7 +43,7 @@ pub(crate) fn load(config: Config, store: &mut impl Store) -> io::Result<Config>
     let Some(settings) = config.resources().cloned() else {
         return Ok(config);
     };
-    let settings = settings.with_base(store.load_base()?);
+    let settings = settings.with_stored_config(store.load_config()?);
     Ok(config.with_resources(Some(settings)))
 }
 
@@ -77,7 +82,7 @@ impl<E: Executor> ResourceRunner for Resources<E> {
 
     fn handle_output(&mut self, clock: Clock, log: &mut Log, feed: &Feed, output: Output) {
         match output {
-            Output::Store(base) => self.saver.save(base),
+            Output::Store(config) => self.saver.save(config),
             Output::Act(action) => self.jobs.act(clock, action),
             Output::AwaitNetwork { attempt, action } => self.jobs.await_network(attempt, action),
             Output::Cancel(attempt) => self.jobs.cancel(attempt),
@@ -85,10 +90,10 @@ impl<E: Executor> ResourceRunner for Resources<E> {
             Output::Revoke {
                 attempt,
                 node,
-                ticket,
+                nonce,
                 until,
-            } => self.jobs.revoke(clock, attempt, node, ticket, until),
-            Output::Ticket(ticket) => self.jobs.set_ticket(ticket),
+            } => self.jobs.revoke(clock, attempt, node, nonce, until),
+            Output::RevocationNonce(nonce) => self.jobs.set_revocation_nonce(nonce),
             Output::Watchdog(lease) => self.jobs.set_watchdog(clock, lease),
             Output::Fence { attempt, request } => self.jobs.fence(attempt, request),
             Output::Changed { id, result } => {

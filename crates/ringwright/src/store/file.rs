@@ -1,4 +1,5 @@
-//! Stores state in corosync's own files, so that a node can take over from corosync, and vice versa.
+//! [`FileStore`], the [`Store`] for real machines. It uses corosync's own files, so that a node can take over from corosync, and corosync
+//! can take over again.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,7 +11,7 @@ use ringwright_node::{NodeId, Stable};
 
 use super::Store;
 #[cfg(feature = "resources")]
-use super::base;
+use super::config;
 use super::number::Number;
 use crate::{files, host};
 
@@ -29,13 +30,18 @@ use crate::{files, host};
 /// can read the files; links created by other users are not followed.
 #[derive(Clone, Debug)]
 pub struct FileStore {
+    /// The directory with the files.
     directory: PathBuf,
+    /// The file `ringid_N`.
     ring_id: Number<8>,
+    /// The file `ev_tracking`.
     tracking: Number<4>,
+    /// The state that the files have, so that only changed values are written.
     saved: Stable,
 }
 
-/// A higher vote count means a damaged file: nodes and their votes number in the hundreds.
+/// The highest plausible number of expected votes. A higher number means that the file is damaged, because real clusters have at most a few
+/// hundred votes.
 const VOTES_MAX: u32 = 1 << 16;
 
 impl FileStore {
@@ -49,7 +55,7 @@ impl FileStore {
         files::open_directory(&directory)?;
         #[cfg(feature = "resources")]
         if host::simulated().is_none() {
-            base::restrict(&directory);
+            config::restrict(&directory);
         }
         Ok(Self {
             ring_id: Number::new(directory.join(format!("ringid_{me}"))),
@@ -98,17 +104,17 @@ impl Store for FileStore {
     }
 
     #[cfg(feature = "resources")]
-    fn load_base(&mut self) -> io::Result<Option<StoredCib>> {
-        base::load(&self.directory)
+    fn load_config(&mut self) -> io::Result<Option<StoredCib>> {
+        config::load(&self.directory)
     }
 
     #[cfg(feature = "resources")]
-    fn save_base(
+    fn save_config(
         &mut self,
-        base: StoredCib,
+        config: StoredCib,
     ) -> impl Future<Output = io::Result<()>> + Send + 'static {
         let directory = self.directory.clone();
-        async move { host::on_disk(move || base::save(&directory, &base)).await? }
+        async move { host::on_disk(move || config::save(&directory, &config)).await? }
     }
 }
 

@@ -1,4 +1,4 @@
-//! State that lives as long as the process, for tests and simulations.
+//! [`MemoryStore`], a [`Store`] that keeps its state only as long as the process lives. It is for tests, and for nodes without a directory.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,13 +13,14 @@ use super::Store;
 #[derive(Clone, Debug, Default)]
 pub struct MemoryStore(Arc<Mutex<Saved>>);
 
+/// The state that clones of a [`MemoryStore`] share.
 #[derive(Debug, Default)]
 struct Saved {
     /// The ring's state.
     stable: Stable,
     /// The resource configuration, if one was saved.
     #[cfg(feature = "resources")]
-    base: Option<StoredCib>,
+    config: Option<StoredCib>,
 }
 
 impl MemoryStore {
@@ -32,8 +33,8 @@ impl MemoryStore {
     /// Returns the last saved resource configuration.
     #[cfg(feature = "resources")]
     #[must_use]
-    pub fn base(&self) -> Option<StoredCib> {
-        self.saved().base.clone()
+    pub fn config(&self) -> Option<StoredCib> {
+        self.saved().config.clone()
     }
 
     fn saved(&self) -> MutexGuard<'_, Saved> {
@@ -52,16 +53,16 @@ impl Store for MemoryStore {
     }
 
     #[cfg(feature = "resources")]
-    fn load_base(&mut self) -> io::Result<Option<StoredCib>> {
-        Ok(self.base())
+    fn load_config(&mut self) -> io::Result<Option<StoredCib>> {
+        Ok(self.config())
     }
 
     #[cfg(feature = "resources")]
-    fn save_base(
+    fn save_config(
         &mut self,
-        base: StoredCib,
+        config: StoredCib,
     ) -> impl Future<Output = io::Result<()>> + Send + 'static {
-        self.saved().base = Some(base);
+        self.saved().config = Some(config);
         std::future::ready(Ok(()))
     }
 }

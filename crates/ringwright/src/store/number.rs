@@ -1,4 +1,5 @@
-//! Stores a number in its own file, in corosync's format.
+//! A file that holds one number, in corosync's format. [`FileStore`](super::FileStore) uses it for the ring sequence number and the
+//! expected votes.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,10 +9,12 @@ use tracing::{info, warn};
 
 use crate::files::{self, File, replace, set_aside};
 
-/// A file of N bytes. It stays open, so that it can still be written when there is no space or descriptor for a new one.
+/// A file of `N` bytes.
 #[derive(Clone, Debug)]
 pub(super) struct Number<const N: usize> {
+    /// The file's path.
     path: PathBuf,
+    /// The open file. It stays open, so that it can still be written in place when there is no space or descriptor for a new file.
     file: Option<Arc<File>>,
 }
 
@@ -51,7 +54,7 @@ impl<const N: usize> Number<N> {
                 Ok(())
             }
             Err(error) => {
-                let Some(file) = self.file.as_ref().filter(|file| file.is_there()) else {
+                let Some(file) = self.file.as_ref().filter(|file| file.still_exists()) else {
                     return Err(error);
                 };
                 let written = file.write_all_at(&content, 0);

@@ -1,4 +1,5 @@
-//! Coalesces datagrams that one system call can send.
+//! Joins consecutive datagrams for the same destination into *runs*, which the kernel's UDP segmentation offload (GSO) sends with one
+//! system call. All transports use it.
 
 use std::net::SocketAddr;
 
@@ -11,6 +12,7 @@ const RUN_BYTES_MAX: usize = 65_000;
 /// Datagrams to one destination, contiguous in memory. All have the same length, except that the last may be shorter.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Run<'a, T> {
+    /// The destination.
     pub(crate) to: T,
     /// The datagrams' bytes.
     pub(crate) contents: &'a [u8],
@@ -34,6 +36,7 @@ impl Run<'_, Target> {
 /// Joins consecutive datagrams into runs.
 #[derive(Debug, Default)]
 pub(crate) struct Coalescer {
+    /// Holds the bytes of the last run.
     buffer: Vec<u8>,
 }
 
@@ -78,6 +81,7 @@ fn run_len<T: PartialEq>(datagrams: &[(T, Bytes)], segments_max: usize) -> usize
             break;
         }
         len += 1;
+        // A shorter datagram can only be the last of its run.
         if datagram.len() < segment {
             break;
         }

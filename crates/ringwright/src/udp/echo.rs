@@ -1,4 +1,7 @@
-//! Pings the hosts of other nodes (ICMP and `ICMPv6` echo).
+//! Pings the hosts of other nodes, with ICMP or `ICMPv6` echo requests.
+//!
+//! The failure detector asks for these pings. A host that answers while its node is silent has a slow or paused process, and gets more time
+//! than a host that is dead or cut off.
 
 use std::future::{pending, poll_fn};
 use std::hash::{BuildHasher, RandomState};
@@ -10,34 +13,41 @@ use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::net::UdpSocket;
 use tokio::time;
 
-use super::knock::Knocks;
+use super::tcp_probe::TcpProbes;
 use crate::host::{self, Endpoint};
 
-/// Time after the last ping when a raw socket is closed, since the kernel copies all of the host's ICMP packets to it.
+/// A raw socket is closed when it receives an unrelated packet this long after the last ping, because the kernel copies all of the host's
+/// ICMP packets to it.
 const OPEN_TIME: Duration = Duration::from_secs(2);
 
-/// Echo request and reply, RFC 792 and RFC 4443.
+/// The ICMP types of an echo request and of its reply (RFC 792).
 const TYPES_V4: (u8, u8) = (8, 0);
+/// The `ICMPv6` types of an echo request and of its reply (RFC 4443).
 const TYPES_V6: (u8, u8) = (128, 129);
 
+/// Pings other hosts from one local address.
 #[derive(Debug, Default)]
 pub(crate) struct Echo {
+    /// The ICMP socket, which is opened at the first ping.
     open: Option<Open>,
     /// True if this process may not ping.
     forbidden: bool,
-    knocks: Knocks,
-    /// The socket of a simulated machine, in place of the rest.
+    /// Probes hosts over TCP if they don't answer pings.
+    tcp_probes: TcpProbes,
+    /// On a simulated machine, the socket that replaces all of the above.
     simulated: Option<Box<dyn Endpoint>>,
 }
 
+/// An open ICMP socket.
 #[derive(Debug)]
 struct Open {
-    /// An ICMP socket; tokio's calls are the same for both.
+    /// The socket. It has tokio's type for UDP sockets, because the calls are the same.
     socket: UdpSocket,
     /// True for a raw socket, which also receives other ICMP packets.
     raw: bool,
-    /// The data of the pings, which a stranger who doesn't see them can't repeat.
+    /// Random data that each ping carries. An attacker who can't see the pings can't forge an answer.
     cookie: Cookie,
+    /// When the last ping was sent.
     last: time::Instant,
 }
 
@@ -64,10 +74,11 @@ impl Echo {
         };
         open.last = time::Instant::now();
         let request = request(own, open.cookie);
-        // An unreachable host is treated like one that doesn't answer. Tokio wouldn't send before it has polled a new socket.
+        // Errors are ignored, so an unreachable host is treated like a host that doesn't answer. The call bypasses tokio, which wouldn't
+        // send before it has polled a new socket.
         let to = SocketAddr::new(host, 0).into();
         let _ = SockRef::from(&open.socket).send_to(&request, &to);
-        self.knocks.on_ping(own, host, open.last);
+        self.tcp_probes.on_ping(own, host, open.last);
     }
 
     /// Waits for a packet.
@@ -76,11 +87,11 @@ impl Echo {
             return poll_fn(|cx| endpoint.poll_ready(cx)).await;
         }
         match &self.open {
-            // The next receive returns the error again.
+            // An error is ignored here, because the next receive returns it again.
             Some(open) => tokio::select! {
                 biased;
                 _ = open.socket.readable() => {}
-                () = self.knocks.ready() => {}
+                () = self.tcp_probes.ready() => {}
             },
             None => pending().await,
         }
@@ -91,11 +102,12 @@ impl Echo {
         if let Some(endpoint) = &self.simulated {
             return endpoint.receive().map(|(from, _)| from.ip());
         }
-        let host = self.reply().or_else(|| self.knocks.answer())?;
-        self.knocks.forget(host);
+        let host = self.reply().or_else(|| self.tcp_probes.answer())?;
+        self.tcp_probes.forget(host);
         Some(host)
     }
 
+    /// Returns the sender of the next echo reply.
     fn reply(&mut self) -> Option<IpAddr> {
         let open = self.open.as_ref()?;
         let mut packet = [0; 128];
@@ -121,7 +133,7 @@ impl Open {
             IpAddr::V4(_) => (Domain::IPV4, Protocol::ICMPV4),
             IpAddr::V6(_) => (Domain::IPV6, Protocol::ICMPV6),
         };
-        // Users in the group range of `net.ipv4.ping_group_range` may ping without a privilege.
+        // Users in the group range of `net.ipv4.ping_group_range` may ping without a privilege. Otherwise a raw socket is needed.
         let plain = Socket::new(domain, Type::DGRAM, Some(protocol));
         let raw = plain.is_err();
         let socket = plain.or_else(|_| Socket::new(domain, Type::RAW, Some(protocol)))?;

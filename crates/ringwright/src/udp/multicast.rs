@@ -1,4 +1,5 @@
-//! Transport `udp`: datagrams for all nodes are sent by multicast or broadcast.
+//! The sockets of the transport `udp`, which sends a datagram for all nodes once, by multicast or broadcast. Like corosync, it uses three
+//! sockets.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -11,17 +12,20 @@ use super::port::{Port, socket};
 use super::{MulticastGroup, Udp};
 use crate::{BATCH_MAX, Batch, Counters};
 
+/// The sockets of the transport `udp`.
 #[derive(Debug)]
 pub(super) struct Multicast {
-    /// Sends everything; the other nodes see its port, one below the cluster's.
+    /// Sends all datagrams. Its port is one below the cluster's port, as with corosync.
     sender: Port,
-    /// Receives datagrams sent to all.
+    /// Receives the datagrams that are sent to all nodes.
     group: Port,
+    /// The multicast or broadcast address, with the cluster's port.
     group_address: SocketAddr,
-    /// Receives tokens.
+    /// Receives the datagrams that are sent to this node alone, which are the tokens.
     token: Port,
     /// Tokens held back until all earlier multicast datagrams are handled.
     tokens: Vec<Bytes>,
+    /// Joins datagrams that one system call can send.
     coalescer: Coalescer,
 }
 
@@ -63,7 +67,8 @@ impl Multicast {
         result
     }
 
-    /// Receives datagrams. A token lists the messages sent before it, so those are delivered first.
+    /// Receives datagrams. The messages that were sent before a token are delivered before that token, or the node would ask for their
+    /// retransmission.
     pub(super) async fn receive(&mut self, udp: &Udp, batch: &mut Batch) -> io::Result<()> {
         if self.tokens.is_empty() {
             tokio::select! {
@@ -80,7 +85,7 @@ impl Multicast {
         let own = udp.own()?.ip();
         while batch.len() < BATCH_MAX {
             let drained = self.group.receive(|datagram, from| {
-                // The sender also receives its own broadcast, but already has the datagram.
+                // A host also receives its own broadcast, but the node already has that datagram.
                 if from.ip() != own {
                     batch.push_back(datagram);
                 }

@@ -1,4 +1,7 @@
-//! A UDP socket.
+//! [`Port`], the UDP socket that all transports are built on.
+//!
+//! It sends and receives several datagrams per system call, reads the ICMP errors about sent datagrams, and counts what it drops. In a
+//! simulation, it uses the simulated machine's socket instead.
 
 use std::future::poll_fn;
 use std::io;
@@ -44,29 +47,39 @@ const DRAIN_MAX: usize = 1 << 16;
 /// A UDP socket with its receive buffers.
 #[derive(Debug)]
 pub(crate) struct Port {
+    /// The real or simulated socket.
     backing: Backing,
+    /// Allocates the copies of received datagrams in larger blocks.
     arena: Arena,
     /// True if datagrams must not be fragmented: those too long for the path are dropped and reported.
     is_unfragmented: bool,
+    /// The datagrams that were dropped or not sent.
     pub(crate) counters: Counters,
     /// Number of repeated attempts to send.
     pub(crate) retries: u64,
 }
 
+/// The socket behind a [`Port`].
 #[derive(Debug)]
 enum Backing {
+    /// A socket of the real kernel.
     Kernel {
-        /// Only watched for input: otherwise each datagram sent would wake the runtime again, when the kernel frees its buffer.
+        /// The socket's registration with tokio. It is only watched for input. Otherwise each sent datagram would wake the runtime again
+        /// when the kernel frees its buffer.
         socket: AsyncFd<Arc<UdpSocket>>,
+        /// The sending side.
         sender: Sender,
+        /// The receive buffers.
         receiver: Receiver,
     },
+    /// A socket of a simulated machine.
     Simulated(Box<dyn Endpoint>),
 }
 
 /// The sending side of a [`Port`], for any thread. The socket stays open as long as this exists.
 #[derive(Clone, Debug)]
 pub(crate) struct Sender {
+    /// The socket.
     socket: Arc<UdpSocket>,
     /// The kernel's support for several datagrams per call.
     offload: Arc<UdpSocketState>,
@@ -144,7 +157,7 @@ impl Port {
             let _ = setsockopt(&socket, sockopt::RcvBufForce, &KERNEL_BUFFER_FORCED);
             let _ = setsockopt(&socket, sockopt::SndBufForce, &KERNEL_BUFFER_FORCED);
         }
-        // The library disables fragmentation on the socket it is given.
+        // quinn-udp disables fragmentation on the socket that it is given, which is wanted here.
         let offload = UdpSocketState::new((&socket).into())?;
         Self::new(socket, address, offload, true)
     }
@@ -214,17 +227,19 @@ impl Port {
         Ok(())
     }
 
+    /// Counts a failed send, and adds the address to its error.
     fn count(&mut self, to: SocketAddr, sent: io::Result<()>) -> io::Result<()> {
         match sent {
             Err(error) if !(self.is_unfragmented && refusals::is_too_long(&error)) => {
                 self.counters.unsent += 1;
                 Err(io::Error::new(error.kind(), format!("to {to}: {error}")))
             }
-            // The error queue reports the path's MTU.
+            // A datagram that was too long isn't counted as an error, because the error queue reports the path's MTU.
             _ => Ok(()),
         }
     }
 
+    /// Sends with one system call. It waits briefly if the buffer is full, and retries if the error is about an earlier datagram.
     async fn try_send(
         &mut self,
         to: SocketAddr,
@@ -251,7 +266,7 @@ impl Port {
         }
     }
 
-    /// Waits for a datagram or a refusal.
+    /// Waits for a datagram or an error report.
     pub(crate) async fn ready(&self) -> io::Result<()> {
         match &self.backing {
             Backing::Kernel { socket, .. } => socket.ready(INPUT).await.map(|_| ()),
@@ -318,7 +333,7 @@ impl Port {
                     Some(datagram) => counters.rejected += u64::from(!take(datagram, from)),
                     None => counters.too_long += 1,
                 })?;
-            // Makes tokio wait for the next datagram without another system call.
+            // Returning `WouldBlock` makes tokio wait for the next datagram without another system call.
             if drained {
                 Err(io::ErrorKind::WouldBlock.into())
             } else {
@@ -333,6 +348,7 @@ impl Port {
         }
     }
 
+    /// Discards all pending datagrams.
     pub(crate) fn drain(&mut self) {
         for _ in 0..DRAIN_MAX {
             // An error is reported again by the next receive.
@@ -343,7 +359,7 @@ impl Port {
     }
 }
 
-/// A datagram, or a report about one.
+/// The readiness that means a datagram or an error report.
 const INPUT: Interest = Interest::READABLE.add(Interest::ERROR);
 
 #[expect(
@@ -356,15 +372,15 @@ fn watch<S: AsRawFd>(socket: S, interest: Interest) -> io::Result<AsyncFd<S>> {
 
 /// Enables receive offload where supported, and determines how much the kernel can segment when sending.
 fn offload(socket: &Socket, address: SocketAddr) -> io::Result<UdpSocketState> {
-    // The library disables fragmentation on the socket it is given, but the tokens of large rings need it: pass it a temporary
-    // socket.
+    // quinn-udp disables fragmentation on the socket that it is given, but the tokens of large rings need fragmentation. So it gets a
+    // temporary socket.
     let shown = Socket::new(
         Domain::for_address(address),
         Type::DGRAM,
         Some(Protocol::UDP),
     )?;
     let offload = UdpSocketState::new((&shown).into())?;
-    // Without it, datagrams arrive one by one.
+    // An error is ignored: without receive offload, datagrams simply arrive one by one.
     #[cfg(target_os = "linux")]
     let _ = setsockopt(socket, sockopt::UdpGroSegment, &true);
     Ok(offload)

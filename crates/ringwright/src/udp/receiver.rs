@@ -1,4 +1,5 @@
-//! Receives several datagrams with one system call.
+//! Receives several datagrams with one system call, and splits the datagrams that the kernel has coalesced (GRO). Each real `Port` has one
+//! [`Receiver`].
 
 use std::io::{self, IoSliceMut};
 use std::net::SocketAddr;
@@ -16,10 +17,11 @@ const SLOT: usize = DATAGRAM_MAX + 1;
 
 /// Receive buffers.
 ///
-/// The kernel needs room for the longest datagram in every slot. The same slots are therefore reused for each call, and the
-/// received datagrams, which are usually short, must be copied out of them.
+/// Every slot must have space for the longest datagram. The same slots are therefore reused for each call, and the received datagrams,
+/// which are usually short, must be copied out of them.
 #[derive(Debug)]
 pub(crate) struct Receiver {
+    /// The memory of all slots.
     slots: Vec<u8>,
 }
 

@@ -1,5 +1,7 @@
 //! Reads a socket's error queue (`IP_RECVERR` in ip(7), `IPV6_RECVERR` in ipv6(7)), which reports datagrams that did not reach their
-//! destination, even on unconnected sockets. Only Linux has one; other systems report nothing.
+//! destination, even on unconnected sockets.
+//!
+//! A closed port shows at once that a peer's process has died. Only Linux has this queue; on other systems, nothing is reported.
 
 #[cfg(not(target_os = "linux"))]
 use std::{io, net::IpAddr};

@@ -14,19 +14,25 @@ use tokio::sync::oneshot;
 use super::coalesce::{Coalescer, Run};
 use super::port::Sender;
 
-/// Datagrams for some of the nodes.
+/// The datagrams that the thread sends to its share of the nodes.
 #[derive(Debug)]
 pub(super) struct Burst {
+    /// The node's socket.
     pub(super) sender: Sender,
+    /// The datagrams, in order.
     pub(super) datagrams: Vec<(Target, Bytes)>,
+    /// The nodes that the thread serves, with their addresses.
     pub(super) nodes: Vec<(NodeId, SocketAddr)>,
 }
 
-/// A run that the kernel didn't take at once. The loop sends it again, and handles the error.
+/// A run that the kernel didn't accept at once. The event loop sends it again, and handles the error.
 #[derive(Debug)]
 pub(super) struct Unsent {
+    /// The destination.
     to: SocketAddr,
+    /// The datagrams' bytes.
     contents: Vec<u8>,
+    /// The length of each datagram, in bytes.
     segment: usize,
 }
 
@@ -41,7 +47,8 @@ impl Unsent {
 }
 
 impl Burst {
-    /// Sends without waiting. After a failure, a node's remaining runs are returned too, which keeps their order.
+    /// Sends without waiting, and returns the runs that weren't sent. After a failure, all later runs for that node are returned too, which
+    /// keeps their order.
     fn send(self, coalescer: &mut Coalescer) -> Vec<Unsent> {
         let mut unsent: Vec<Unsent> = Vec::new();
         let mut rest = &self.datagrams[..];
@@ -68,7 +75,9 @@ impl Burst {
 /// node's thread alone should [start it](Self::get) and raise its priority too.
 #[derive(Debug)]
 pub struct SendThread {
+    /// The thread's queue. Each burst comes with the channel for its unsent runs.
     bursts: SyncSender<(Burst, oneshot::Sender<Vec<Unsent>>)>,
+    /// The kernel's id of the thread.
     id: Option<u32>,
 }
 
@@ -107,7 +116,7 @@ impl SendThread {
         Some(Self { bursts, id })
     }
 
-    /// Hands a burst to the thread. Returns `None` if it's busy with those of other nodes.
+    /// Hands a burst to the thread. Returns `None` if the thread is busy with the bursts of other nodes in this process.
     pub(super) fn send(&self, burst: Burst) -> Option<oneshot::Receiver<Vec<Unsent>>> {
         let (done, unsent) = oneshot::channel();
         self.bursts.try_send((burst, done)).ok()?;

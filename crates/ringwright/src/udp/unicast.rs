@@ -1,4 +1,6 @@
-//! Transport `udpu`: a single socket; a datagram for all nodes is sent to each one.
+//! The socket of the transport `udpu`, which sends a datagram for all nodes to each node separately.
+//!
+//! During a long burst, a second thread sends to half of the nodes.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -15,19 +17,22 @@ use super::port::Port;
 use super::send_thread::{Burst, SendThread, Unsent};
 use crate::{BATCH_MAX, Batch, Counters};
 
-/// Minimum number of datagrams in a burst: more than a token visit has until the ring is busy.
+/// The number of datagrams from which a call counts as a burst. A token visit only sends this many when the ring is busy.
 const BURST_MIN: usize = 32;
 
-/// Minimum time to send a burst for which a second thread pays.
+/// A second thread only helps if a burst would take at least this long to send.
 const SHARED_MIN: Duration = Duration::from_micros(300);
 
+/// The socket of the transport `udpu`.
 #[derive(Debug)]
 pub(super) struct Unicast {
+    /// The UDP socket.
     port: Port,
+    /// Joins datagrams that one system call can send.
     coalescer: Coalescer,
     /// The nodes that this thread sends to in the current call.
     nodes: Vec<(NodeId, SocketAddr)>,
-    /// Time to send one datagram to one node in the last burst. A network card that splits runs makes it ten times as short.
+    /// The time that sending one datagram to one node took in the last burst. With a network card that splits runs, it is a tenth as long.
     cost: Duration,
 }
 
@@ -72,11 +77,12 @@ impl Unicast {
         result
     }
 
+    /// Returns the number of packets that this thread sends for these datagrams.
     fn packets(&self, datagrams: &[(Target, Bytes)]) -> u32 {
         u32::try_from(datagrams.len() * self.nodes.len()).unwrap_or(u32::MAX)
     }
 
-    /// Leaves half of the nodes to the [`SendThread`] if the burst would take long. The node that gets the token isn't among them.
+    /// Hands half of the nodes to the [`SendThread`] if the burst would take long. The node that gets the token stays with this thread.
     fn share(&mut self, datagrams: &[(Target, Bytes)]) -> Option<oneshot::Receiver<Vec<Unsent>>> {
         if self.cost * self.packets(datagrams) < SHARED_MIN || self.nodes.len() < 2 {
             return None;

@@ -22,7 +22,7 @@ pub(crate) const TIME_LIMIT: Duration = Duration::from_mins(1);
 
 /// Returns an address in 127.0.0.0/8 for a host number below 2048, which no other test may use.
 ///
-/// The numbers below 512 belong to [`Cluster`]. The address includes the process id, which keeps concurrent runs apart.
+/// The numbers below 512 belong to [`LoopbackCluster`]. The address includes the process id, which keeps concurrent runs apart.
 pub(crate) fn loopback(host: u16) -> Ipv4Addr {
     let [low, high, ..] = std::process::id().to_le_bytes();
     let [last, block] = host.to_le_bytes();
@@ -30,12 +30,12 @@ pub(crate) fn loopback(host: u16) -> Ipv4Addr {
 }
 
 /// Three nodes that can be started.
-pub(crate) struct Cluster {
+pub(crate) struct LoopbackCluster {
     test: u8,
     timing: Timing,
 }
 
-impl Cluster {
+impl LoopbackCluster {
     /// `test` must be unique and at most 50, so that tests use different addresses.
     pub(crate) fn of_test(test: u8) -> Self {
         let keys = TimingKeys {
@@ -147,7 +147,7 @@ impl Disk {
         self.full.store(true, Ordering::Release);
     }
 
-    pub(crate) fn make_room(&self) {
+    pub(crate) fn free_disk_space(&self) {
         self.full.store(false, Ordering::Release);
     }
 
@@ -170,7 +170,7 @@ impl Store for Disk {
         self.store.save(stable).await
     }
 
-    fn save_base(
+    fn save_config(
         &mut self,
         base: StoredCib,
     ) -> impl Future<Output = io::Result<()>> + Send + 'static {
@@ -178,7 +178,7 @@ impl Store for Disk {
         let room = self.room();
         async move {
             room?;
-            store.save_base(base).await
+            store.save_config(base).await
         }
     }
 }
@@ -251,42 +251,47 @@ impl Socket for FlakySocket {
 }
 
 /// A transport whose sockets stop receiving on demand.
-pub(crate) struct Deafened {
+pub(crate) struct ReceiveBlocker {
     pub(crate) udp: Udp,
-    pub(crate) deaf: watch::Receiver<bool>,
+    pub(crate) is_blocked: watch::Receiver<bool>,
 }
 
-/// A socket of [`Deafened`].
-pub(crate) struct DeafenedSocket {
+/// A socket of [`ReceiveBlocker`].
+pub(crate) struct BlockableSocket {
     socket: UdpSocket,
-    deaf: watch::Receiver<bool>,
+    is_blocked: watch::Receiver<bool>,
 }
 
-impl Transport for Deafened {
-    type Socket = DeafenedSocket;
+impl Transport for ReceiveBlocker {
+    type Socket = BlockableSocket;
 
-    async fn bind(&mut self) -> io::Result<DeafenedSocket> {
-        let (socket, deaf) = (self.udp.bind().await?, self.deaf.clone());
-        Ok(DeafenedSocket { socket, deaf })
+    async fn bind(&mut self) -> io::Result<BlockableSocket> {
+        let (socket, is_blocked) = (self.udp.bind().await?, self.is_blocked.clone());
+        Ok(BlockableSocket { socket, is_blocked })
     }
 
-    fn reconfigure(&mut self, config: &Config, socket: Option<&mut DeafenedSocket>) {
+    fn reconfigure(&mut self, config: &Config, socket: Option<&mut BlockableSocket>) {
         let socket = socket.map(|socket| &mut socket.socket);
         self.udp.reconfigure(config, socket);
     }
 }
 
-impl Socket for DeafenedSocket {
+impl Socket for BlockableSocket {
     async fn send(&mut self, datagrams: &[(Target, Bytes)]) -> io::Result<()> {
         self.socket.send(datagrams).await
     }
 
     async fn receive(&mut self, batch: &mut Batch) -> io::Result<()> {
-        let deaf = async { self.deaf.wait_for(|deaf| *deaf).await.is_ok() };
+        let is_blocked = async {
+            self.is_blocked
+                .wait_for(|is_blocked| *is_blocked)
+                .await
+                .is_ok()
+        };
         tokio::select! {
             biased;
             // If the sender is gone, the socket keeps receiving.
-            true = deaf => std::future::pending().await,
+            true = is_blocked => std::future::pending().await,
             received = self.socket.receive(batch) => received,
         }
     }

@@ -12,15 +12,21 @@ use crate::wire::{Extension, HoldCancel, Join, Observations};
 use crate::{Instant, NodeId};
 
 impl Peers {
-    /// Brings the failed list into line with what is known now, and asks to be woken at the next deadline. A node is in the list
-    /// only as long as a rule wants it there, so it is readmitted as soon as the reason has gone.
+    /// Recomputes the failed list from all that is known now, and asks to be woken at the next deadline. A node is in the list only as long
+    /// as a rule wants it there, so it is readmitted as soon as the reason has gone.
     fn review(&mut self, view: &mut View<'_>, reason: GatherReason) {
         let mut next = None;
         if self.stage == Stage::Gather {
-            for &node in view.lists.proc().iter().filter(|node| **node != view.me) {
+            // The wait for a node starts when the node first appears in the join list.
+            for &node in view
+                .lists
+                .join_list()
+                .iter()
+                .filter(|node| **node != view.me)
+            {
                 if let since @ None = &mut self.candidate(node).since {
                     *since = Some(view.now);
-                    self.grown = view.now;
+                    self.join_list_grew = view.now;
                 }
             }
             next = silence::review(self, view);
@@ -43,7 +49,7 @@ impl Peers {
                 } else if was_excluded && !candidate.is_excluded {
                     view.verdicts.extend([
                         Verdict::Readmit(node),
-                        Verdict::Gather(GatherReason::Reinstate),
+                        Verdict::Gather(GatherReason::SuspicionRefuted),
                     ]);
                 }
             }
@@ -53,28 +59,34 @@ impl Peers {
         }
     }
 
+    /// Handles the start of a gather phase, and also its restart after a change of the lists.
     fn on_gather(&mut self, view: &mut View<'_>) {
         let before = core::mem::replace(&mut self.stage, Stage::Gather);
         if before != Stage::Gather {
-            (self.began, self.token_due) = (view.now, view.token_due.unwrap_or(view.now));
+            (self.gather_began, self.token_due) = (view.now, view.token_due.unwrap_or(view.now));
             self.candidates.values_mut().for_each(|it| it.since = None);
             // Only the first member notices that the token is lost, and its JOIN reaches the others a little before their own timeouts.
             let is_token_lost = view.now + view.deadlines().token() / 2 >= self.token_due;
+            // A token that is lost while a ring forms doubles the next timeouts. On an installed ring, the time of the last visit is kept
+            // instead, so that the length of a stall can be measured if the silent node returns.
             match before {
-                Stage::Forming => view.pace.failed_attempts += u32::from(is_token_lost),
+                Stage::Forming => view.latency.failed_attempts += u32::from(is_token_lost),
                 _ => self.token_lost_since = view.last_visit.filter(|_| is_token_lost),
             }
         }
         self.review(view, GatherReason::Join);
     }
 
+    /// Passes another node's JOIN to the rules.
     fn on_join(&mut self, view: &mut View<'_>, join: &Join) {
         let from = join.system_from;
+        // A node that lists itself as failed is leaving, or has given up on a missing message.
         if join.failed_list.contains(&from) {
             quarantine::lift(self, from);
             return signs::on_departure(self, from);
         }
         stalls::on_join(self, view, join);
+        // Only a JOIN whose sender hears this node counts as an answer and clears suspicions.
         if hearing::on_join(self, view, join) {
             dissent::on_answer(self, view, join);
             signs::on_answer(self, view, from);
@@ -84,12 +96,13 @@ impl Peers {
             signs::on_exclusion(self, view, from);
         }
         if join.failed_list.contains(&view.me) {
-            for node in hearing::followers(self, view) {
+            for node in hearing::nodes_siding_with_better_rank(self, view) {
                 signs::on_exclusion(self, view, node);
             }
         }
     }
 
+    /// Passes a hint from the transport to the rule that it concerns.
     fn on_hint(&mut self, view: &mut View<'_>, hint: LinkHint) {
         let now = view.now;
         match hint {
@@ -104,33 +117,35 @@ impl Peers {
             }
             LinkHint::HostUp(node) => return pings::on_host_up(self, now, node),
             LinkHint::Relayed(node) => return pings::on_alive(self, now, node),
-            LinkHint::Trickling(node) if view.nodes.contains(&node) => {
-                (self.trickled, self.peer(node).last_heard) = (Some(now), Some(now));
+            LinkHint::SlowReassembly(node) if view.nodes.contains(&node) => {
+                (self.last_slow_reassembly, self.peer(node).last_heard) = (Some(now), Some(now));
                 return;
             }
             LinkHint::ProcessUp(node) if view.nodes.contains(&node) => {
                 return hearing::on_link_up(self, view, node);
             }
-            LinkHint::Restarted(_) | LinkHint::ProcessUp(_) | LinkHint::Trickling(_) => return,
+            LinkHint::Restarted(_) | LinkHint::ProcessUp(_) | LinkHint::SlowReassembly(_) => return,
         }
         self.review(view, GatherReason::ConsensusTimeout);
     }
 
+    /// Handles the two meanings of a hold cancel that matter here: the sender is isolated, or it is at least alive.
     fn on_hold_cancel(&mut self, view: &mut View<'_>, cancel: &HoldCancel) {
         let from = cancel.header.node;
         if cancel.extension == Extension::Isolated && view.nodes.contains(&from) {
             isolation::on_isolated(self, view, from);
-        } else if let Some(host) = self.watched.get_mut(&from) {
+        } else if let Some(host) = self.monitored.get_mut(&from) {
             host.has_spoken = true;
         }
     }
 
+    /// Forgets the state of the gather phase when a ring is installed.
     fn on_install(&mut self, view: &mut View<'_>) {
         quarantine::on_install(self, view);
         pings::on_install(self, view);
         self.all.retain(|node, _| view.nodes.contains(node));
         self.candidates.clear();
-        (self.stage, view.pace.failed_attempts) = (Stage::Operational, 0);
+        (self.stage, view.latency.failed_attempts) = (Stage::Operational, 0);
     }
 }
 
@@ -146,6 +161,7 @@ impl Rules for Peers {
             Observation::Message => pings::on_message(self, view.now),
             Observation::HoldCancel(cancel) => self.on_hold_cancel(view, cancel),
             Observation::Join(join) if join.system_from == view.me => {}
+            // A JOIN that doesn't end the installed ring is outdated, or comes from a node that has excluded this node.
             Observation::Join(join)
                 if self.stage == Stage::Operational && !self.is_interrupted_by(view, join) => {}
             Observation::Join(join) => self.on_join(view, join),
@@ -156,12 +172,14 @@ impl Rules for Peers {
                 self.stage = Stage::Forming;
             }
             Observation::Install => self.on_install(view),
-            Observation::Patience => {
+            // A patient ring doesn't act on early suspicions, so those that are pending are dropped.
+            Observation::BecamePatient => {
                 self.next_pings = None;
                 self.candidates
                     .values_mut()
                     .for_each(|it| it.suspicion = None);
             }
+            // The operator may have fixed whatever kept a node out.
             Observation::Nodelist => view
                 .nodes
                 .iter()
@@ -173,10 +191,11 @@ impl Rules for Peers {
         }
     }
 
-    fn heeds(&mut self, view: &mut View<'_>, from: NodeId, join: Option<&Join>) -> bool {
+    fn accepts_frame(&mut self, view: &mut View<'_>, from: NodeId, join: Option<&Join>) -> bool {
         let is_leave = join.is_some_and(Join::is_leave);
         let (is_operational, peer) = (self.stage == Stage::Operational, self.peer(from));
         peer.last_heard = (!is_leave).then_some(view.now);
+        // A quarantine only protects a working ring. It never hides a LEAVE.
         is_leave || !is_operational || view.now >= peer.quarantined_until
     }
 
@@ -198,6 +217,7 @@ impl Rules for Peers {
                 .get(&node)
                 .is_some_and(|it| hearing::agrees(self, view, it))
         };
+        // A commit token must not be sent along a path that is known to be broken.
         view.lists.candidates().all(|node| {
             node == view.me || agrees(node) && !hearing::misses_predecessor(self, view, node)
         })
@@ -211,9 +231,9 @@ impl Rules for Peers {
         !isolation::is_isolated(self, view)
     }
 
-    /// corosync only counts visits: that takes less than a second on a busy ring, when the message may just be late, and half an hour
-    /// on an idle one. Here a message may be as late as a silent node, and a fast ring that is idle only waits longer while
-    /// fragments trickle in.
+    /// corosync only counts token visits. That takes less than a second on a busy ring, when the message may just be late, and half an hour
+    /// on an idle ring. This detector always waits `token` + `consensus`. After that, an idle fast ring gives up without counting visits,
+    /// unless fragments of a long message are still arriving.
     fn has_failed_to_receive(
         &self,
         view: &View<'_>,
@@ -222,8 +242,9 @@ impl Rules for Peers {
         is_quiet: bool,
     ) -> bool {
         let is_late = |since| view.now.since(since) > view.timing.token + view.timing.consensus;
-        let is_hopeless =
-            is_quiet && !view.modes.mode.is_patient() && self.trickled.is_none_or(is_late);
+        let is_hopeless = is_quiet
+            && !view.modes.mode.is_patient()
+            && self.last_slow_reassembly.is_none_or(is_late);
         is_late(since) && (is_counted || is_hopeless)
     }
 }

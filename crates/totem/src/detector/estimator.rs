@@ -1,4 +1,5 @@
-//! The estimator from which all adaptive deadlines follow.
+//! The estimator of delays from which all adaptive timeouts are computed. The detector keeps one for each host's ping times, and one each
+//! for token rotations, harmless silences and the lateness of this process.
 
 use core::time::Duration;
 
@@ -20,10 +21,12 @@ pub(super) struct Estimator<const MEMORY: u32 = 1> {
 }
 
 impl<const MEMORY: u32> Estimator<MEMORY> {
+    /// Returns the length of a window, which grows with the delay that has been seen.
     fn window(&self) -> Duration {
         (self.previous.max(self.current) * WINDOW_PER_DELAY).min(WINDOW_MAX) * MEMORY
     }
 
+    /// Returns the longest sample that is still remembered, or zero.
     pub(super) fn get(&self, now: Instant) -> Duration {
         match (now.since(self.since), self.window()) {
             (age, window) if age < window => self.previous.max(self.current),
@@ -32,6 +35,7 @@ impl<const MEMORY: u32> Estimator<MEMORY> {
         }
     }
 
+    /// Records a sample, and starts a new window first if the present window has ended.
     pub(super) fn note(&mut self, now: Instant, sample: Duration) {
         if now >= self.since + self.window() {
             (self.previous, self.current, self.since) = (self.get(now), Duration::ZERO, now);

@@ -9,9 +9,9 @@
 
 mod adaptive;
 mod estimator;
+mod latency;
 mod modes;
 mod observation;
-mod pace;
 mod peers;
 mod plain;
 mod rules;
@@ -22,10 +22,10 @@ use crate::timing::Timing;
 use crate::timing::mode::Cause;
 use crate::tuning::MARGIN;
 use crate::{Instant, NodeId};
+pub(crate) use latency::{Deadlines, LatencyEstimate};
 pub(crate) use modes::Modes;
 pub use observation::{LinkHint, Target};
 pub(crate) use observation::{Observation, Rules, Verdict, View};
-pub(crate) use pace::{Deadlines, Pace};
 use peers::Peers;
 use plain::Plain;
 
@@ -35,23 +35,27 @@ use plain::Plain;
 pub(crate) struct Detector {
     /// Whether the ring is fast or patient, and why.
     pub(crate) modes: Modes,
-    /// How slow the ring and this process have recently been.
-    pub(crate) pace: Pace,
+    /// The recent latency of the ring and of this process, from which the timeouts are computed.
+    pub(crate) latency: LatencyEstimate,
     /// The kind of detector, with its own state.
     pub(crate) kind: Kind,
     /// An empty buffer for verdicts, so that a visit of the token allocates nothing.
     #[cfg_attr(feature = "snapshot", serde(skip))]
     pub(crate) verdicts: Vec<Verdict>,
 }
+/// The two implementations of the failure detector.
 
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Kind {
+    /// ringwright's own detector.
     Adaptive(Peers),
+    /// corosync's detector, for simulations.
     Plain(Plain),
 }
 
 impl Detector {
+    /// Creates ringwright's detector, or corosync's if the timers are those of a simulated corosync.
     pub(crate) fn new(configured: Timing, now: Instant) -> Self {
         let kind = match configured.patience() {
             Some(Cause::Corosync) => Kind::Plain(Plain::default()),
@@ -59,7 +63,7 @@ impl Detector {
         };
         Self {
             modes: Modes::new(configured),
-            pace: Pace::default(),
+            latency: LatencyEstimate::default(),
             kind,
             verdicts: Vec::new(),
         }
@@ -78,29 +82,32 @@ impl Detector {
         let Kind::Adaptive(peers) = &self.kind else {
             return false;
         };
-        let (usual, unreachable) = (self.pace.delay(now) * 2, timing.detection.unreachable);
+        let (usual, unreachable) = (self.latency.delay(now) * 2, timing.detection.unreachable);
+        // Answers that are no slower than the ring's ordinary delay, or that wouldn't raise the configured timeout, are no stall.
         let is_stall = |delay| !unreachable.is_zero() && delay > usual.max(unreachable / MARGIN);
-        self.pace.deadlines(now, timing, 1).token() > timing.loss(timing.rest() + usual)
+        self.latency.deadlines(now, timing, 1).token()
+            > timing.token_loss_timeout(timing.hold_time() + usual)
             || peers
                 .all
                 .values()
                 .any(|peer| is_stall(peer.answer_time.get(now)))
     }
 
-    /// Returns true if it is known which hosts answer pings, or doesn't matter.
-    pub(crate) fn has_tried_hosts(&self, timing: &Timing) -> bool {
+    /// Returns true once each monitored host has passed or failed its test burst of pings, or if no pings are used.
+    pub(crate) fn has_tested_hosts(&self, timing: &Timing) -> bool {
         let Kind::Adaptive(peers) = &self.kind else {
             return true;
         };
         timing.detection.unreachable.is_zero()
             || peers
-                .watched
+                .monitored
                 .values()
                 .all(|host| host.is_trusted || host.failed_bursts > 0)
     }
 }
 
 impl Kind {
+    /// Returns the detector behind its common interface.
     pub(crate) fn rules(&mut self) -> &mut dyn Rules {
         match self {
             Self::Adaptive(peers) => peers,

@@ -1,36 +1,41 @@
-//! The boundary between the ring and a detector: observations, questions and verdicts.
+//! The interface between the ring and a failure detector.
+//!
+//! The ring calls the trait [`Rules`] with an [`Observation`] or a question, and with a [`View`] of its state. The detector answers with
+//! [`Verdict`]s, which the ring carries out. Transports add what they know about the network as [`LinkHint`]s.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::latency::{Deadlines, LatencyEstimate};
 use super::modes::Modes;
-use super::pace::{Deadlines, Pace};
 use crate::event::{Event, GatherReason};
 use crate::lists::Lists;
 use crate::timing::Timing;
 use crate::wire::{Extension, HoldCancel, Join, Observations};
 use crate::{Instant, NodeId};
 
-/// Information from the host about the path to other nodes.
+/// What the transport has learned about the path to a peer, which it passes to the failure detector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum LinkHint {
-    /// This node's host refused one of our datagrams: the host is up, but nothing is listening.
+    /// The peer's host refused one of our datagrams (ICMP port unreachable): the host is up, but nothing is listening.
     PortUnreachable(NodeId),
-    /// This node's host has answered a ping.
+    /// The peer's host has answered a ping.
     HostUp(NodeId),
-    /// This node's process has answered, as on a knet link that works again.
+    /// The peer's process has answered, as on a knet link that works again.
     ProcessUp(NodeId),
     /// The local address or carrier is gone, so no other node can be heard.
     LinkDown,
-    /// This node is reached through another member, or a long message of it is arriving, which counts as the answer to a ping.
+    /// The peer has been reached through another member, or a long message from the peer is arriving. This counts as the answer to a ping.
     Relayed(NodeId),
-    /// As [`LinkHint::PortUnreachable`], and this node's process has since been asked in vain for [`LinkHint::CHECK_TIME`].
+    /// Like [`LinkHint::PortUnreachable`], but the transport has since probed the peer's process for [`LinkHint::CHECK_TIME`] and got no
+    /// answer.
     ProcessGone(NodeId),
-    /// A new process of this node has answered, so the member is gone. That is its own word, and counts even without early detection.
+    /// A new process of the peer has answered, so the process that was a member is gone. This is certain, so it counts in a patient ring
+    /// too.
     Restarted(NodeId),
-    /// Full fragments of a long message are arriving from this node, but slowly: its path is narrow, not broken.
-    Trickling(NodeId),
+    /// Full fragments of a long message are arriving from the peer, but slowly. The path to the peer is narrow, not broken.
+    SlowReassembly(NodeId),
 }
 
 impl LinkHint {
@@ -50,13 +55,13 @@ pub enum Target {
 /// What a detector asks the ring to do.
 #[derive(Debug)]
 pub(crate) enum Verdict {
-    /// Ping this node's host.
+    /// Ping the host of the given node.
     Ping(NodeId),
-    /// Send a hold cancel with this meaning to this node.
-    Tell(NodeId, Extension),
-    /// Put this node into the failed list.
+    /// Send a hold cancel frame with this extension to the given node.
+    SendHoldCancel(NodeId, Extension),
+    /// Put the given node into the failed list.
     Exclude(NodeId),
-    /// Take this node out of the failed list.
+    /// Take the given node out of the failed list.
     Readmit(NodeId),
     /// Begin a gather phase, or begin it again because the failed list has changed.
     Gather(GatherReason),
@@ -86,17 +91,18 @@ pub(crate) struct View<'a> {
     pub(crate) last_visit: Option<Instant>,
     /// When the token will be declared lost; `None` if no token is expected any more.
     pub(crate) token_due: Option<Instant>,
-    /// The timers of the present mode.
+    /// The timers that apply in the present mode, fast or patient.
     pub(crate) timing: &'a Timing,
-    /// The mode, and what each node has said about it.
+    /// The mode of failure detection, and what each node has advertised.
     pub(crate) modes: &'a Modes,
-    /// The measured delays.
-    pub(crate) pace: &'a mut Pace,
+    /// The measured latency of the ring and of this process.
+    pub(crate) latency: &'a mut LatencyEstimate,
     /// The verdicts so far.
     pub(crate) verdicts: Vec<Verdict>,
 }
 
 impl View<'_> {
+    /// Adds a verdict, which the ring carries out when the detector returns.
     pub(super) fn decide(&mut self, verdict: Verdict) {
         self.verdicts.push(verdict);
     }
@@ -110,28 +116,30 @@ impl View<'_> {
         self.members.len() * 2 > self.nodes.len()
     }
 
-    /// Returns true if a member sent this JOIN before the ring that we share. It was delayed, usually while a neighbour's address was
-    /// resolved.
+    /// Returns true if a member sent this JOIN before the installed ring was formed. Such a JOIN was delayed, usually while ARP resolved a
+    /// neighbour's address.
     pub(super) fn predates_ring(&self, join: &Join) -> bool {
         self.is_member(join.system_from) && join.ring_seq < self.installed_seq
     }
 
-    /// Returns true if a JOIN ends the installed ring. A sender that has excluded this node first has to change its mind.
+    /// Returns true if this JOIN has to end the installed ring and start a gather phase. A JOIN that lists this node as failed doesn't: no
+    /// ring can be formed with its sender until the sender readmits this node.
     pub(super) fn ends_ring(&self, join: &Join) -> bool {
         !self.predates_ring(join) && !join.failed_list.contains(&self.me)
     }
 
+    /// Returns the timeouts for the present size of the join list.
     pub(super) fn deadlines(&self) -> Deadlines<'_> {
-        self.pace
-            .deadlines(self.now, self.timing, self.lists.proc().len())
+        self.latency
+            .deadlines(self.now, self.timing, self.lists.join_list().len())
     }
 }
 
-/// An observation that needs no answer.
+/// Something that has happened, which the ring reports to the detector.
 pub(crate) enum Observation<'a> {
     /// The transport knows something about a path.
     Hint(LinkHint),
-    /// This node has passed the token on, and the token may rest for so long before it returns.
+    /// This node has passed the token on. The representative may hold the token for this long before it returns.
     TokenForwarded(Duration),
     /// A message of the present ring has arrived.
     Message,
@@ -147,15 +155,15 @@ pub(crate) enum Observation<'a> {
     Commit,
     /// The candidates are about to be installed as the members.
     Install,
-    /// The ring has become patient.
-    Patience,
+    /// The ring has switched to patient mode, in which only corosync's timeouts apply.
+    BecamePatient,
     /// The nodelist has changed.
     Nodelist,
     /// The time of [`Verdict::WakeAt`] has come.
     Timeout,
 }
 
-/// A failure detector. The default answers are corosync's.
+/// The interface of a failure detector. The default methods behave like corosync.
 pub(crate) trait Rules {
     /// Records that a frame of another node has arrived.
     fn on_frame(&mut self, _now: Instant) {}
@@ -163,10 +171,12 @@ pub(crate) trait Rules {
     /// Takes an observation, and adds the verdicts that follow from it to `view`.
     fn observe(&mut self, view: &mut View<'_>, observation: Observation<'_>);
 
-    /// Returns false if the ring has to ignore a node's JOIN or, without one, the node's frame of another ring.
-    fn heeds(&mut self, view: &mut View<'_>, from: NodeId, join: Option<&Join>) -> bool;
+    /// Returns false if the ring has to ignore a frame from a node, for example during the node's quarantine. `join` is the frame if it is
+    /// a JOIN, and `None` for any other frame from outside the ring.
+    fn accepts_frame(&mut self, view: &mut View<'_>, from: NodeId, join: Option<&Join>) -> bool;
 
-    /// Returns true if a JOIN ends the operational phase, or ends the commit phase although its sender hasn't had the commit token.
+    /// Returns true if a JOIN has to abort the present phase. The ring asks this in the operational phase, and in the commit phase for
+    /// senders that haven't seen the commit token.
     fn is_interrupted_by(&self, view: &View<'_>, join: &Join) -> bool;
 
     /// Returns true if all candidates agree with this node's lists.
@@ -177,13 +187,14 @@ pub(crate) trait Rules {
         None
     }
 
-    /// Returns false if this node's frames shouldn't make other rings merge with its own.
+    /// Returns false if this node must not send frames that make other rings try to merge with its own ring.
     fn may_announce(&self, _view: &View<'_>) -> bool {
         true
     }
 
-    /// Returns true if this node has to give up on a message that it has lacked since a time. The lack `is_counted` after
-    /// `fail_recv_const` visits, and the ring `is_quiet` if no new messages are sent.
+    /// Returns true if this node has to give up on a message that has been missing since the given time, and declare itself failed.
+    /// `is_counted` is true once the token has made `fail_recv_const` visits meanwhile. `is_quiet` is true if no node is sending new
+    /// messages.
     fn has_failed_to_receive(
         &self,
         _view: &View<'_>,

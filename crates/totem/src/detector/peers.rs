@@ -9,25 +9,26 @@ use super::estimator::Estimator;
 use crate::lists::Lists;
 use crate::tuning::LONG_MEMORY;
 use crate::{Instant, NodeId};
+/// The state of the adaptive detector.
 
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Peers {
-    /// What is known about each node, across rings.
+    /// What is known about each node of the nodelist. It outlasts changes of the ring.
     pub(super) all: VecMap<NodeId, Peer>,
     /// What each node has said and done since the last ring was installed.
     pub(super) candidates: VecMap<NodeId, Candidate>,
     /// The members whose hosts this node pings.
-    pub(super) watched: VecMap<NodeId, Host>,
+    pub(super) monitored: VecMap<NodeId, MonitoredHost>,
     /// What the ring is doing.
     pub(super) stage: Stage,
-    /// When the present gather phase began. A change of the lists doesn't count as a new beginning.
-    pub(super) began: Instant,
+    /// When the present gather phase began. A restart of the phase after a change of the lists doesn't change this time.
+    pub(super) gather_began: Instant,
     /// When the join list last grew, or the gather phase began.
-    pub(super) grown: Instant,
-    /// When the token was or would have been declared lost, had the gather phase not begun.
+    pub(super) join_list_grew: Instant,
+    /// The deadline of the token timeout that was running when the gather phase began.
     pub(super) token_due: Instant,
-    /// The last visit of the token, if its long absence has ended the installed ring.
+    /// The time of the token's last visit, if the installed ring ended because the token stayed away.
     pub(super) token_lost_since: Option<Instant>,
     /// When the token became overdue; `None` while it circulates.
     pub(super) overdue_since: Option<Instant>,
@@ -35,64 +36,71 @@ pub(crate) struct Peers {
     pub(super) next_pings: Option<Instant>,
     /// When a frame of another node last arrived.
     pub(super) last_received: Instant,
-    /// When a long message of any node was last seen to trickle in.
-    pub(super) trickled: Option<Instant>,
-    /// The latest sign of an outage of this node: it lost its address, heard a first JOIN late, or got a link to a corosync member back.
+    /// When fragments of a long message were last seen to arrive slowly, from any node.
+    pub(super) last_slow_reassembly: Option<Instant>,
+    /// When this node last showed a sign of an outage of its own: it lost its address, it heard the first JOIN of a gather phase late, or
+    /// its link to a corosync member came back.
     pub(super) reconnected: Option<Instant>,
 }
 
-/// The ring's phase, as far as it matters here.
+/// The ring's phase, as far as the detector distinguishes phases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Stage {
+    /// A ring is installed.
     #[default]
     Operational,
+    /// The nodes are looking for the members of the next ring.
     Gather,
-    /// Commit or recovery.
+    /// The next ring is in its commit or recovery phase.
     Forming,
 }
+/// What the detector remembers about one node across changes of the ring.
 
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Peer {
     /// When the node was last heard, other than by the present ring's token and messages.
     pub(super) last_heard: Option<Instant>,
-    /// How long its host has taken to answer pings, stalls included.
+    /// How long the node's host has recently taken to answer pings, stalls included.
     pub(super) answer_time: Estimator<LONG_MEMORY>,
-    /// When its host was first pinged in vain, if the node was then left out of a ring and hasn't been heard since.
+    /// When the first unanswered ping went to the node's host. This is only set if the node was then left out of a ring and hasn't been
+    /// heard since. It gives the length of the stall when the node returns.
     pub(super) unreachable_since: Option<Instant>,
     /// The token's last visit, if the node was left out of a ring after the token's loss and hasn't been heard since.
     pub(super) silent_since: Option<Instant>,
-    /// Until this time, a refusal by its host means nothing.
+    /// Until this time, ICMP refusals from the node's host are ignored.
     pub(super) refusals_ignored_until: Instant,
     /// The number of rings in a row that were formed without the node although it was a candidate.
     pub(super) exclusions: u32,
-    /// Until this time, its attempts to join are ignored.
+    /// Until this time, the node's attempts to join are ignored.
     pub(super) quarantined_until: Instant,
-    /// Since when it has said that it is isolated, or when that was last reported.
+    /// Since when the node has been saying that it receives nothing, or when that was last logged.
     pub(super) isolated_since: Instant,
 }
+/// What the detector knows about one node while the next ring is being negotiated.
 
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Candidate {
     /// Since when this gather phase has waited for the node; `None` if the node isn't in the join list yet.
     pub(super) since: Option<Instant>,
-    /// Its last JOIN.
+    /// The contents of the node's last JOIN.
     pub(super) proposal: Option<Proposal>,
-    /// When it last *answered*: it sent a JOIN which shows that it could form a ring with this node.
+    /// When the node last *answered*: it sent a JOIN which shows that it could form a ring with this node.
     pub(super) answered: Option<Instant>,
-    /// The sign of a failure since its last answer, and the time from which that justifies its exclusion.
+    /// The sign of a failure that was seen since the node's last answer, and the time from which that sign justifies an exclusion.
     pub(super) suspicion: Option<(Sign, Instant)>,
-    /// True if its time has run out. It stays excluded until it answers.
+    /// True if the node's timeout has expired. The node then stays excluded until it answers.
     pub(super) is_overdue: bool,
-    /// Since when it has answered without agreeing.
+    /// Since when the node has been answering with lists that differ from this node's lists.
     pub(super) dissents_since: Option<Instant>,
-    /// True if it has answered for too long without agreeing. This node then acts as if it didn't hear it.
+    /// True if the node has disagreed for too long. This node then acts as if it didn't hear the node.
     pub(super) is_rejected: bool,
-    /// True if the last verdict has excluded it.
+    /// True if the detector excluded the node when it last computed the failed list.
     pub(super) is_excluded: bool,
 }
+/// The kind of evidence on which a node is suspected.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -105,7 +113,7 @@ pub(super) enum Sign {
     Silence,
 }
 
-/// What a JOIN says.
+/// The contents of a node's last JOIN, as the detector needs them.
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Proposal {
@@ -119,39 +127,40 @@ pub(super) struct Proposal {
     pub(super) rank: Rank,
 }
 
-/// Of two nodes that don't hear each other, the one with the lower rank stays. The first difference decides.
+/// The priority of a node when one of two nodes that don't hear each other has to be excluded. The node with the lower rank stays. Ranks
+/// are compared field by field, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Rank {
     /// The node doesn't come from a ring with a majority, so no service depends on it.
-    pub(super) is_outsider: bool,
+    pub(super) is_newcomer: bool,
     /// The node was paused or cut off, and its links may still be coming up.
     pub(super) was_away: bool,
-    /// The node runs corosync, whose failed list may only repeat or return the accusations of other nodes.
+    /// The node runs corosync, whose failed list may only repeat or return the suspicions of other nodes.
     pub(super) is_corosync: bool,
     /// The number of candidates that don't answer the node.
     pub(super) broken_paths: u16,
-    /// The node. Its id decides at last.
+    /// The node's id, which breaks ties.
     pub(super) node: NodeId,
 }
 
-/// The pings to one host.
+/// The state of the pings to one member's host.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Host {
-    /// True if the host has answered a burst of pings, and each trial since.
+pub(super) struct MonitoredHost {
+    /// True if the host has answered a test burst of pings, and each test ping since. Only then does its silence mean anything.
     pub(super) is_trusted: bool,
-    /// When the last trial began; `None` before the first.
-    pub(super) tried: Option<Instant>,
-    /// The answers that the last trial still needs.
+    /// When the last test of the host began; `None` before the first test.
+    pub(super) tested: Option<Instant>,
+    /// The number of answers that the host still has to send to pass the last test.
     pub(super) answers_owed: u32,
     /// The number of bursts in a row that the host has failed.
     pub(super) failed_bursts: u32,
     /// When the host was first pinged since the token became overdue.
     pub(super) asked: Option<Instant>,
-    /// When it answered.
+    /// When the host answered one of the pings that were sent since the token became overdue.
     pub(super) answered: Option<Instant>,
-    /// True if its node was heard since the token was last here.
+    /// True if a frame from the host's node has arrived since the token was last here.
     pub(super) has_spoken: bool,
 }
 
@@ -178,10 +187,11 @@ impl Peers {
 
     /// Returns true if a candidate has answered in this gather phase.
     pub(super) fn has_answered(&self, candidate: &Candidate) -> bool {
-        candidate.answered >= Some(self.began)
+        candidate.answered >= Some(self.gather_began)
     }
 
-    /// Returns the nodes of the join list for which `quiet_since` gives a time at least `wait` ago.
+    /// Returns the nodes of the join list that have been silent for at least `wait`. `quiet_since` says since when a candidate has been
+    /// silent.
     pub(super) fn quiet_for(
         &self,
         now: Instant,

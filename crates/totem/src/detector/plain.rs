@@ -7,13 +7,15 @@ use super::observation::{LinkHint, Observation, Rules, Verdict, View};
 use crate::event::GatherReason;
 use crate::wire::Join;
 use crate::{Instant, NodeId};
+/// The state of corosync's failure detection.
 
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Plain {
     /// The nodes whose JOIN has matched this node's lists; empty outside the gather phase.
     consensus: BTreeSet<NodeId>,
-    /// True if all had agreed at the consensus timeout, so that the representative has got another token timeout.
+    /// True if all candidates had agreed when the consensus timeout expired. The representative then gets one more token timeout to send
+    /// the commit token.
     is_extended: bool,
     /// When the ring was installed; `None` while the next ring is being committed.
     installed: Option<Instant>,
@@ -22,6 +24,7 @@ pub(crate) struct Plain {
 }
 
 impl Plain {
+    /// Counts a JOIN with equal lists for consensus, and otherwise adopts its failed list as corosync does.
     fn on_join(&mut self, view: &mut View<'_>, join: &Join) {
         let from = join.system_from;
         if !join.is_leave()
@@ -39,6 +42,7 @@ impl Plain {
         {
             return;
         }
+        // corosync excludes any node that has excluded it, and copies the failed lists of members.
         if join.failed_list.contains(&view.me) && !view.lists.is_failed(view.me) {
             exclude(view, [from], GatherReason::Join);
         } else if view.is_member(from) {
@@ -46,6 +50,7 @@ impl Plain {
         }
     }
 
+    /// Excludes every candidate that hasn't agreed in time.
     fn on_consensus_timeout(&mut self, view: &mut View<'_>) {
         let missing = view
             .lists
@@ -61,6 +66,7 @@ impl Plain {
     }
 }
 
+/// Adds nodes to the failed list, and restarts the gather phase if any of them is new there.
 fn exclude(view: &mut View<'_>, nodes: impl IntoIterator<Item = NodeId>, reason: GatherReason) {
     for node in nodes {
         if !view.lists.is_failed(node) {
@@ -82,7 +88,7 @@ impl Rules for Plain {
             Observation::Install => self.installed = Some(view.now),
             Observation::Timeout if !self.consensus.is_empty() => self.on_consensus_timeout(view),
             Observation::Hint(LinkHint::Restarted(node))
-                if node != view.me && view.lists.is_proc(node) =>
+                if node != view.me && view.lists.is_in_join_list(node) =>
             {
                 exclude(view, [node], GatherReason::Restarted(node));
             }
@@ -90,9 +96,9 @@ impl Rules for Plain {
         }
     }
 
-    fn heeds(&mut self, view: &mut View<'_>, from: NodeId, join: Option<&Join>) -> bool {
+    fn accepts_frame(&mut self, view: &mut View<'_>, from: NodeId, join: Option<&Join>) -> bool {
         // After a pause, the datagrams in the sockets are as old as this JOIN. The sender will repeat it.
-        let is_outdated = view.pace.last_pause.is_some_and(|(end, length)| {
+        let is_outdated = view.latency.last_pause.is_some_and(|(end, length)| {
             length > view.timing.token / 2
                 && self.drained < end
                 && view.now < end + view.timing.join

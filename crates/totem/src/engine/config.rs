@@ -1,7 +1,7 @@
-//! Node configuration, passed at startup and again on reload.
+//! The configuration of an [`Engine`](crate::Engine), which it gets at startup and again on each reload. The crate `ringwright-config`
+//! builds it from corosync.conf.
 
 use alloc::vec::Vec;
-use core::fmt;
 
 use crate::ring::timing::Timing;
 use crate::{NodeId, quorum, wire};
@@ -14,8 +14,20 @@ pub const NET_MTU_DEFAULT: usize = 1500 - 2 * wire::MCAST_HEADER_LEN;
 pub const NET_MTU_RANGE: core::ops::RangeInclusive<usize> =
     206..=wire::DATAGRAM_MAX - 2 * wire::MCAST_HEADER_LEN;
 
-/// Configuration of a node: itself and the nodelist, and corosync's defaults for what isn't set. [`Engine::new`](crate::Engine::new)
+/// The configuration of a node: its id, the nodelist, and corosync's defaults for whatever isn't set. [`Engine::new`](crate::Engine::new)
 /// and [`Input::Reconfigure`](crate::Input::Reconfigure) refuse invalid values with a [`ConfigError`].
+///
+/// ```
+/// use ringwright_totem::ring::timing::{Timing, TimingKeys};
+/// use ringwright_totem::{Config, NodeId};
+///
+/// let nodes = [NodeId(1), NodeId(2), NodeId(3)];
+/// let keys = TimingKeys { token: Some(5000), ..TimingKeys::default() };
+/// let config = Config::new(NodeId(1), &nodes).with_timing(Timing::resolve(&keys, nodes.len())?);
+/// // As in corosync, each node beyond two adds 650 ms.
+/// assert_eq!(config.timing().token().as_millis(), 5650);
+/// # Ok::<(), ringwright_totem::ring::timing::TimingError>(())
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[expect(
@@ -23,13 +35,20 @@ pub const NET_MTU_RANGE: core::ops::RangeInclusive<usize> =
     reason = "`config_version` is corosync's name"
 )]
 pub struct Config {
+    /// This node's id.
     pub(super) me: NodeId,
+    /// The ids of all nodes, in the order of the nodelist.
     pub(super) nodes: Vec<NodeId>,
+    /// The ring's timers and constants.
     pub(super) timing: Timing,
+    /// The maximum size of a packet, in bytes.
     pub(super) net_mtu: usize,
+    /// `totem.config_version`; 0 for none.
     pub(super) config_version: u64,
+    /// The options of votequorum; `None` without a quorum provider.
     pub(super) quorum: Option<quorum::Options>,
-    pub(super) reserves: bool,
+    /// True if ring sequence numbers are stored in the background before they are needed.
+    pub(super) preallocates: bool,
 }
 
 impl Config {
@@ -44,7 +63,7 @@ impl Config {
             net_mtu: NET_MTU_DEFAULT,
             config_version: 0,
             quorum: Some(quorum::Options::new(nodes.iter().map(|node| node.0))),
-            reserves: false,
+            preallocates: false,
         }
     }
 
@@ -78,11 +97,12 @@ impl Config {
         self
     }
 
-    /// Declares that the host carries out [`Output::Reserve`](crate::Output::Reserve), so that no ring waits for this node's disk. A
-    /// running node keeps its setting. Default: no; the commit token then waits for each [`Output::Store`](crate::Output::Store).
+    /// Declares that the caller carries out [`Output::Preallocate`](crate::Output::Preallocate), which stores ring sequence numbers in the
+    /// background, so that no ring waits for this node's disk. A running node keeps its setting. Default: no; the commit token then waits
+    /// for each [`Output::Store`](crate::Output::Store).
     #[must_use]
-    pub fn with_reservation(mut self, reserves: bool) -> Self {
-        self.reserves = reserves;
+    pub fn with_preallocation(mut self, preallocates: bool) -> Self {
+        self.preallocates = preallocates;
         self
     }
 
@@ -124,41 +144,28 @@ impl Config {
 }
 
 /// Error for an invalid [`Config`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConfigError {
     /// The node is not in its own nodelist.
+    #[error("node {0} is not in the nodelist")]
     NotListed(NodeId),
     /// The nodelist contains a duplicate node, node 0, or more than 384 nodes.
+    #[error(
+        "the nodelist must have 1 to {} nodes with unique ids above 0",
+        wire::NODES_MAX
+    )]
     Nodes,
     /// `net_mtu` is outside [`NET_MTU_RANGE`].
+    #[error("net_mtu is {0}: it must be {min} to {max}", min = NET_MTU_RANGE.start(), max = NET_MTU_RANGE.end())]
     NetMtu(usize),
     /// votequorum rejected its options.
+    #[error("{0}")]
     Quorum(quorum::Refusal),
     /// This corosync.conf key cannot change at runtime, and the new value differs.
+    #[error("{0} cannot change while the node runs")]
     Fixed(&'static str),
 }
-
-impl fmt::Display for ConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NotListed(node) => write!(f, "node {node} is not in the nodelist"),
-            Self::Nodes => write!(
-                f,
-                "the nodelist must have 1 to {} nodes with unique ids above 0",
-                wire::NODES_MAX
-            ),
-            Self::NetMtu(net_mtu) => {
-                let (min, max) = (NET_MTU_RANGE.start(), NET_MTU_RANGE.end());
-                write!(f, "net_mtu is {net_mtu}: it must be {min} to {max}")
-            }
-            Self::Quorum(refusal) => refusal.fmt(f),
-            Self::Fixed(key) => write!(f, "{key} cannot change while the node runs"),
-        }
-    }
-}
-
-impl core::error::Error for ConfigError {}
 
 impl Config {
     pub(super) fn check(&self) -> Result<(), ConfigError> {

@@ -1,4 +1,5 @@
-//! Text of events for logs and journals.
+//! The text of the engine's events, as the daemon logs them. `ringwright explain` parses these lines, so a change here needs a change in
+//! the crate `ringwright-logs`.
 
 use core::fmt;
 

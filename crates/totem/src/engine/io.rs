@@ -1,8 +1,8 @@
-//! Engine inputs and outputs.
+//! The engine's interface: the [`Input`]s that its caller passes in, and the [`Output`]s that the caller has to carry out. All contact with
+//! sockets, disks and clients goes through these two types.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use core::fmt;
 
 use bytes::Bytes;
 
@@ -22,7 +22,7 @@ pub(super) const ATOMIC_MAX: usize = PAYLOAD_MAX - 1024;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Stable {
-    /// The last ring sequence, or a higher one that was reserved; 0 on the first start.
+    /// The sequence number of the last ring, or a higher number that was preallocated; 0 on the first start.
     pub ring_seq: u64,
     /// The highest expected votes, with `expected_votes_tracking`.
     pub expected_votes: Option<u32>,
@@ -36,16 +36,16 @@ pub enum Input {
     Datagram(Bytes),
     /// A deadline of [`Engine::poll_timeout`](super::Engine::poll_timeout) passed.
     Timeout,
-    /// The host has information about the path to other nodes.
+    /// The transport has learned something about the path to a peer.
     LinkHint(LinkHint),
-    /// [`Output::Reserve`] was carried out for this ring sequence.
-    Reserved(u64),
-    /// Something that needs a patient ring has begun or ended on this node. The members are told before any later message of this
-    /// node.
-    Need {
+    /// The write that [`Output::Preallocate`] asked for has completed. The number is its ring sequence.
+    Preallocated(u64),
+    /// Something on this node has begun or ceased to need corosync's timeouts (a patient ring). The members are told before any later
+    /// message of this node.
+    NeedsPatience {
         /// [`Cause::Program`], [`Cause::Services`] or [`Cause::Addresses`].
         cause: Cause,
-        /// False if it has ended.
+        /// True if the need has begun, and false if it has ended.
         applies: bool,
     },
     /// A local process joins a group.
@@ -91,7 +91,7 @@ pub enum Input {
     Kill {
         /// The member.
         node: NodeId,
-        /// For its log.
+        /// The reason, which the member logs.
         reason: cfg::KillReason,
     },
     /// This node takes step 1 or 2 of a key change: all members are notified, and [`Event::Rekey`] reports when. Until
@@ -155,66 +155,52 @@ pub enum DeviceCall {
 }
 
 /// Error for a rejected input. The state is unchanged.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Rejected {
     /// The send queue is full; try again after a delivery.
+    #[error("the send queue is full: {limit} bytes")]
     QueueFull {
         /// Maximum number of queued bytes.
         limit: usize,
     },
     /// The payload is longer than [`PAYLOAD_MAX`].
+    #[error("the payload has {len} bytes; the limit is {PAYLOAD_MAX}")]
     TooLong {
         /// Payload length in bytes.
         len: usize,
     },
     /// The process is not in the group.
+    #[error("the process is not in the group")]
     NotInGroup,
     /// The process cannot join the group.
+    #[error("{}", match .0 { JoinError::AlreadyIn => "the process is already in the group", JoinError::TooMany => "this node has too many group memberships" })]
     Join(JoinError),
     /// votequorum rejected the call.
+    #[error("{0}")]
     Quorum(quorum::CallError),
     /// A running node cannot apply this configuration.
+    #[error("{0}")]
     Config(ConfigError),
     /// votequorum is not configured.
+    #[error("no quorum provider is configured")]
     NoQuorum,
     /// Services are being synchronised; try again.
+    #[error("services are being synchronised")]
     Synchronising,
     /// The node is leaving.
+    #[error("the node is leaving")]
     Leaving,
 }
-
-impl fmt::Display for Rejected {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::QueueFull { limit } => write!(f, "the send queue is full: {limit} bytes"),
-            Self::TooLong { len } => {
-                write!(f, "the payload has {len} bytes; the limit is {PAYLOAD_MAX}")
-            }
-            Self::NotInGroup => f.write_str("the process is not in the group"),
-            Self::Join(JoinError::AlreadyIn) => f.write_str("the process is already in the group"),
-            Self::Join(JoinError::TooMany) => {
-                f.write_str("this node has too many group memberships")
-            }
-            Self::Quorum(error) => error.fmt(f),
-            Self::Config(error) => error.fmt(f),
-            Self::NoQuorum => f.write_str("no quorum provider is configured"),
-            Self::Synchronising => f.write_str("services are being synchronised"),
-            Self::Leaving => f.write_str("the node is leaving"),
-        }
-    }
-}
-
-impl core::error::Error for Rejected {}
 
 /// An action for the host to carry out, in order. Exhaustive, so that unhandled new variants fail to compile.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Persist this before carrying out any later output.
     Store(Stable),
-    /// Persist this while later outputs are carried out, but before a later [`Output::Store`]; then answer with
-    /// [`Input::Reserved`]. Only with [`Config::with_reservation`], and one at a time.
-    Reserve(Stable),
+    /// Persist this state in the background, and then pass [`Input::Preallocated`]. Later outputs need not wait for the write, except for a
+    /// later [`Output::Store`]. This output only occurs with [`Config::with_preallocation`], and never while another is pending.
+    Preallocate(Stable),
     /// Send a datagram.
     Transmit {
         /// The destination.
@@ -226,8 +212,8 @@ pub enum Output {
     Group(group::Event),
     /// Discard all datagrams pending in the sockets.
     Drain,
-    /// Ping this node's host once, and report an answer as [`LinkHint::HostUp`]. Hosts that can't do so ignore this: a dead host is
-    /// then noticed later.
+    /// Ping the given node's host once, and report an answer as [`LinkHint::HostUp`]. A caller that can't send pings ignores this output; a
+    /// dead host is then noticed later.
     Ping(NodeId),
     /// Report an event.
     Event(Event),
@@ -241,7 +227,7 @@ pub enum Output {
 pub enum Event {
     /// The ring protocol changed phase or dropped something.
     Ring(ring::Event),
-    /// Members that move to the next ring together.
+    /// The transitional configuration: the members that move from the old ring to the next ring together.
     Transitional(Configuration),
     /// A new ring is installed.
     Regular(Configuration),

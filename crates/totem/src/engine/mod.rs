@@ -1,12 +1,16 @@
-//! The protocol of one node, combining ring, synchronisation, quorum and groups. No other module depends on all of them.
+//! The [`Engine`]: the complete protocol of one node, and the crate's entry point.
+//!
+//! The engine connects the ring (membership and order), the send queues and reassembly, the synchronisation of services, votequorum and the
+//! process groups. These parts don't know each other. After each input, the engine moves outputs between them until all are idle.
 
+mod advertised_mode;
 mod config;
 mod display;
 mod io;
+mod multicast;
 mod queues;
 mod reload;
 mod services;
-mod stance;
 mod votes;
 
 use alloc::boxed::Box;
@@ -20,14 +24,13 @@ use crate::group::{
 };
 use crate::quorum::Votequorum;
 pub use crate::ring::Target;
-use crate::ring::{self, Cause, Configuration, PhaseName, Ring, RingConfig, Stance};
+use crate::ring::{self, AdvertisedMode, Cause, Configuration, PhaseName, Ring, RingConfig};
 use crate::sync::{Action, ConfigVersion, Sync};
 use crate::wire::Arena;
 use crate::wire::service::cpg::{GroupName, Reason};
-use crate::wire::service::{self, CMAP, CPG, Message, QUORUM, VOTEQUORUM, cfg, cpg};
+use crate::wire::service::{CMAP, CPG, Message, QUORUM, VOTEQUORUM, cfg, cpg};
 use crate::{Instant, NodeId};
 pub use config::{Config, ConfigError, NET_MTU_DEFAULT, NET_MTU_RANGE};
-use io::ATOMIC_MAX;
 pub use io::{DeviceCall, Event, Input, Output, PAYLOAD_MAX, QuorumCall, Rejected, Stable};
 use queues::{Place, SendQueues};
 
@@ -35,35 +38,49 @@ use queues::{Place, SendQueues};
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Engine {
+    /// This node's id.
     me: NodeId,
+    /// The time of the input that is being handled.
     #[cfg_attr(feature = "snapshot", serde(skip))]
     now: Instant,
+    /// Totem's membership and ordering protocol.
     ring: Ring,
+    /// This node's messages that wait for the token.
     queues: SendQueues,
-    /// Partially received messages, during synchronisation and otherwise.
+    /// The partially received messages that were sent during synchronisation.
     partial_sync: Reassembly,
+    /// The partially received messages that were sent outside synchronisation.
     partial_normal: Reassembly,
+    /// The barriers by which the services synchronise on a new ring.
     sync: Sync,
+    /// The members of the last transitional configuration: the nodes that came from the old ring together with this node.
     transitional: Vec<NodeId>,
+    /// The comparison of `config_version` with the other members.
     version: ConfigVersion,
+    /// The votequorum service; `None` if no quorum provider is configured.
     quorum: Option<Votequorum>,
     /// Configuration reloaded during synchronisation, to be announced to the other members afterwards.
     unannounced: Option<Box<Config>>,
-    /// What runs on this node that needs patience, and the stance that was last sent on this ring.
+    /// The reasons for which this node currently needs corosync's timeouts.
     needs: BTreeSet<Cause>,
-    announced: Option<Stance>,
+    /// The detection mode that this node has last advertised on this ring; `None` if it hasn't yet.
+    announced: Option<AdvertisedMode>,
+    /// The process groups (cpg).
     groups: Groups,
-    /// The process whose messages overtake those of others.
+    /// The process id and group of the local process whose messages overtake other queued messages. It is the resource manager.
     urgent: Option<(u32, GroupName)>,
+    /// The state that was last given to the caller to store.
     stable: Stable,
     /// Deadline for sending the last messages of a graceful exit.
     leaving: Option<Instant>,
     /// True once [`Output::Left`] has been returned.
     left: bool,
+    /// The number of packets and messages from members that could not be decoded.
     undeliverable: u64,
     /// Buffer for messages from local processes.
     #[cfg_attr(feature = "snapshot", serde(skip))]
     arena: Arena,
+    /// The outputs that the caller hasn't polled yet.
     #[cfg_attr(feature = "snapshot", serde(skip))]
     outputs: VecDeque<Output>,
 }
@@ -71,7 +88,12 @@ pub struct Engine {
 impl Engine {
     /// Starts a node. The outputs include its first JOIN.
     ///
-    /// `seed` is the only source of randomness, used for the `send_join` delay.
+    /// `stable` is the state from the last [`Output::Store`], or the default on the first start. `seed` is the only source of randomness,
+    /// used for the `send_join` delay.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`ConfigError`] if the nodelist, the packet size or the quorum options are invalid.
     pub fn new(
         config: Config,
         stable: Stable,
@@ -90,7 +112,7 @@ impl Engine {
             net_mtu,
             config_version,
             quorum,
-            reserves,
+            preallocates: reserves,
         } = config;
         let mut outputs = VecDeque::new();
         let mut votes = None;
@@ -109,7 +131,7 @@ impl Engine {
         }
         let ring_config = RingConfig::new(me, nodes)
             .with_timing(timing)
-            .with_reservation(reserves);
+            .with_preallocation(reserves);
         let ring = Ring::new(ring_config, stable.ring_seq, seed, now);
         let mut engine = Self {
             me,
@@ -138,6 +160,7 @@ impl Engine {
             arena: Arena::default(),
             outputs,
         };
+        // If both halves of a split can be quorate, a false alarm would start the same work twice. So the ring has to be patient.
         if needs_no_majority {
             engine.set_need(Cause::Quorum, true);
         }
@@ -145,7 +168,12 @@ impl Engine {
         Ok(engine)
     }
 
-    /// Processes one input. Rejected inputs and inputs after [`Output::Left`] change nothing.
+    /// Processes one input. `now` must not go backwards. Inputs after [`Output::Left`] change nothing.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Rejected`] for a request that can't be carried out, such as a message when the send queue is full. The engine is then
+    /// unchanged. Datagrams and timeouts are never rejected: a malformed datagram is counted and reported as an event.
     pub fn handle_input(&mut self, now: Instant, input: Input) -> Result<(), Rejected> {
         self.now = now;
         match input {
@@ -153,8 +181,8 @@ impl Engine {
             | Input::Timeout
             | Input::LinkHint(_)
             | Input::Leave
-            | Input::Reserved(_)
-            | Input::Need { .. }
+            | Input::Preallocated(_)
+            | Input::NeedsPatience { .. }
                 if self.left =>
             {
                 return Ok(());
@@ -164,17 +192,18 @@ impl Engine {
             }
             Input::Timeout => self.on_timeout(),
             Input::LinkHint(hint) => self.ring.handle_link_hint(now, hint, &mut self.queues),
-            Input::Reserved(seq) => self.ring.handle_reserved(now, seq, &mut self.queues),
-            Input::Need { cause, applies } => self.set_need(cause, applies),
+            Input::Preallocated(seq) => self.ring.handle_preallocated(now, seq, &mut self.queues),
+            Input::NeedsPatience { cause, applies } => self.set_need(cause, applies),
             Input::Leave => self.leave(),
+            // The remaining inputs are requests of local clients, which a leaving node no longer accepts.
             _ if self.leaving.is_some() || self.left => return Err(Rejected::Leaving),
             Input::JoinGroup { pid, group } => {
-                self.room_for(0)?;
+                self.check_capacity(0)?;
                 let join = self.groups.join(pid, &group).map_err(Rejected::Join)?;
                 self.send_for_client(join);
             }
             Input::LeaveGroup { pid, group, died } => {
-                self.room_for(0)?;
+                self.check_capacity(0)?;
                 let reason = if died {
                     Reason::ProcDown
                 } else {
@@ -273,7 +302,7 @@ impl Engine {
         self.ring.check();
         let (stored, current) = (self.stable.ring_seq, self.ring.ring_id().seq);
         assert!(
-            stored <= current || self.ring.reserves(),
+            stored <= current || self.ring.preallocates(),
             "ring sequence {stored} is stored, but {current} is current"
         );
     }
@@ -288,93 +317,14 @@ impl Engine {
         }
     }
 
-    /// Returns an error if the queue has no room for `len` more bytes and a reserve for small messages.
-    fn room_for(&self, len: usize) -> Result<(), Rejected> {
+    /// Returns an error if the send queue can't take `len` more bytes. 64 KiB always stay free for the services' own messages.
+    fn check_capacity(&self, len: usize) -> Result<(), Rejected> {
         let reserve = 64 << 10;
         let limit = QUEUE_BYTES_MAX - reserve;
         if self.queues.normal.bytes() + len > limit {
             Err(Rejected::QueueFull { limit })
         } else {
             Ok(())
-        }
-    }
-
-    fn multicast(&mut self, pid: u32, group: GroupName, payload: Bytes) -> Result<(), Rejected> {
-        if payload.len() > PAYLOAD_MAX {
-            return Err(Rejected::TooLong { len: payload.len() });
-        }
-        if !self.groups.may_send(pid, &group) {
-            return Err(Rejected::NotInGroup);
-        }
-        self.room_for(payload.len())?;
-        let source = service::Source {
-            node: self.me,
-            conn: pid.into(),
-        };
-        if payload.len() > ATOMIC_MAX {
-            self.send_in_parts(pid, &group, source, &payload);
-        } else {
-            self.send_for_client(cpg::Message::Mcast {
-                group,
-                pid,
-                source,
-                payload,
-            });
-        }
-        Ok(())
-    }
-
-    fn multicast_part(&mut self, pid: u32, group: GroupName, part: Part) -> Result<(), Rejected> {
-        let Part {
-            total,
-            kind,
-            payload,
-        } = part;
-        if payload.len() > ATOMIC_MAX {
-            return Err(Rejected::TooLong { len: payload.len() });
-        }
-        if !self.groups.may_send(pid, &group) {
-            return Err(Rejected::NotInGroup);
-        }
-        self.room_for(payload.len())?;
-        self.send_for_client(cpg::Message::Partial {
-            group,
-            pid,
-            kind,
-            msglen: total,
-            source: service::Source {
-                node: self.me,
-                conn: pid.into(),
-            },
-            payload,
-        });
-        Ok(())
-    }
-
-    /// Sends a payload that is too long for one message in several parts, as corosync's clients do.
-    fn send_in_parts(
-        &mut self,
-        pid: u32,
-        group: &GroupName,
-        source: service::Source,
-        payload: &Bytes,
-    ) {
-        let msglen = u32::try_from(payload.len()).expect("at most PAYLOAD_MAX bytes");
-        for start in (0..payload.len()).step_by(ATOMIC_MAX) {
-            let end = payload.len().min(start + ATOMIC_MAX);
-            let kind = match (start, end) {
-                (0, _) => cpg::PartialKind::First,
-                (_, end) if end == payload.len() => cpg::PartialKind::Last,
-                _ => cpg::PartialKind::Continued,
-            };
-            self.send_for_client(cpg::Message::Partial {
-                group: group.clone(),
-                pid,
-                kind,
-                msglen,
-                source,
-                payload: payload.slice(start..end),
-            });
         }
     }
 
@@ -389,7 +339,7 @@ impl Engine {
         }
         let asked: Vec<_> = self
             .groups
-            .asked()
+            .requested()
             .map(|(group, pid)| (group.clone(), pid))
             .collect();
         for (group, pid) in asked {
@@ -399,6 +349,7 @@ impl Engine {
         }
     }
 
+    /// Completes a graceful exit once the last messages have been sent, or if there is no ring to send them on.
     fn leave_if_idle(&mut self) {
         let alone = self.ring.phase() != PhaseName::Operational;
         if self.leaving.is_some()
@@ -436,6 +387,7 @@ impl Engine {
         self.queue(head, tail, place);
     }
 
+    /// Appends a message to the normal send queue, and asks for the token unless services are being synchronised.
     fn queue(&mut self, head: Bytes, tail: Bytes, place: Place) {
         self.queues
             .normal
@@ -443,7 +395,7 @@ impl Engine {
             .expect("the caller has checked for room");
         match place {
             Place::Last => {}
-            Place::Sealed => self.queues.normal.seal(),
+            Place::LastWithoutOvertaking => self.queues.normal.forbid_overtaking(),
             Place::Urgent => self.queues.normal.expedite_last(),
         }
         if !self.queues.synchronising {
@@ -451,7 +403,7 @@ impl Engine {
         }
     }
 
-    /// Processes the outputs of each component until none are left.
+    /// Moves outputs between the ring, votequorum and the synchronisation until none of them has any left.
     fn settle(&mut self) {
         loop {
             let moved =
@@ -474,6 +426,7 @@ impl Engine {
         self.outputs.push_back(Output::Event(event));
     }
 
+    /// Handles the ring's outputs. Returns true if there were any.
     fn take_ring_outputs(&mut self) -> bool {
         let mut moved = false;
         while let Some(output) = self.ring.poll_output() {
@@ -483,9 +436,9 @@ impl Engine {
                     self.stable.ring_seq = ring_seq;
                     self.outputs.push_back(Output::Store(self.stable));
                 }
-                ring::Output::Reserve(ring_seq) => {
+                ring::Output::Preallocate(ring_seq) => {
                     self.stable.ring_seq = ring_seq;
-                    self.outputs.push_back(Output::Reserve(self.stable));
+                    self.outputs.push_back(Output::Preallocate(self.stable));
                 }
                 ring::Output::Transmit { to, bytes } => {
                     self.outputs.push_back(Output::Transmit { to, bytes });
@@ -501,6 +454,7 @@ impl Engine {
         moved
     }
 
+    /// Handles a transitional configuration: the messages of departed members will never be completed.
     fn on_transitional(&mut self, configuration: Configuration) {
         self.sync.abort();
         for &node in &configuration.left {
@@ -516,15 +470,18 @@ impl Engine {
         self.event(Event::Transitional(configuration));
     }
 
+    /// Handles a regular configuration: starts the synchronisation of all services on the new ring.
     fn on_regular(&mut self, configuration: Configuration) {
         let Configuration {
             ring_id, members, ..
         } = &configuration;
-        // Not earlier: messages delivered in the transitional configuration still belong to the previous ring.
+        // This must not happen earlier: messages that are delivered in the transitional configuration still belong to the previous ring.
         self.queues.synchronising = true;
-        self.sync.start(*ring_id, members, self.ring.is_native());
-        if self.ring.is_native() {
-            // Only corosync continues a message of the last synchronisation. What is left of a forged one would block this one.
+        self.sync
+            .start(*ring_id, members, self.ring.uses_extensions());
+        if self.ring.uses_extensions() {
+            // Only corosync continues a message from the previous synchronisation. Without corosync, a leftover fragment can only be
+            // forged, and it would block this synchronisation.
             self.partial_sync = Reassembly::default();
         }
         self.version.init();
@@ -536,6 +493,7 @@ impl Engine {
         self.announced = None;
     }
 
+    /// Reassembles a delivered packet, and handles each message that it completes.
     fn on_packet(&mut self, from: NodeId, packet: &Bytes) {
         let reassembly = if self.queues.synchronising {
             &mut self.partial_sync
@@ -558,7 +516,9 @@ impl Engine {
         self.event(Event::Undeliverable { from, error });
     }
 
+    /// Handles a complete message from a member.
     fn on_complete(&mut self, node: NodeId, mut message: Bytes) {
+        // Nearly all messages are plain group messages, which take this path without a full decoding.
         if let Some((group, pid)) = cpg::strip_mcast(&mut message) {
             let (from, payload) = (group::Process { node, pid }, message);
             if let Some(group) = self.groups.accept(&group, from).cloned() {
@@ -576,10 +536,12 @@ impl Engine {
         }
     }
 
+    /// Passes a decoded message to the service that it belongs to.
     fn on_message(&mut self, from: NodeId, message: Message) {
         match message {
             Message::ServiceBuild { ring, services } => self.sync.on_build(from, ring, &services),
             Message::Barrier { ring } => self.sync.on_barrier(from, ring),
+            // A message above 16 MiB isn't reassembled here. Its parts are passed on one by one.
             Message::Cpg(cpg::Message::Partial {
                 group,
                 pid,
@@ -636,12 +598,15 @@ impl Engine {
             Message::Cfg(cfg::Message::CryptoReconfig { phase }) => {
                 self.event(Event::Rekey { by: from, phase });
             }
-            Message::Stance(stance) => self.ring.note_stance(from, Stance::decode(stance)),
+            Message::AdvertisedMode(advertised) => self
+                .ring
+                .note_advertisement(from, AdvertisedMode::decode(advertised)),
             Message::Cfg(_) | Message::Unknown { .. } | Message::OtherGroups { .. } => {}
         }
         self.take_sync_actions();
     }
 
+    /// Advances the synchronisation as far as possible. Returns true if anything happened.
     fn take_sync_actions(&mut self) -> bool {
         let mut moved = false;
         loop {

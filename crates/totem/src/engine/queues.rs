@@ -1,4 +1,5 @@
-//! Messages waiting for the token.
+//! The engine's two queues of messages that wait for the token, and the priority of messages within them. The ring takes packets from the
+//! queues through the trait [`Source`].
 
 use core::time::Duration;
 
@@ -10,9 +11,10 @@ use crate::wire::Writer;
 /// Where a message goes in the queue.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Place {
+    /// At the end of the queue.
     Last,
-    /// Last, and nothing overtakes it: later messages may rely on an operator's request.
-    Sealed,
+    /// At the end of the queue, and no later message may overtake it: later messages may rely on an operator's request.
+    LastWithoutOvertaking,
     /// Ahead of other processes' messages.
     Urgent,
 }
@@ -21,8 +23,11 @@ pub(super) enum Place {
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct SendQueues {
+    /// The services' messages during synchronisation.
     pub(super) sync: SendQueue,
+    /// All other messages.
     pub(super) normal: SendQueue,
+    /// True while the services synchronise, so that only `sync` is sent.
     pub(super) synchronising: bool,
 }
 
@@ -41,8 +46,8 @@ impl Source for SendQueues {
         self.current().backlog()
     }
 
-    fn room_for_next(&self) -> Option<usize> {
-        self.current().room_for_next()
+    fn next_packet_max(&self) -> Option<usize> {
+        self.current().next_packet_max()
     }
 
     fn write_next(&mut self, w: &mut Writer, max: usize) {
@@ -55,19 +60,21 @@ impl Source for SendQueues {
 }
 
 impl Engine {
-    /// Lets the messages of one process overtake those that other processes of this node have queued. Its own keep their order.
-    /// Call this before the process joins.
+    /// Lets the messages of one local process overtake the messages that other local processes have queued. The process's own messages keep
+    /// their order. Call this before the process joins its group.
     #[doc(hidden)]
     pub fn prioritise(&mut self, pid: u32, group: GroupName) {
         self.urgent = Some((pid, group));
     }
 
-    /// Sets how long this node's messages should at most delay other datagrams, however distant the members are. Default: `None`.
+    /// Limits how long this node's messages may make other datagrams wait in the network's queues. Flow control sends less to stay below
+    /// that time. Default: `None`, for no further limit.
     #[doc(hidden)]
     pub fn limit_queueing(&mut self, max: Option<Duration>) {
         self.ring.limit_queueing(max);
     }
 
+    /// Returns where a group message goes in the queue.
     pub(super) fn place_of(&self, message: &cpg::Message) -> Place {
         use cpg::Message::{Mcast, Partial, ProcJoin};
         let (Mcast { pid, group, .. } | Partial { pid, group, .. } | ProcJoin { pid, group, .. }) =

@@ -1,4 +1,5 @@
-//! Configuration changes at runtime.
+//! An operator's requests to a running cluster: reload the configuration, kill a node, change the key. They are sent as messages of
+//! corosync's `cfg` service, so all members see them at the same point of the total order.
 
 use alloc::boxed::Box;
 
@@ -15,29 +16,29 @@ use crate::wire::service::{Message, Source, cfg, cmap};
 impl Engine {
     /// Asks all members, including this node, to reload their configuration, at the same point of the total order.
     pub(super) fn request_reload(&mut self) -> Result<(), Rejected> {
-        self.room_for(0)?;
+        self.check_capacity(0)?;
         let (node, conn) = (self.me, 0);
         let reload = Message::Cfg(cfg::Message::Reload(Source { node, conn }));
-        self.queue(reload.encode(), Bytes::new(), Place::Sealed);
+        self.queue(reload.encode(), Bytes::new(), Place::LastWithoutOvertaking);
         Ok(())
     }
 
     /// Tells a member to exit.
     pub(super) fn kill(&mut self, node: NodeId, reason: cfg::KillReason) -> Result<(), Rejected> {
-        self.room_for(0)?;
+        self.check_capacity(0)?;
         let kill = Message::Cfg(cfg::Message::KillNode { node, reason });
-        self.queue(kill.encode(), Bytes::new(), Place::Sealed);
+        self.queue(kill.encode(), Bytes::new(), Place::LastWithoutOvertaking);
         Ok(())
     }
 
     /// Announces a step of a key change to all members, including this node. Each node takes the step once its own message is
     /// delivered: it first sends with the new key, and later refuses the old one.
     pub(super) fn announce_rekey(&mut self, phase: u32) -> Result<(), Rejected> {
-        self.room_for(0)?;
+        self.check_capacity(0)?;
         self.queue(
             Message::Cfg(cfg::Message::CryptoReconfig { phase }).encode(),
             Bytes::new(),
-            Place::Sealed,
+            Place::LastWithoutOvertaking,
         );
         Ok(())
     }
@@ -45,14 +46,14 @@ impl Engine {
     /// Applies the options that can change at runtime. The ring is updated immediately, since a wrong nodelist may keep it from
     /// forming.
     pub(super) fn reconfigure(&mut self, config: Box<Config>) -> Result<(), Rejected> {
-        self.check_again(&config).map_err(Rejected::Config)?;
+        self.check_reloaded(&config).map_err(Rejected::Config)?;
         let Config { nodes, timing, .. } = &*config;
         self.ring.reconfigure(self.now, nodes, timing);
         let needs_no_majority = config
             .quorum
             .as_ref()
             .is_some_and(|it| !it.is_plain_majority());
-        // This also announces a stance that the new timers have changed.
+        // This also advertises the detection mode again if the new timers have changed it.
         self.set_need(Cause::Quorum, needs_no_majority);
         self.unannounced = Some(config);
         if !self.queues.synchronising {
@@ -61,7 +62,8 @@ impl Engine {
         Ok(())
     }
 
-    fn check_again(&self, config: &Config) -> Result<(), ConfigError> {
+    /// Returns an error if a reloaded configuration changes an option that is fixed while the node runs.
+    fn check_reloaded(&self, config: &Config) -> Result<(), ConfigError> {
         for (key, same) in [
             ("nodelist.node.nodeid", config.me == self.me),
             (

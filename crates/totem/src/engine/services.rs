@@ -1,4 +1,5 @@
-//! Synchronisation steps of each service.
+//! What each service does while the services synchronise on a new ring. The barrier engine in [`crate::sync`] decides when each step is
+//! due.
 
 use super::Engine;
 use super::io::Event;
@@ -16,7 +17,7 @@ impl Engine {
                     cmap::Reason::Sync,
                     version,
                 )));
-                self.announce_stance();
+                self.advertise_mode();
             }
             CPG => {
                 for message in self.groups.sync_process() {
@@ -29,6 +30,7 @@ impl Engine {
                     .as_mut()
                     .is_none_or(super::super::quorum::Votequorum::sync_process);
                 self.take_quorum_outputs();
+                // votequorum may still be waiting for its quorum device.
                 if !done {
                     return false;
                 }
@@ -39,6 +41,7 @@ impl Engine {
         true
     }
 
+    /// Lets a service apply what it has received, now that all members have sent their part.
     pub(super) fn activate(&mut self, service: u32) {
         match service {
             CMAP => {
@@ -63,6 +66,7 @@ impl Engine {
         }
     }
 
+    /// Ends the synchronisation, so that the messages of local clients are sent again.
     pub(super) fn complete(&mut self) {
         self.queues.synchronising = false;
         let SendQueues { sync, normal, .. } = &mut self.queues;

@@ -1,4 +1,4 @@
-//! votequorum in the engine: calls from operators and devices, and votequorum's outputs.
+//! Connects votequorum to the engine: passes it the calls of operators and quorum devices, and turns its outputs into messages and events.
 
 use super::Engine;
 use super::io::{DeviceCall, Event, Output, QuorumCall, Rejected};
@@ -8,7 +8,7 @@ use crate::wire::service::Message;
 impl Engine {
     pub(super) fn call_quorum(&mut self, call: &QuorumCall) -> Result<(), Rejected> {
         let quorum = self.quorum.as_mut().ok_or(Rejected::NoQuorum)?;
-        // Synchronisation may be waiting for this poll.
+        // Only a device's poll is accepted during synchronisation, because the synchronisation may be waiting for it.
         let poll = matches!(call, QuorumCall::Device(DeviceCall::Poll { .. }));
         if self.queues.synchronising && !poll {
             return Err(Rejected::Synchronising);
@@ -47,6 +47,7 @@ impl Engine {
         }
     }
 
+    /// Handles votequorum's outputs. Returns true if there were any.
     pub(super) fn take_quorum_outputs(&mut self) -> bool {
         let mut moved = false;
         while let Some(output) = self.quorum.as_mut().and_then(Votequorum::poll_output) {

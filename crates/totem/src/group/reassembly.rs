@@ -1,7 +1,7 @@
-//! Reassembles messages from packets, per sender.
+//! Reassembles messages from the packets that the ring delivers. A long message spans several consecutive packets of its sender, so there
+//! is one partial message for each sender.
 
 use alloc::vec::Vec;
-use core::fmt;
 
 use bytes::Bytes;
 use ringwright_map::VecMap;
@@ -17,33 +17,25 @@ pub const MESSAGE_MAX: usize = (1 << 20) + (64 << 10);
 const PARTS_MAX: usize = MESSAGE_MAX / 128;
 
 /// Error for a packet from which nothing could be delivered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Undeliverable {
     /// The packet's lengths are wrong.
+    #[error("{0}")]
     Malformed(Malformed),
     /// The message exceeded [`MESSAGE_MAX`] or arrived in more pieces than the smallest packets need, and was dropped.
+    #[error("a message of more than {MESSAGE_MAX} bytes")]
     TooLong,
 }
-
-impl fmt::Display for Undeliverable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Malformed(error) => error.fmt(f),
-            Self::TooLong => write!(f, "a message of more than {MESSAGE_MAX} bytes"),
-        }
-    }
-}
-
-impl core::error::Error for Undeliverable {}
 
 /// The beginning of a message from one sender.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Partial {
-    /// Pieces of packets.
+    /// The fragments that have arrived so far.
     parts: Vec<Bytes>,
     /// Total size of `parts` in bytes.
     len: usize,
+    /// The fragment id of the sender's last packet, which its next packet has to continue; 0 if that packet ended a message.
     last_fragment: u8,
     /// The beginning of the message was missed: drop everything up to the next end of a message.
     throw_away: bool,
@@ -54,6 +46,7 @@ struct Partial {
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Reassembly {
+    /// The incomplete message of each sender.
     partial: VecMap<NodeId, Partial>,
     /// Reused allocation for a packet's pieces.
     #[cfg_attr(feature = "snapshot", serde(skip))]
@@ -67,6 +60,10 @@ impl Reassembly {
     /// Processes the next packet from `from` and returns the messages it completes, in order.
     ///
     /// Return the list with [`Reassembly::recycle`] to save an allocation for the next packet.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Undeliverable`] if the packet is malformed, or if its message has become too long.
     pub fn push(&mut self, from: NodeId, payload: &Bytes) -> Result<Vec<Bytes>, Undeliverable> {
         let pieces = core::mem::take(&mut self.pieces);
         let packet = Packet::decode_into(payload, pieces).map_err(Undeliverable::Malformed)?;
@@ -93,12 +90,14 @@ impl Reassembly {
 
 impl Partial {
     fn push(&mut self, packet: Packet, arena: &mut Arena) -> Result<Vec<Bytes>, Undeliverable> {
+        // The packet doesn't continue the fragment that we have, so the beginning of its first message is lost.
         if self.throw_away || packet.continuation != self.last_fragment {
             self.throw_away = true;
             return Ok(Vec::new());
         }
         self.last_fragment = packet.fragmented;
         let mut pieces = packet.pieces;
+        // The last piece of a fragmented packet is the beginning of an incomplete message.
         let tail = if packet.fragmented == 0 {
             None
         } else {
@@ -114,6 +113,7 @@ impl Partial {
         Ok(pieces)
     }
 
+    /// Appends a fragment, or drops the whole message if it exceeds the limits.
     fn keep(&mut self, part: Bytes) -> Result<(), Undeliverable> {
         if self.len + part.len() > MESSAGE_MAX || self.parts.len() == PARTS_MAX {
             self.forget();
@@ -125,6 +125,7 @@ impl Partial {
         Ok(())
     }
 
+    /// Returns the collected fragments as one message.
     fn join(&mut self, arena: &mut Arena) -> Bytes {
         let mut w = arena.writer(self.len);
         for part in &self.parts {

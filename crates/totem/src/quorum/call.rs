@@ -1,6 +1,5 @@
-//! Runtime changes by operators and programs.
-
-use core::fmt;
+//! The calls with which an operator changes votes while the cluster runs, as with `corosync-quorumtool`. Each call is checked locally, and
+//! then sent to all members.
 
 use super::{DEVICE, Votequorum};
 use crate::NodeId;
@@ -9,21 +8,22 @@ use crate::wire::service::votequorum::{
 };
 
 /// Error for a rejected call, which changed nothing. [`CallError::code`] returns corosync's error code.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.name())]
 pub enum CallError {
-    /// Another registration is in progress. 6.
+    /// Another registration is in progress. Error code 6.
     TryAgain,
-    /// The value would put the cluster in an invalid state, or the name does not match. 7.
+    /// The value would put the cluster in an invalid state, or the device's name does not match. Error code 7.
     InvalidParam,
-    /// The configuration does not allow a quorum device. 11.
+    /// The configuration does not allow a quorum device. Error code 11.
     Access,
-    /// No such node, or no device registered. 12.
+    /// There is no such node, or no device is registered. Error code 12.
     NotExist,
-    /// A device with another name is registered. 14.
+    /// A device with another name is registered. Error code 14.
     Exist,
-    /// The node whose votes should change does not exist. 17.
+    /// The node whose votes should change does not exist. Error code 17.
     NameNotFound,
-    /// The poll is for a ring other than the current one. 22.
+    /// The device's poll is for a ring other than the current ring. Error code 22.
     MessageError,
 }
 
@@ -57,19 +57,12 @@ impl CallError {
     }
 }
 
-impl fmt::Display for CallError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl core::error::Error for CallError {}
-
 impl Votequorum {
     /// Sets the expected votes of the whole partition until the next restart, as `corosync-quorumtool -e` does.
     ///
-    /// Fails with [`CallError::InvalidParam`] if more votes than that are already present, or if a quorate partition would lose
-    /// quorum.
+    /// # Errors
+    ///
+    /// Returns [`CallError::InvalidParam`] if more than `votes` votes are already present, or if a quorate partition would lose quorum.
     pub fn set_expected(&mut self, votes: u32) -> Result<(), CallError> {
         let tally = self.tally();
         let quorum = self.threshold(&tally, true, votes);
@@ -88,8 +81,10 @@ impl Votequorum {
 
     /// Changes a node's votes until the next restart; node 0 is the quorum device.
     ///
-    /// Fails with [`CallError::NameNotFound`] for an unknown node, and with [`CallError::InvalidParam`] if this partition would
-    /// have no quorum afterwards.
+    /// # Errors
+    ///
+    /// Returns [`CallError::NameNotFound`] for an unknown node, and [`CallError::InvalidParam`] if this partition would have no quorum
+    /// afterwards.
     pub fn set_votes(&mut self, node: NodeId, votes: u32) -> Result<(), CallError> {
         let before =
             core::mem::replace(self.votes_mut(node).ok_or(CallError::NameNotFound)?, votes);

@@ -1,4 +1,5 @@
-//! Conflicting options and how they are resolved.
+//! What votequorum reports about its options: a [`Refusal`] for a conflict that prevents the start, and a [`Notice`] for a conflict that it
+//! resolves itself. The checks are in the module `rules`, and are numbered in the order in which corosync makes them.
 
 use core::fmt;
 
@@ -7,27 +8,39 @@ use crate::NodeId;
 /// A combination of options with which corosync 3.1.7 refuses to start (its daemon exits with status 20).
 ///
 /// [`Refusal::rule`] numbers them in the order in which the configuration is checked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Refusal {
     /// Rule 1: this node is not in a nodelist and there is no `expected_votes`.
+    #[error("quorum needs a nodelist with this node, or expected_votes")]
     NothingExpected,
     /// Rule 2: `two_node` with a quorum device.
+    #[error("two_node cannot be combined with a quorum device")]
     TwoNodeWithDevice,
     /// Rule 6: `auto_tie_breaker` and `last_man_standing` with an odd number of votes and without `wait_for_all`.
+    #[error(
+        "auto_tie_breaker with last_man_standing and an odd sum of votes ({sum}) needs wait_for_all"
+    )]
     OddTieBreakerWithLastManStanding {
         /// The sum of the nodelist's votes.
         sum: u32,
     },
     /// Rule 7: `last_man_standing` with a quorum device.
+    #[error("last_man_standing cannot be combined with a quorum device")]
     LastManStandingWithDevice,
     /// Rule 8: `auto_tie_breaker` with a quorum device.
+    #[error("auto_tie_breaker cannot be combined with a quorum device")]
     TieBreakerWithDevice,
     /// Rule 9: `allow_downscale` with a quorum device.
+    #[error("allow_downscale cannot be combined with a quorum device")]
     DownscaleWithDevice,
     /// Rule 10: `expected_votes` is set and the device's votes are not.
+    #[error("with expected_votes, quorum.device.votes must be set")]
     DeviceVotesMissing,
     /// Rule 11: the device's votes are not set, and the nodes do not have one vote each on average.
+    #[error(
+        "automatic device votes need one vote per node, but {nodes} nodes have {sum}: set quorum.device.votes"
+    )]
     DeviceVotesUnclear {
         /// The number of nodes.
         nodes: u32,
@@ -35,6 +48,7 @@ pub enum Refusal {
         sum: u32,
     },
     /// Rule 12: the device's votes leave fewer than two of the expected votes for the nodes.
+    #[error("{}", too_many_device_votes(*votes, *expected))]
     DeviceVotesTooMany {
         /// The device's votes; `None` is automatic.
         votes: Option<u32>,
@@ -83,56 +97,17 @@ impl Refusal {
     }
 }
 
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NothingExpected => {
-                f.write_str("quorum needs a nodelist with this node, or expected_votes")
-            }
-            Self::TwoNodeWithDevice => {
-                f.write_str("two_node cannot be combined with a quorum device")
-            }
-            Self::OddTieBreakerWithLastManStanding { sum } => write!(
-                f,
-                "auto_tie_breaker with last_man_standing and an odd sum of votes ({sum}) needs wait_for_all"
-            ),
-            Self::LastManStandingWithDevice => {
-                f.write_str("last_man_standing cannot be combined with a quorum device")
-            }
-            Self::TieBreakerWithDevice => {
-                f.write_str("auto_tie_breaker cannot be combined with a quorum device")
-            }
-            Self::DownscaleWithDevice => {
-                f.write_str("allow_downscale cannot be combined with a quorum device")
-            }
-            Self::DeviceVotesMissing => {
-                f.write_str("with expected_votes, quorum.device.votes must be set")
-            }
-            Self::DeviceVotesUnclear { nodes, sum } => write!(
-                f,
-                "automatic device votes need one vote per node, but {nodes} nodes have {sum}: set quorum.device.votes"
-            ),
-            Self::DeviceVotesTooMany {
-                votes: Some(votes),
-                expected,
-            } => write!(
-                f,
-                "{votes} votes of the quorum device leave fewer than two of {expected} expected votes for the nodes"
-            ),
-            Self::DeviceVotesTooMany {
-                votes: None,
-                expected,
-            } => {
-                write!(
-                    f,
-                    "automatic device votes cannot be combined with expected_votes {expected}"
-                )
-            }
-        }
+/// Describes [`Refusal::DeviceVotesTooMany`].
+fn too_many_device_votes(votes: Option<u32>, expected: u32) -> alloc::string::String {
+    match votes {
+        Some(votes) => alloc::format!(
+            "{votes} votes of the quorum device leave fewer than two of {expected} expected votes for the nodes"
+        ),
+        None => alloc::format!(
+            "automatic device votes cannot be combined with expected_votes {expected}"
+        ),
     }
 }
-
-impl core::error::Error for Refusal {}
 
 /// A notice for the operator, about an option that was overridden or a misbehaving peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -148,13 +123,13 @@ pub enum Notice {
     TwoNodeOff {
         /// The number of configured nodes; without a nodelist, the expected votes.
         nodes: u32,
-        /// True if `wait_for_all` is on all the same.
+        /// True if `wait_for_all` stays on although `two_node` is off.
         waits_for_all: bool,
     },
     /// `two_node` was disabled in favour of `auto_tie_breaker`; `wait_for_all` stays on if `two_node` enabled it. Rule 5.
-    TwoNodeYields,
+    TwoNodeOverridden,
     /// `auto_tie_breaker` was disabled because the sum of votes is odd and `wait_for_all` is off. Rule 6.
-    TieBreakerYields {
+    TieBreakerOverridden {
         /// The sum of the nodelist's votes.
         sum: u32,
     },
@@ -199,8 +174,8 @@ pub enum Notice {
         /// The node it describes.
         node: NodeId,
     },
-    /// Device votes arrived from an unknown node; dropped.
-    StrangerDevice(NodeId),
+    /// The votes of a quorum device arrived from an unknown node, and were dropped.
+    DeviceOfUnknownNode(NodeId),
     /// A node exceeded the limit of 384 voters; dropped.
     TooManyNodes(NodeId),
     /// A registration of our device arrived that was never requested; dropped.
@@ -213,8 +188,8 @@ impl Notice {
     pub fn rule(&self) -> Option<u8> {
         match self {
             Self::TieBreakerNodeUnused | Self::TieBreakerNodeUnreadable => Some(3),
-            Self::TwoNodeYields => Some(5),
-            Self::TieBreakerYields { .. } => Some(6),
+            Self::TwoNodeOverridden => Some(5),
+            Self::TieBreakerOverridden { .. } => Some(6),
             Self::ExpectedVotesTracked { .. } => Some(14),
             Self::Contradiction(refusal) => Some(refusal.rule()),
             _ => None,
@@ -230,8 +205,10 @@ impl Notice {
                 &["quorum.auto_tie_breaker_node", "quorum.auto_tie_breaker"]
             }
             Self::TwoNodeOff { .. } => &["quorum.two_node", "nodelist.node"],
-            Self::TwoNodeYields => &["quorum.two_node", "quorum.auto_tie_breaker"],
-            Self::TieBreakerYields { .. } => &["quorum.auto_tie_breaker", "quorum.wait_for_all"],
+            Self::TwoNodeOverridden => &["quorum.two_node", "quorum.auto_tie_breaker"],
+            Self::TieBreakerOverridden { .. } => {
+                &["quorum.auto_tie_breaker", "quorum.wait_for_all"]
+            }
             Self::ExpectedVotesTracked { .. } => {
                 &["quorum.expected_votes", "quorum.expected_votes_tracking"]
             }
@@ -261,10 +238,10 @@ impl fmt::Display for Notice {
                     "a majority is quorate, without wait_for_all"
                 }
             ),
-            Self::TwoNodeYields => f.write_str(
+            Self::TwoNodeOverridden => f.write_str(
                 "two_node is switched off: auto_tie_breaker is on (wait_for_all stays as two_node asked)",
             ),
-            Self::TieBreakerYields { sum } => write!(
+            Self::TieBreakerOverridden { sum } => write!(
                 f,
                 "auto_tie_breaker is switched off: with an odd sum of votes ({sum}) it needs wait_for_all"
             ),
@@ -288,7 +265,7 @@ impl fmt::Display for Notice {
             Self::Impostor { from, node } => {
                 write!(f, "dropped votes that node {from} sent for node {node}")
             }
-            Self::StrangerDevice(node) => {
+            Self::DeviceOfUnknownNode(node) => {
                 write!(f, "dropped device votes from unknown node {node}")
             }
             Self::TooManyNodes(node) => {

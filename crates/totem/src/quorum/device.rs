@@ -20,13 +20,15 @@ pub(super) struct Device {
     pub(super) votes: u32,
     /// The cluster-wide name; empty before the first registration on any node.
     pub(super) name: DeviceName,
-    /// True if the configuration allows the device; `false` after a runtime change to conflicting options.
+    /// True if the configuration allows a device. A reload with conflicting options sets this to false.
     pub(super) can_operate: bool,
-    /// True if its vote alone is enough; `None` until the device has set this.
+    /// True if the device's vote alone makes a partition quorate; `None` until the device has set this.
     pub(super) master_wins: Option<bool>,
     /// True if corosync.conf has a device.
     pub(super) configured: bool,
+    /// The longest time between two polls before the device loses its vote.
     timeout: Duration,
+    /// How long the synchronisation of a new ring waits for the device's first poll.
     sync_timeout: Duration,
     /// The name whose registration a library call is waiting for.
     registering: Option<DeviceName>,
@@ -63,6 +65,11 @@ impl Device {
 impl Votequorum {
     /// Registers a device by name. Returns `Ok(true)` if it is already registered. After `Ok(false)`,
     /// [`Output::DeviceRegistered`] follows once the whole ring has seen the registration.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`CallError::Access`] if the configuration allows no device, [`CallError::Exist`] if a device with another name is
+    /// registered, and [`CallError::TryAgain`] while another registration is in progress.
     pub fn register_device(&mut self, name: &DeviceName) -> Result<bool, CallError> {
         self.device_may_operate()?;
         if self.us().has(flag::DEVICE_REGISTERED) {
@@ -84,6 +91,10 @@ impl Votequorum {
     }
 
     /// Unregisters the device; its vote is removed immediately.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`CallError::NotExist`] if no device is registered, and [`CallError::InvalidParam`] if it has another name.
     pub fn unregister_device(&mut self, name: &DeviceName) -> Result<(), CallError> {
         self.named_device(name)?;
         self.device.deadline = None;
@@ -97,6 +108,10 @@ impl Votequorum {
     }
 
     /// Renames the device on all members of the ring.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`CallError::NotExist`] if no device is registered, and [`CallError::InvalidParam`] if its name isn't `old`.
     pub fn update_device(&mut self, old: &DeviceName, new: &DeviceName) -> Result<(), CallError> {
         self.named_device(old)?;
         self.send(Message::QdeviceReconfigure {
@@ -107,6 +122,11 @@ impl Votequorum {
     }
 
     /// Records that the device is alive, with its vote for the ring it has seen. The next poll is due within `timeout`.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`CallError::MessageError`] if `ring` isn't the current ring. Also fails if no device is allowed, or none of this name is
+    /// registered.
     pub fn poll_device(
         &mut self,
         now: Instant,
@@ -130,6 +150,10 @@ impl Votequorum {
     }
 
     /// Sets whether the device's vote alone can make a partition quorate.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the configuration allows no device, or if no device of this name is registered.
     pub fn device_master_wins(&mut self, name: &DeviceName, allow: bool) -> Result<(), CallError> {
         self.device_may_operate()?;
         self.named_device(name)?;
@@ -159,6 +183,7 @@ impl Votequorum {
             .ok_or(CallError::InvalidParam)
     }
 
+    /// Changes this node's flags, and tells the members if that has made a difference.
     fn change_device_flags(&mut self, change: impl FnOnce(&mut super::node::Node)) {
         let before = self.us().flags;
         change(self.us_mut());
@@ -170,7 +195,7 @@ impl Votequorum {
 
 /// Device handling on ring changes, messages and timeouts.
 impl Votequorum {
-    /// Gives the device `sync_timeout` to poll for a new ring. Returns true if synchronisation has to wait for that.
+    /// Gives the device `sync_timeout` to poll for a new ring. Returns true if the synchronisation has to wait for that poll.
     pub(super) fn device_sync_starts(&mut self, now: Instant) -> bool {
         let working = self.us().has(flag::DEVICE_REGISTERED | flag::DEVICE_ALIVE);
         if working {
@@ -189,7 +214,7 @@ impl Votequorum {
         }
     }
 
-    /// Handles a registration message, sent by this node if `own`.
+    /// Handles a delivered registration of a device. `own` is true if this node has sent it.
     pub(super) fn on_device_registered(&mut self, own: bool, name: &DeviceName) {
         if !own {
             self.adopt_device_name(name);
@@ -203,6 +228,7 @@ impl Votequorum {
             return;
         }
         self.adopt_device_name(name);
+        // The first registration in the total order fixes the name for the whole cluster.
         let answer = if self.device.name == *name {
             self.us_mut().set(flag::DEVICE_REGISTERED, true);
             self.send_device_info();

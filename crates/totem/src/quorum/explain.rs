@@ -1,4 +1,4 @@
-//! Explains why a partition is quorate or not.
+//! Explains to an operator why a partition is quorate or not, and what would change that. `ringwright status` prints the explanation.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -94,7 +94,7 @@ impl Votequorum {
                 Change::CancelWaitForAll,
             ]
             .into(),
-            // Only an operator can lower the threshold to the remaining votes.
+            // The threshold doesn't sink by itself, so quorum is lost with the first vote below it.
             Reason::Majority => [Change::Lose(
                 tally.votes.saturating_sub(needed).saturating_add(1),
             )]
@@ -120,6 +120,7 @@ impl Votequorum {
         }
     }
 
+    /// Returns the members of the ring that have not announced their votes yet.
     fn silent(&self) -> impl Iterator<Item = NodeId> {
         let speaks = |id| self.nodes.get(id).is_some_and(super::node::Node::is_member);
         self.ring_members

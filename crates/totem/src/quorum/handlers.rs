@@ -1,4 +1,5 @@
-//! Message handlers. Every member, including the sender, processes messages in the same order.
+//! Handles votequorum's messages when the ring delivers them. Every member, including the sender, processes the same messages in the same
+//! order, so all members count the same votes.
 
 use super::conflict::Notice;
 use super::node::{Node, NodeState, flag};
@@ -70,12 +71,14 @@ impl Votequorum {
             let (node, votes) = (info.node, info.votes);
             self.notice(Notice::LastManStandingOff { node, votes });
         }
+        // The votes are only counted again if something may have changed.
         if info.node == self.me || sends(flag::FIRST) || known != Some(node) {
             self.recalculate(believe || leaving, leaving);
         }
         // Use the stored flags, not those received: the recount may have just cleared our own quorum.
         let node = self.nodes.get(&info.node).unwrap_or(&node);
         let free = node.has(flag::QUORATE) && !node.has(flag::WAITING);
+        // A quorate node has already seen all nodes, so this node need not wait for them any longer.
         if self.settings.wait_for_all != 0 && free {
             // Takes effect at the next vote count.
             self.set_waiting(false);
@@ -85,10 +88,11 @@ impl Votequorum {
     /// Handles a member's announcement of its device's votes, whether or not they are cast.
     fn on_device_info(&mut self, from: NodeId, votes: u32) {
         let Some(sender) = self.nodes.get(&from) else {
-            self.notice(Notice::StrangerDevice(from));
+            self.notice(Notice::DeviceOfUnknownNode(from));
             return;
         };
         let before = self.device.votes;
+        // An inquorate node adopts the value of a quorate node. Otherwise the highest value wins.
         self.device.votes = if !self.quorate && sender.has(flag::QUORATE) {
             votes
         } else {
@@ -99,6 +103,7 @@ impl Votequorum {
         }
     }
 
+    /// Handles an operator's change of the votes, of the expected votes, or of `wait_for_all`.
     fn on_reconfigure(&mut self, node: NodeId, value: u32, param: u8) {
         match param {
             PARAM_EXPECTED_VOTES => {

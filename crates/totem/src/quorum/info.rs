@@ -1,4 +1,5 @@
-//! State shown by the command-line tools.
+//! Read access to votequorum's state, in the shapes that corosync's clients expect: `votequorum_getinfo`, and the `runtime.votequorum` keys
+//! of cmap.
 
 use super::node::{NodeState, flag};
 use super::{DEVICE, Votequorum};
@@ -100,8 +101,8 @@ impl Votequorum {
         })
     }
 
-    /// Returns true if quorum takes more than half of these votes now, and will while they stay. An operator or another node's file
-    /// may have changed votes, and some options outlast a reload.
+    /// Returns true if quorum needs more than half of the given votes, both now and after any loss of nodes. The configuration alone
+    /// doesn't show this: an operator or another node's file may have changed the votes, and some options outlast a reload.
     #[must_use]
     pub fn needs_majority_of(&self, votes: &[(NodeId, u32)]) -> bool {
         let all: u64 = votes.iter().map(|(_, votes)| u64::from(*votes)).sum();

@@ -84,30 +84,37 @@ pub enum Output {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Votequorum {
+    /// This node's id.
     me: NodeId,
+    /// The options that are in force.
     settings: Settings,
     /// Votes needed for quorum; eight bits, as in corosync.
     quorum: u8,
+    /// True if this partition was quorate at the last count.
     quorate: bool,
-    /// The rule behind `quorate`.
+    /// The rule that decided `quorate`.
     reason: Reason,
-    /// True while waiting for all nodes; `None` if we never have.
+    /// The state of `wait_for_all`: true while this node waits for all nodes; `None` if it never has waited.
     waiting: Option<bool>,
-    /// The lowest and highest id of the last membership with enough votes.
+    /// The lowest and highest id of the last membership with enough votes. `auto_tie_breaker` uses them.
     extremes: Option<(NodeId, NodeId)>,
-    /// Lower limit for `allow_downscale`.
+    /// The lowest value to which `allow_downscale` may reduce the expected votes (corosync's `ev_barrier`).
     barrier: u32,
-    /// The highest expected votes seen, with tracking.
+    /// The highest expected votes ever seen, if `expected_votes_tracking` is on.
     tracking_barrier: u32,
     /// All known nodes, always including `me`.
     nodes: VecMap<NodeId, Node>,
     /// Known nodes that the last reload's nodelist lacks, and that haven't joined since. Their records stay, as in corosync.
     removed: BTreeSet<NodeId>,
+    /// This node's quorum device.
     device: Device,
+    /// The current ring.
     ring: RingId,
+    /// The members of the current ring, ascending.
     ring_members: Vec<NodeId>,
     /// Members of the previous ring.
     previous: Vec<NodeId>,
+    /// The synchronisation in progress, if any.
     sync: Option<Sync>,
     /// When `last_man_standing` reduces the expected votes.
     last_man_standing_at: Option<Instant>,
@@ -115,6 +122,7 @@ pub struct Votequorum {
     reload: Option<Reload>,
     /// Notices from the last time the options were read.
     notices: Vec<Notice>,
+    /// The outputs that the engine hasn't polled yet.
     #[cfg_attr(feature = "snapshot", serde(skip))]
     outputs: VecDeque<Output>,
 }
@@ -123,7 +131,7 @@ pub struct Votequorum {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Reload {
-    /// This node's expected votes when it was requested.
+    /// This node's expected votes at the time of the request.
     expected: u32,
     /// Expected votes that a node has set for all members since then.
     newer: Option<u32>,
@@ -132,8 +140,12 @@ struct Reload {
 impl Votequorum {
     /// Starts the service of node `me`. Its first output announces the node to the ring.
     ///
-    /// `tracking` is the value stored by the last [`Output::StoreTracking`]. The notices list options that were overridden by
-    /// others; conflicting options return an error.
+    /// `tracking` is the value stored by the last [`Output::StoreTracking`]. The notices list the options that other options have
+    /// overridden.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`Refusal`] for options that conflict, with which corosync doesn't start either.
     pub fn new(
         me: NodeId,
         options: &Options,
@@ -223,6 +235,7 @@ impl Votequorum {
                 self.us_mut().expected = newer;
                 self.barrier = newer;
             }
+            // The reload has removed `two_node`, so the wait that `two_node` implied ends too.
             if self.settings.wait_for_all == 0
                 && self.settings.wait_for_all_auto
                 && self.waiting == Some(true)
@@ -300,7 +313,7 @@ impl Votequorum {
         &self.notices
     }
 
-    /// Applies the configured votes; the end of rule 18.
+    /// Applies this node's configured votes and expected votes, which is the last step of reading the options.
     fn apply_votes(&mut self, own: OwnVotes) {
         let us = self.us_mut();
         us.votes = own.votes;
@@ -308,6 +321,7 @@ impl Votequorum {
         self.barrier = us.expected;
     }
 
+    /// Returns this node's own record.
     fn us(&self) -> &Node {
         &self.nodes[&self.me]
     }

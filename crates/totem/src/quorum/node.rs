@@ -1,4 +1,5 @@
-//! State of one voter.
+//! The record that votequorum keeps for each node: its votes, its expected votes and its flags. Nodes exchange these records in NODEINFO
+//! messages.
 
 /// Flags of a NODEINFO message and of a node's record.
 ///
@@ -42,9 +43,13 @@ pub enum NodeState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Node {
+    /// Whether the node is a member.
     pub(super) state: NodeState,
+    /// The node's own votes.
     pub(super) votes: u32,
+    /// The total number of votes that the node expects in the cluster.
     pub(super) expected: u32,
+    /// A combination of the bits in [`flag`].
     pub(super) flags: u32,
 }
 

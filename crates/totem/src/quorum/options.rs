@@ -1,4 +1,4 @@
-//! Quorum options of corosync.conf.
+//! The quorum options of corosync.conf, as plain data. The crate `ringwright-config` fills them in, and the module `rules` checks them.
 
 use alloc::string::String;
 use alloc::vec::Vec;

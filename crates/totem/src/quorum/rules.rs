@@ -21,22 +21,30 @@ use crate::NodeId;
 )]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Settings {
+    /// The value of `two_node`, or 0 if another option has switched it off.
     pub(super) two_node: u8,
+    /// The condition under which `two_node` applies.
     pub(super) two_node_semantics: TwoNode,
+    /// Not 0 if quorum first needs all nodes at once.
     pub(super) wait_for_all: u8,
     /// True if `wait_for_all` is not set and follows `two_node`.
     pub(super) wait_for_all_auto: bool,
+    /// True if the expected votes shrink to the remaining nodes after a while.
     pub(super) last_man_standing: bool,
+    /// How long the membership has to stay unchanged before `last_man_standing` acts.
     pub(super) last_man_standing_window: Duration,
+    /// True if a node's clean exit lowers the expected votes.
     pub(super) allow_downscale: bool,
+    /// True if the highest expected votes are stored across restarts.
     pub(super) tracking: bool,
+    /// The node that decides an even split, if any.
     pub(super) tie_breaker: TieBreaker,
-    /// The value at startup, restored when the configuration changes.
+    /// The value of `tie_breaker` at startup, which is restored before a reload is evaluated.
     tie_breaker_initial: TieBreaker,
 }
 
 impl Settings {
-    /// Rule 3: options that cannot change at runtime.
+    /// Reads the options that cannot change at runtime (rule 3).
     pub(super) fn at_start(options: &Options, notices: &mut Vec<Notice>) -> Self {
         let tie_breaker = match (options.auto_tie_breaker, &options.auto_tie_breaker_node) {
             (0, None) => TieBreaker::Off,
@@ -69,8 +77,11 @@ impl Settings {
 /// Votes from a nodelist that contains this node.
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Nodelist {
+    /// This node's votes.
     own: u32,
+    /// The number of listed nodes.
     count: u32,
+    /// The votes of all listed nodes together.
     sum: u32,
 }
 
@@ -92,21 +103,27 @@ impl Nodelist {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct OwnVotes {
+    /// This node's votes.
     pub(super) votes: u32,
-    /// `None` keeps the current value.
+    /// This node's expected votes; `None` keeps the current value.
     pub(super) expected: Option<u32>,
 }
 
 /// One evaluation of the options, at startup or at runtime.
 pub(super) struct Evaluation<'a> {
+    /// This node's id.
     pub(super) me: NodeId,
+    /// The options to evaluate.
     pub(super) options: &'a Options,
+    /// The effective options, which the evaluation updates.
     pub(super) settings: &'a mut Settings,
+    /// The quorum device, which the evaluation configures.
     pub(super) device: &'a mut Device,
     /// True if our device is registered.
     pub(super) registered: bool,
     /// The highest expected votes stored by tracking.
     pub(super) tracked: u32,
+    /// Collects the notices for the operator.
     pub(super) notices: &'a mut Vec<Notice>,
 }
 
@@ -141,6 +158,8 @@ impl Evaluation<'_> {
         own
     }
 
+    /// Applies the rules in corosync's order, and calls `refuse` for each conflict. Returns `None` after a conflict that leaves no votes to
+    /// compute.
     fn read(&mut self, refuse: &mut dyn FnMut(Refusal)) -> Option<OwnVotes> {
         let options = self.options;
         let nodelist = Nodelist::new(self.me, options);
@@ -165,7 +184,7 @@ impl Evaluation<'_> {
         self.restrict_two_node(nodelist.as_ref());
         if self.settings.two_node != 0 && self.settings.tie_breaker.is_on() {
             self.settings.two_node = 0; // 5
-            self.notices.push(Notice::TwoNodeYields);
+            self.notices.push(Notice::TwoNodeOverridden);
         }
         let sum = nodelist.as_ref().map_or(0, |list| list.sum);
         if self.settings.tie_breaker.is_on() && sum % 2 == 1 && self.settings.wait_for_all == 0 {
@@ -174,13 +193,13 @@ impl Evaluation<'_> {
                 return None;
             }
             self.settings.tie_breaker = TieBreaker::Off;
-            self.notices.push(Notice::TieBreakerYields { sum });
+            self.notices.push(Notice::TieBreakerOverridden { sum });
         }
         self.check_device(nodelist.as_ref(), refuse); // 7 to 12
         Some(self.votes(nodelist.as_ref()))
     }
 
-    /// Not in corosync; see [`TwoNode::Strict`].
+    /// Switches `two_node` off unless exactly two nodes are configured. corosync has no such check; see [`TwoNode::Strict`].
     fn restrict_two_node(&mut self, nodelist: Option<&Nodelist>) {
         let nodes = nodelist.map_or(self.options.expected_votes, |list| list.count);
         let strict = self.settings.two_node_semantics == TwoNode::Strict;
@@ -205,6 +224,7 @@ impl Evaluation<'_> {
         }
     }
 
+    /// Reports the options that conflict with a quorum device (rules 7 to 12).
     fn check_device(&self, nodelist: Option<&Nodelist>, refuse: &mut dyn FnMut(Refusal)) {
         let Some(device) = self.options.device else {
             return;
@@ -243,7 +263,7 @@ impl Evaluation<'_> {
         }
     }
 
-    /// Rules 13 to 17.
+    /// Computes the votes of this node and of the device, and the expected votes (rules 13 to 17).
     fn votes(&mut self, nodelist: Option<&Nodelist>) -> OwnVotes {
         let configured = self.options.expected_votes;
         let mut sum = nodelist.map_or(0, |list| list.sum);
@@ -287,6 +307,7 @@ impl Evaluation<'_> {
         }
     }
 
+    /// Warns if the number of votes needed for quorum doesn't fit into corosync's eight bits.
     fn check_threshold(&mut self, expected: u32) {
         let needed = majority(expected);
         let threshold = stored(needed);

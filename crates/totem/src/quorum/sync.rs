@@ -79,8 +79,9 @@ impl Votequorum {
         }
     }
 
-    /// Returns true if a ring of `count` members starts the `last_man_standing` window. Like corosync, compares members with
-    /// votes and checks the lowest id whatever the tie breaker is.
+    /// Returns true if a new ring of `count` members starts the `last_man_standing` window. `left` is true if it has lost a member. Like
+    /// corosync, this compares a number of members with a number of votes, and looks at the lowest node id whichever tie breaker is
+    /// configured.
     fn shrinks_after(&self, count: usize, left: bool) -> bool {
         let quorum = usize::from(self.quorum);
         let lowest = self
@@ -91,6 +92,7 @@ impl Votequorum {
         self.settings.last_man_standing && ((count >= quorum && left) || (count <= quorum && tie))
     }
 
+    /// Reports the present quorum state to the engine.
     pub(super) fn publish(&mut self) {
         if self.reason == Reason::WaitForAll {
             let (votes, expected) = (self.tally().votes, self.us().expected);

@@ -95,6 +95,7 @@ impl Votequorum {
         } else {
             0
         };
+        // The expected votes rise by themselves to the votes that are present.
         if votes > self.us().expected {
             self.us_mut().expected = votes;
             self.output(Output::ExpectedVotes(votes));
@@ -122,6 +123,7 @@ impl Votequorum {
         }
     }
 
+    /// Decides whether this partition is quorate, and reports a change unless a synchronisation is going to.
     fn decide(&mut self, tally: &Tally) {
         if self.settings.wait_for_all != 0 && self.waiting == Some(true) {
             if tally.votes != self.us().expected {
@@ -133,11 +135,12 @@ impl Votequorum {
         if u32::from(self.quorum) <= tally.votes {
             self.extremes = tie_breaker::extremes(self.members().map(|(id, _)| id));
         }
-        self.reason = self.judge(tally);
+        self.reason = self.deciding_rule(tally);
         let quorate = self.reason.is_quorate();
         let changed = quorate != self.quorate;
         self.quorate = quorate;
         self.us_mut().set(flag::QUORATE, quorate);
+        // With `wait_for_all`, a node that loses quorum waits for all nodes again.
         if self.settings.wait_for_all != 0 {
             self.set_waiting(!quorate);
         }
@@ -147,7 +150,7 @@ impl Votequorum {
     }
 
     /// Decides whether a partition with this tally is quorate, ignoring `wait_for_all`.
-    fn judge(&self, tally: &Tally) -> Reason {
+    fn deciding_rule(&self, tally: &Tally) -> Reason {
         if u32::from(self.quorum) <= tally.votes {
             if self.two_node_applies(tally.voters) {
                 Reason::TwoNode

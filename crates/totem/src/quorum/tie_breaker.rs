@@ -1,4 +1,4 @@
-//! Tie breaker for an even split.
+//! The option `auto_tie_breaker`: when a cluster splits into two halves with equal votes, the half with the tie breaker node stays quorate.
 
 use alloc::vec::Vec;
 
@@ -8,14 +8,14 @@ use crate::NodeId;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum TieBreaker {
-    /// No tie breaker: half of the votes are not enough. 0.
+    /// There is no tie breaker, so half of the votes are not enough. Number 0.
     #[default]
     Off,
-    /// The lowest id of the last membership with a majority. 1.
+    /// The node with the lowest id in the last membership that had a majority. Number 1.
     Lowest,
-    /// The highest id of the last membership with a majority. 2.
+    /// The node with the highest id in the last membership that had a majority. Number 2.
     Highest,
-    /// The first of these nodes that is present, unless an earlier one was in the previous ring. 3.
+    /// The first of these nodes that is present, unless an earlier node of the list was in the previous ring. Number 3.
     List(Vec<NodeId>),
 }
 
@@ -83,7 +83,8 @@ pub(super) fn extremes(members: impl Iterator<Item = NodeId>) -> Option<(NodeId,
     })
 }
 
-/// Returns true if the ring `now` wins by the list, given the previous ring.
+/// Returns true if the ring `now` has the tie breaker node of `list`: it has a listed node, and no node that is earlier in the list was in
+/// the previous ring, `before`.
 pub(super) fn list_wins(list: &[NodeId], now: &[NodeId], before: &[NodeId]) -> bool {
     list.iter()
         .position(|id| now.contains(id))

@@ -1,4 +1,7 @@
-//! Commit phase: the commit token collects the state of each member.
+//! The commit phase, between gather and recovery.
+//!
+//! Once all candidates agree, the representative (the lowest node id) sends a commit token round the new ring. In its first rotation, each
+//! member writes into it which messages of its old ring it has. When the token comes by again, the member enters recovery.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -15,13 +18,15 @@ use crate::event::{Event, GatherReason};
 use crate::wire::{self, CommitEntry, Join};
 use crate::{Instant, NodeId};
 
-/// The next node and the last token sent to it.
+/// This node's part in passing a token on: the successor, and the token for retransmissions.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Hop {
+    /// The successor in the ring, to which this node sends the token.
     pub(super) target: NodeId,
-    pub(super) sent: Bytes,
-    /// When it was first sent.
+    /// The encoded token that was last sent to the successor.
+    pub(super) last_token: Bytes,
+    /// When `last_token` was first sent.
     pub(super) since: Instant,
 }
 
@@ -40,35 +45,40 @@ impl Hop {
 
     /// Sends the last token, and schedules a retransmission after `wait`.
     pub(super) fn transmit(&self, cx: &mut Context, wait: Duration) {
-        cx.unicast(self.target, self.sent.clone());
+        cx.unicast(self.target, self.last_token.clone());
         cx.start(Timer::TokenRetransmit, wait);
     }
 
+    /// Passes the commit token on to the successor.
     pub(super) fn send_commit(&mut self, cx: &mut Context, token: &mut wire::Commit) {
         cx.stats.memb_commit_token_tx += 1;
         token.header.node = cx.me;
         token.token_seq = token.token_seq.wrapping_add(1);
-        (self.sent, self.since) = (token.encode(), cx.now);
+        (self.last_token, self.since) = (token.encode(), cx.now);
         self.transmit(cx, cx.timing.retransmit());
     }
 }
+/// The state of the commit phase.
 
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Commit {
+    /// The members of the ring that is being formed, ascending.
     members: Vec<NodeId>,
+    /// The successor, and the commit token as it was sent there.
     hop: Hop,
 }
 
 impl Commit {
-    /// Fills in our entry and forwards the token; `None` if it is not our turn, or its ring sequence isn't stored yet.
+    /// Fills in this node's entry and forwards the commit token. Returns `None` if it is not this node's turn, or if the ring's sequence
+    /// number isn't stored yet.
     pub(super) fn enter(cx: &mut Context, mut token: wire::Commit) -> Option<Phase> {
         let members: Vec<_> = token.members.iter().map(|&(node, _)| node).collect();
         if members.get(token.memb_index) != Some(&cx.me) {
             cx.drop_implausible("commit token out of turn");
             return None;
         }
-        if !cx.reserve(token.ring_id.seq) {
+        if !cx.preallocate(token.ring_id.seq) {
             return None;
         }
         fill_entry(cx, &mut token);
@@ -80,7 +90,8 @@ impl Commit {
         cx.observe(Observation::Commit);
         cx.ring_id = token.ring_id;
         cx.ring_seq_high = cx.ring_seq_high.max(token.ring_id.seq);
-        if cx.reservation.is_none() {
+        // A ring id must never be used twice, so its sequence number is on disk before the token leaves.
+        if cx.preallocation.is_none() {
             cx.output(Output::Store(token.ring_id.seq));
         }
         let mut hop = Hop::to(members[token.memb_index % members.len()]);
@@ -95,7 +106,7 @@ impl Commit {
         if token.ring_id != cx.ring_id || token.memb_index != self.members.len() || !same_members {
             return None;
         }
-        if !is_ours(cx, &token) {
+        if !has_our_current_entry(cx, &token) {
             cx.drop_implausible("commit token entry from before a restart of this node");
             return None;
         }
@@ -103,13 +114,13 @@ impl Commit {
         Some(Phase::Recovery(Recovery::enter(cx, token, hop)))
     }
 
-    /// Handles a JOIN while the ring is being formed. A sender that has filled in the token is gathering again, and any other sender
-    /// may be going to drop it.
+    /// Returns to the gather phase if a JOIN shows that this ring won't be completed: its sender has filled in the commit token and is
+    /// gathering again, or is going to drop the token.
     pub(super) fn on_join(&self, cx: &mut Context, join: &Join) -> Option<Phase> {
-        let is_over = concerns(cx, &self.members, join)
+        let is_over = aborts_forming_ring(cx, &self.members, join)
             || cx.ask(|rules, view| rules.is_interrupted_by(view, join));
         is_over.then(|| {
-            gather::learn(cx, join);
+            gather::merge_join(cx, join);
             Phase::Gather(Gather::enter(cx, GatherReason::JoinInCommit))
         })
     }
@@ -119,14 +130,14 @@ impl Commit {
     }
 }
 
-/// Returns true if a JOIN means that the ring being formed will not be completed.
-pub(super) fn concerns(cx: &Context, members: &[NodeId], join: &Join) -> bool {
+/// Returns true if a JOIN comes from a member that has seen the commit token and has then given up the ring.
+pub(super) fn aborts_forming_ring(cx: &Context, members: &[NodeId], join: &Join) -> bool {
     members.contains(&join.system_from) && join.ring_seq >= cx.ring_id.seq
 }
 
-/// Returns true if our entry matches our state. An entry from before a restart would make us a member of the ring we were on
-/// then.
-fn is_ours(cx: &Context, token: &wire::Commit) -> bool {
+/// Returns true if our entry in the commit token matches our state. An entry from before a restart would make the other nodes treat us as a
+/// member of the ring that we were on then.
+fn has_our_current_entry(cx: &Context, token: &wire::Commit) -> bool {
     let installed = &cx.installed;
     let mut entries = token.members.iter();
     entries.any(|(node, entry)| {

@@ -1,4 +1,4 @@
-//! The configuration with which a ring starts.
+//! The configuration with which a [`Ring`](super::Ring) starts. The engine builds it from its own, larger configuration.
 
 use alloc::vec::Vec;
 
@@ -9,10 +9,14 @@ use crate::timing::Timing;
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct RingConfig {
+    /// This node's id.
     pub(super) me: NodeId,
+    /// The whole nodelist.
     pub(super) nodes: Vec<NodeId>,
+    /// The timers and constants.
     pub(super) timing: Timing,
-    pub(super) reserves: bool,
+    /// True if ring sequence numbers are stored in the background before they are needed.
+    pub(super) preallocates: bool,
 }
 
 impl RingConfig {
@@ -24,14 +28,15 @@ impl RingConfig {
             me,
             nodes,
             timing,
-            reserves: false,
+            preallocates: false,
         }
     }
 
-    /// Sets whether ring sequences are stored ahead, by [`Output::Reserve`](super::Output::Reserve). Default: no.
+    /// Sets whether ring sequence numbers are stored ahead of time, through [`Output::Preallocate`](super::Output::Preallocate). Default:
+    /// no.
     #[must_use]
-    pub fn with_reservation(mut self, reserves: bool) -> Self {
-        self.reserves = reserves;
+    pub fn with_preallocation(mut self, preallocates: bool) -> Self {
+        self.preallocates = preallocates;
         self
     }
 

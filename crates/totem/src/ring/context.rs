@@ -1,4 +1,7 @@
-//! State shared by all phases.
+//! The [`Context`]: the state that all four phases of the ring share, and the helpers with which they send frames, set timers and consult
+//! the failure detector.
+//!
+//! Each phase's handlers get the context as `cx`. What only one phase needs is in that phase's own struct.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -9,7 +12,7 @@ use bytes::Bytes;
 use super::evidence::Evidence;
 use super::random::Random;
 use super::seq::Seq;
-use super::sequence::reservation::Reservation;
+use super::sequence::preallocation::Preallocation;
 use super::sequence::{Claims, LEAP_MAX, RING_SEQ_MAX, usable};
 use super::timers::{Timer, Timers};
 use super::window::{Insert, Stored, Window};
@@ -28,26 +31,30 @@ use crate::{Instant, NodeId, RingId};
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Installed {
+    /// The ring's id.
     pub(super) ring_id: RingId,
-    /// Ascending; empty before the first ring.
+    /// The ring's members, ascending; empty before the first ring.
     pub(super) members: Vec<NodeId>,
+    /// The ring's messages that are undelivered, or that a member may still request.
     pub(super) window: Window,
-    /// The highest message delivered.
+    /// The sequence number of the last message that was delivered.
     pub(super) delivered: Seq,
-    /// True if all members have agreed to what only ringwright's nodes can do.
-    pub(super) is_native: bool,
+    /// True if all members have agreed to use ringwright's extensions of Totem, such as the sender lease.
+    pub(super) uses_extensions: bool,
 }
+/// What this node's next JOIN depends on, besides the two lists.
 
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Joins {
     /// When this node last sent a JOIN to all nodes.
     pub(super) last_to_all: Instant,
-    /// The ring sequence when the gather phase began. A higher one in a JOIN would tell the other nodes that this node has given up
-    /// the commit token.
+    /// The ring sequence number at the start of the gather phase, which each JOIN carries. JOINs are still repeated in the commit phase,
+    /// and the new ring's number in them would tell the other nodes that this node has abandoned the commit token.
     pub(super) ring_seq: u64,
 }
 
+/// The state that all phases share.
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Context {
@@ -62,21 +69,27 @@ pub(super) struct Context {
     pub(super) timing: Timing,
     /// The failure detector, with all that is known about the other nodes.
     pub(super) detector: Detector,
-    /// `None` if each ring sequence is stored when it is needed.
-    pub(super) reservation: Option<Reservation>,
+    /// The ring sequence numbers that are stored ahead of time; `None` if each number is stored when it is needed.
+    pub(super) preallocation: Option<Preallocation>,
+    /// The time of the input that is being handled.
     pub(super) now: Instant,
     /// The installed ring, or a later one that is or was being formed.
     pub(super) ring_id: RingId,
     /// The highest known ring sequence; the next ring's is higher.
     pub(super) ring_seq_high: u64,
-    /// Nodes that claim a ring sequence far ahead of ours.
+    /// The nodes whose JOINs claim a ring sequence number implausibly far ahead of ours.
     claims: Claims,
+    /// The last ring that this node has installed.
     pub(super) installed: Installed,
+    /// Totem's join list and failed list.
     pub(super) lists: Lists,
     /// True if this node declared itself failed and will form a ring of its own next.
     pub(super) failed_to_receive: bool,
+    /// The deadlines of all running timers.
     pub(super) timers: Timers,
+    /// The counters for monitoring.
     pub(super) stats: Stats,
+    /// The outputs that the engine hasn't polled yet.
     #[cfg_attr(feature = "snapshot", serde(skip))]
     pub(super) outputs: VecDeque<Output>,
     /// Buffer in which datagrams are encoded.
@@ -86,15 +99,16 @@ pub(super) struct Context {
     pub(super) loopback: VecDeque<Bytes>,
     /// True while a regular configuration is pending in the outputs.
     pub(super) installation_pending: bool,
-    /// What the token's visits have shown.
+    /// The times of the token's last visits, from which the resource manager renews its leases.
     pub(super) evidence: Evidence,
     /// What this node's next JOIN depends on, besides the lists.
     pub(super) joins: Joins,
     /// Bytes of the messages that were sent and received since the last visit of a token.
-    pub(super) carried: usize,
+    pub(super) bytes_since_visit: usize,
     /// Number of messages multicast since startup.
     sent: i32,
-    /// The longest delay behind messages that the members' leases have followed so far.
+    /// The longest time for which messages may delay other datagrams without endangering the members' leases; `None` if there are no
+    /// leases.
     pub(super) queueing_max: Option<Duration>,
     /// The source of the delays that `send_join` asks for, and of a new ring sequence.
     pub(super) random: Random,
@@ -111,7 +125,7 @@ impl Context {
             members: Vec::new(),
             window: Window::default(),
             delivered: Seq(0),
-            is_native: false,
+            uses_extensions: false,
         };
         let mut cx = Self {
             me,
@@ -119,7 +133,7 @@ impl Context {
             former: Vec::new(),
             detector: Detector::new(config.timing.clone(), now),
             timing: config.timing,
-            reservation: None,
+            preallocation: None,
             now,
             ring_id,
             ring_seq_high: ring_id.seq,
@@ -138,13 +152,13 @@ impl Context {
                 last_to_all: now,
                 ring_seq: ring_id.seq,
             },
-            carried: 0,
+            bytes_since_visit: 0,
             sent: 0,
             queueing_max: None,
             random: Random(seed),
         };
-        if config.reserves {
-            cx.reserve_anew();
+        if config.preallocates {
+            cx.start_preallocation();
         }
         cx.review_mode();
         if cx.detector.modes.mode == Mode::Fast {
@@ -181,7 +195,7 @@ impl Context {
     /// Returns true if the ring sequence of a JOIN is plausible for its sender.
     pub(super) fn is_plausible(&mut self, join: &Join) -> bool {
         let said = (join.system_from, join.ring_seq);
-        // By then, a ring with that node would have forwarded its token.
+        // Within this time, a node that really is on our ring would have contradicted a forged JOIN by forwarding the token.
         let suspect_timeout = self.timing.token_retransmit + self.timing.join * 4;
         self.claims
             .accept(self.ring_id.seq, said, self.now, suspect_timeout)
@@ -194,8 +208,8 @@ impl Context {
             let seq = 1 + self.random.next() % LEAP_MAX;
             self.ring_id = RingId::new(self.me, seq);
             self.ring_seq_high = seq;
-            if self.reservation.is_some() {
-                self.reserve_anew();
+            if self.preallocation.is_some() {
+                self.start_preallocation();
             } else {
                 self.output(Output::Store(seq));
             }
@@ -203,6 +217,7 @@ impl Context {
         }
     }
 
+    /// Returns true if the node is in the present nodelist.
     pub(super) fn is_listed(&self, node: NodeId) -> bool {
         self.nodes.binary_search(&node).is_ok()
     }
@@ -259,6 +274,7 @@ impl Context {
         }
     }
 
+    /// Sends a hold cancel frame. Between ringwright's nodes, `extension` gives it another meaning.
     pub(super) fn send_hold_cancel(&mut self, to: Target, extension: Extension) {
         self.stats.token_hold_cancel_tx += 1;
         let frame = HoldCancel {
@@ -279,6 +295,7 @@ impl Context {
         }
     }
 
+    /// Sends a JOIN with these lists. A `header_node` of 0 makes it a LEAVE.
     pub(super) fn send_join(
         &mut self,
         to: Target,
@@ -293,7 +310,7 @@ impl Context {
         let join = Join {
             header: Header {
                 // corosync sends 0 here, and ignores what it receives.
-                encapsulated: self.detector.modes.stance().encode(),
+                encapsulated: self.detector.modes.own_advertisement().encode(),
                 ..Header::new(header_node)
             },
             system_from: self.me,
@@ -305,11 +322,16 @@ impl Context {
         self.send(to, join.encode());
     }
 
+    /// Sends a JOIN with this node's present lists.
     pub(super) fn send_current_join(&mut self, to: Target) {
+        // A node whose disk is stuck can't take part in the next ring. It falls silent, so that the other nodes go on without it.
         if self.is_disk_stuck(self.timing.consensus) {
             return;
         }
-        let (proc, failed) = (self.lists.proc().to_vec(), self.lists.failed().to_vec());
+        let (proc, failed) = (
+            self.lists.join_list().to_vec(),
+            self.lists.failed().to_vec(),
+        );
         self.send_join(to, self.me, &proc, &failed);
     }
 
@@ -321,7 +343,7 @@ impl Context {
         source: &mut dyn Source,
         max: usize,
     ) -> Option<Stored> {
-        let room = source.room_for_next()?;
+        let capacity = source.next_packet_max()?;
         let mcast = Mcast::new(
             self.me,
             encapsulated,
@@ -330,7 +352,7 @@ impl Context {
             self.ring_id,
             Bytes::new(),
         );
-        let mut w = self.arena.writer(MCAST_HEADER_LEN + room);
+        let mut w = self.arena.writer(MCAST_HEADER_LEN + capacity);
         mcast.write_head(&mut w);
         source.write_next(&mut w, max);
         let datagram = self.arena.finish(w);
@@ -340,11 +362,12 @@ impl Context {
         Some(stored(&mcast, &datagram))
     }
 
-    /// Sends the token, the last output, ahead of the visit's last `count` messages, so that the next node can begin earlier.
+    /// Moves the token, which is the last output, in front of the last `count` messages of this visit, so that the next node can begin
+    /// earlier.
     ///
-    /// No node mistakes those messages for lost: it requests them at the fifth visit after they were announced. Source: Babay
-    /// and Amir, "Fast Total Ordering for Modern Data Centers".
-    pub(super) fn advance_token(&mut self, count: u32) {
+    /// No node mistakes those messages for lost, because it only requests a message at the fifth visit after the token has announced it.
+    /// Source: Babay and Amir, "Fast Total Ordering for Modern Data Centers".
+    pub(super) fn send_token_early(&mut self, count: u32) {
         let is_token = |output: &Output| {
             matches!(
                 output,
@@ -372,7 +395,7 @@ impl Context {
     }
 
     /// Encodes a token.
-    pub(super) fn token(&mut self, token: &Token) -> Bytes {
+    pub(super) fn encode_token(&mut self, token: &Token) -> Bytes {
         let mut w = self.arena.writer(token.encoded_len());
         token.write(&mut w);
         self.arena.finish(w)
@@ -390,9 +413,9 @@ impl Context {
         }
     }
 
-    /// Records that this node is running at `now`, and how late it is for its timers.
+    /// Records the time of an input, and measures how late this process is for its timers.
     pub(super) fn on_wakeup(&mut self, now: Instant) {
-        // An earlier input may have found the same timer overdue.
+        // An earlier input may have found the same timer overdue, and that lateness must not be counted twice.
         let lateness = self
             .timers
             .next()
@@ -400,10 +423,10 @@ impl Context {
         self.now = now;
         if !lateness.is_zero() {
             self.detector
-                .pace
+                .latency
                 .note_lateness(now, lateness, &self.timing);
         }
-        if lateness > self.timing.loss(Duration::ZERO) / 2 {
+        if lateness > self.timing.token_loss_timeout(Duration::ZERO) / 2 {
             self.event(Event::Paused);
         }
     }
@@ -439,7 +462,7 @@ impl Context {
             token_due: self.timers.at(Timer::TokenLoss),
             timing: &self.timing,
             modes: &self.detector.modes,
-            pace: &mut self.detector.pace,
+            latency: &mut self.detector.latency,
             verdicts: core::mem::take(&mut self.detector.verdicts),
         };
         let result = call(self.detector.kind.rules(), &mut view);
@@ -447,7 +470,9 @@ impl Context {
         for verdict in verdicts.drain(..) {
             match verdict {
                 Verdict::Ping(node) => self.output(Output::Ping(node)),
-                Verdict::Tell(node, meaning) => self.send_hold_cancel(Target::Node(node), meaning),
+                Verdict::SendHoldCancel(node, meaning) => {
+                    self.send_hold_cancel(Target::Node(node), meaning);
+                }
                 Verdict::Exclude(node) => _ = self.lists.add_failed(node),
                 Verdict::Readmit(node) => self.lists.remove_failed(node),
                 Verdict::Gather(reason) => gather = gather.or(Some(reason)),
@@ -460,8 +485,10 @@ impl Context {
         (result, gather)
     }
 
-    /// Sends a frame to all other nodes that makes other rings merge with this one. A lone node that has received nothing for
-    /// `token` sends a hold cancel instead, which disturbs no ring. Another such node that hears it announces itself again.
+    /// Sends a frame to all other nodes. Nodes of other rings react to it by merging with this ring.
+    ///
+    /// A lone node that has received nothing for `token` couldn't complete such a merge. It sends a hold cancel instead, which disturbs no
+    /// ring.
     pub(super) fn publish(&mut self, mut bytes: Bytes) {
         if !self.ask(|rules, view| rules.may_announce(view)) {
             let call = HoldCancel {
@@ -477,32 +504,34 @@ impl Context {
         });
     }
 
+    /// Returns the timeouts for the present size of the join list.
     pub(super) fn deadlines(&self) -> Deadlines<'_> {
         self.detector
-            .pace
-            .deadlines(self.now, &self.timing, self.lists.proc().len())
+            .latency
+            .deadlines(self.now, &self.timing, self.lists.join_list().len())
     }
 
-    /// Starts the timeout for a token, which may `rest` on its way.
+    /// Starts the token timeout. `rest` is how long the representative may hold the token on its way.
     pub(super) fn await_token(&mut self, rest: Duration) {
         let timeout = self.deadlines().token() + rest;
         self.start(Timer::TokenLoss, timeout.min(self.timing.token));
     }
 
-    /// Determines the mode from the members and the candidates for the next ring.
+    /// Recomputes the mode of failure detection from the members and the candidates for the next ring, and reports a change.
     pub(super) fn review_mode(&mut self) {
         let mut nodes = Vec::from([self.me]);
-        nodes.extend(self.installed.members.iter().chain(self.lists.proc()));
+        nodes.extend(self.installed.members.iter().chain(self.lists.join_list()));
         let before = self.detector.modes.review(self.me, &nodes);
         let mode = self.detector.modes.mode;
         self.timing = self.detector.modes.configured.in_mode(mode);
         if mode.is_patient() && !before.is_patient() {
-            // Deadlines that were set early move to corosync's.
-            self.observe(Observation::Patience);
+            // A token timeout that was started in fast mode is extended to corosync's.
+            self.observe(Observation::BecamePatient);
             if self.timers.is_set(Timer::TokenLoss) {
                 self.start(Timer::TokenLoss, self.timing.token);
             }
         }
+        // A change is only reported if the mode or its cause differs, not if another node has the same cause.
         let without_node = |mode| match mode {
             Mode::Fast => None,
             Mode::FastDespite(_, cause) => Some((false, cause)),
@@ -518,6 +547,7 @@ impl Context {
         self.event(Event::Mode(self.detector.modes.mode, pause));
     }
 
+    /// Asserts the invariants that hold between inputs.
     pub(super) fn check(&self) {
         let Installed {
             window,

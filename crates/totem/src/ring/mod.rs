@@ -49,7 +49,7 @@ use bytes::Bytes;
 use crate::detector::Observation;
 pub use crate::detector::{LinkHint, Target};
 pub use crate::event::{Configuration, Event, GatherReason, PhaseName};
-pub(crate) use crate::timing::mode::Stance;
+pub(crate) use crate::timing::mode::AdvertisedMode;
 pub use crate::timing::mode::{Cause, FailureDetection, Mode};
 use crate::wire::{Frame, HoldCancel, Join, Mcast, Writer};
 use crate::{Instant, NodeId, RingId};
@@ -73,10 +73,10 @@ const LOOPBACK_BATCH: usize = 256;
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Persist this ring sequence before carrying out any later output.
+    /// Persist this ring sequence number before carrying out any later output.
     Store(u64),
-    /// Persist this ring sequence while later outputs are carried out, then call [`Ring::handle_reserved`].
-    Reserve(u64),
+    /// Persist this ring sequence number in the background, and then call [`Ring::handle_preallocated`].
+    Preallocate(u64),
     /// Send a datagram.
     Transmit {
         /// The destination.
@@ -99,7 +99,7 @@ pub enum Output {
     Drain,
     /// Report an event.
     Event(Event),
-    /// Ping this node's host once, and report an answer as [`LinkHint::HostUp`].
+    /// Ping the given node's host once, and report an answer as [`LinkHint::HostUp`].
     Ping(NodeId),
 }
 
@@ -108,7 +108,7 @@ pub trait Source {
     /// Returns the approximate number of queued packets.
     fn backlog(&self) -> u32;
     /// Returns the maximum size of the next packet, or `None` if there is none.
-    fn room_for_next(&self) -> Option<usize>;
+    fn next_packet_max(&self) -> Option<usize>;
     /// Writes the next packet, if there is one, with at most `max` bytes of messages if those can be split.
     fn write_next(&mut self, w: &mut Writer, max: usize);
 }
@@ -117,16 +117,23 @@ pub trait Source {
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Ring {
+    /// The state that all phases share.
     cx: Context,
+    /// The present phase, with its own state.
     phase: Phase,
 }
 
+/// The four phases of Totem's membership protocol. A handler that returns a phase makes the ring enter it.
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum Phase {
+    /// The nodes exchange JOINs until they agree on the members.
     Gather(Gather),
+    /// The commit token collects the members' states.
     Commit(Commit),
+    /// The members exchange the messages of their old rings.
     Recovery(Recovery),
+    /// The ring orders new messages.
     Operational(Operational),
 }
 
@@ -174,14 +181,15 @@ impl Ring {
         self.process_loopback(source);
     }
 
-    /// Handles the completion of an [`Output::Reserve`].
-    pub fn handle_reserved(&mut self, now: Instant, seq: u64, source: &mut dyn Source) {
+    /// Handles the completion of the write that an [`Output::Preallocate`] asked for.
+    pub fn handle_preallocated(&mut self, now: Instant, seq: u64, source: &mut dyn Source) {
         self.cx.on_wakeup(now);
-        let caller = self.cx.on_reserved(seq);
+        let caller = self.cx.on_preallocated(seq);
+        // The commit token, or the merge with a node from another ring, may have been waiting for this write.
         if let Phase::Gather(_) = &self.phase {
             let next = Gather::commit_if_agreed(&mut self.cx);
             self.enter(next);
-        } else if let Some(caller) = caller.filter(|&node| !self.cx.lists.is_proc(node)) {
+        } else if let Some(caller) = caller.filter(|&node| !self.cx.lists.is_in_join_list(node)) {
             self.on_foreign(
                 (caller, 0),
                 GatherReason::Merge,
@@ -208,41 +216,41 @@ impl Ring {
         }
     }
 
-    /// Processes a hint about the path to other nodes. In a fast ring it may start a gather phase and shortens the wait for
-    /// suspected nodes, but excludes none.
+    /// Processes a hint about the path to a peer. In a fast ring, a hint may start a gather phase and shorten the wait for a suspected
+    /// node. A node that answers is never excluded because of a hint.
     pub fn handle_link_hint(&mut self, now: Instant, hint: LinkHint, source: &mut dyn Source) {
         self.cx.on_wakeup(now);
         self.observe(Observation::Hint(hint));
         self.process_loopback(source);
     }
 
-    /// Returns how silence is judged now.
+    /// Returns the present mode of failure detection, fast or patient.
     #[must_use]
     pub fn mode(&self) -> Mode {
         self.cx.detector.modes.mode
     }
 
-    /// Returns what this node says about the mode.
-    pub(crate) fn stance(&self) -> Stance {
-        self.cx.detector.modes.stance()
+    /// Returns the detection mode that this node advertises.
+    pub(crate) fn own_advertisement(&self) -> AdvertisedMode {
+        self.cx.detector.modes.own_advertisement()
     }
 
-    /// Sets what runs on this node that needs patience.
+    /// Sets the reason for which this node needs corosync's timeouts, if any.
     pub(crate) fn set_need(&mut self, now: Instant, need: Option<Cause>) {
         self.cx.on_wakeup(now);
         self.cx.detector.modes.need = need;
         self.cx.review_mode();
     }
 
-    /// Records what a member says about the mode.
-    pub(crate) fn note_stance(&mut self, node: NodeId, stance: Stance) {
+    /// Records the detection mode that another node has advertised.
+    pub(crate) fn note_advertisement(&mut self, node: NodeId, advertised: AdvertisedMode) {
         let is_other = node != self.cx.me && self.cx.is_known(node);
-        if is_other && self.cx.detector.modes.stances.set(node, stance) {
+        if is_other && self.cx.detector.modes.advertised.set(node, advertised) {
             self.cx.review_mode();
         }
     }
 
-    /// Signals that `source` has something to send, and requests the floor, or the token if it is idle.
+    /// Signals that `source` has something to send. This requests the sender lease, or the token if the representative is holding it.
     pub fn wake(&mut self, now: Instant, source: &mut dyn Source) {
         self.cx.on_wakeup(now);
         let pending = self.cx.loopback.len();
@@ -312,15 +320,15 @@ impl Ring {
         self.cx.evidence.visits
     }
 
-    /// Returns what decides how long this ring may be without its token.
+    /// Returns the facts that decide how long this ring may be without its token. The resource manager computes its leases from them.
     #[must_use]
     pub fn conditions(&self) -> Conditions {
         let cx = &self.cx;
         let mut members = cx.installed.members.iter();
         Conditions {
             is_patient: cx.detector.modes.mode.is_patient(),
-            has_corosync: members.any(|&node| cx.detector.modes.stances.is_corosync(node)),
-            delay: cx.detector.pace.delay(cx.now),
+            has_corosync: members.any(|&node| cx.detector.modes.advertised.is_corosync(node)),
+            delay: cx.detector.latency.delay(cx.now),
         }
     }
 
@@ -330,7 +338,7 @@ impl Ring {
 
     /// Returns true if this node has declared a node failed since it installed its ring.
     #[must_use]
-    pub fn has_given_up(&self, node: NodeId) -> bool {
+    pub fn has_declared_failed(&self, node: NodeId) -> bool {
         self.cx.lists.is_failed(node)
     }
 
@@ -351,7 +359,8 @@ impl Ring {
         }
     }
 
-    /// Returns true if only an idle token circulates, at its usual pace: nothing else will happen before the next input.
+    /// Returns true if the ring is idle: only the token circulates, at its usual rate, and nothing else will happen before the next input.
+    /// Simulations use this to skip idle time.
     #[must_use]
     pub fn is_settled(&self) -> bool {
         let Phase::Operational(ring) = &self.phase else {
@@ -374,13 +383,14 @@ impl Ring {
         &self.cx.timing
     }
 
-    /// Returns true if all members of the installed ring have agreed to what only ringwright's nodes can do.
-    pub(crate) fn is_native(&self) -> bool {
-        self.cx.installed.is_native
+    /// Returns true if the installed ring uses ringwright's extensions of Totem, which needs the agreement of all members.
+    pub(crate) fn uses_extensions(&self) -> bool {
+        self.cx.installed.uses_extensions
     }
 
-    pub(crate) fn reserves(&self) -> bool {
-        self.cx.reservation.is_some()
+    /// Returns true if ring sequence numbers are stored in the background before they are needed.
+    pub(crate) fn preallocates(&self) -> bool {
+        self.cx.preallocation.is_some()
     }
 
     /// Returns the counters since startup.
@@ -407,8 +417,8 @@ impl Ring {
         }
     }
 
-    /// Processes loopback datagrams. Stops when a ring is installed: the owner of `source` must know before the token requests
-    /// more packets.
+    /// Processes the datagrams that this node has sent to itself. Stops when a ring is installed, because the engine has to start its
+    /// synchronisation before the token takes more packets from `source`.
     fn process_loopback(&mut self, source: &mut dyn Source) {
         for _ in 0..LOOPBACK_BATCH {
             if self.cx.installation_pending {
@@ -422,7 +432,8 @@ impl Ring {
         }
     }
 
-    /// Returns true if a frame from the network has our id. Our own multicasts only return by loopback, so another node uses it.
+    /// Returns true if a frame from the network has our own node id. Our own multicasts never return through the network, so another node
+    /// must be using that id.
     fn has_own_id(&self, frame: &Frame) -> bool {
         match frame {
             Frame::Join(join) => join.system_from == self.cx.me,
@@ -432,6 +443,7 @@ impl Ring {
         }
     }
 
+    /// Counts a frame, and passes it to the present phase.
     fn on_frame(&mut self, frame: Frame, datagram: &Bytes, source: &mut dyn Source) {
         let stats = &mut self.cx.stats;
         match frame {
@@ -485,6 +497,7 @@ impl Ring {
         }
     }
 
+    /// Passes an observation to the failure detector, and starts a gather phase if the detector asks for one.
     fn observe(&mut self, observation: Observation<'_>) {
         if let Some(reason) = self.cx.observe(observation) {
             self.gather(reason);
@@ -495,24 +508,27 @@ impl Ring {
         self.phase = Phase::Gather(Gather::enter(&mut self.cx, reason));
     }
 
+    /// Stores an ordered message if it belongs to our ring. A message of any other ring starts a merge.
     fn on_mcast(&mut self, mcast: &Mcast, datagram: &Bytes) {
         let from = mcast.system_from;
         if !self.cx.is_known(mcast.header.node) || !self.cx.is_known(from) {
             return self.cx.drop_unlisted(from);
         }
-        self.cx.carried = self.cx.carried.saturating_add(datagram.len());
+        self.cx.bytes_since_visit = self.cx.bytes_since_visit.saturating_add(datagram.len());
         match &mut self.phase {
             Phase::Operational(phase) if mcast.ring_id == self.cx.ring_id => {
                 phase.on_message(from);
                 self.cx.store_installed(mcast, datagram);
                 operational::deliver(&mut self.cx);
             }
+            // Late messages of the old ring are kept, so that recovery has less to resend.
             Phase::Gather(_) if mcast.ring_id == self.cx.installed.ring_id => {
                 self.cx.store_installed(mcast, datagram);
             }
             Phase::Recovery(phase) if mcast.ring_id == self.cx.ring_id => {
                 phase.store(&mut self.cx, mcast, datagram);
             }
+            // This message belongs to a ring that this node has given up before installing it.
             Phase::Gather(_) if mcast.ring_id == self.cx.ring_id => {}
             _ if !self.cx.is_listed(from) => self.cx.drop_unlisted(from),
             _ => self.on_foreign(
@@ -535,9 +551,11 @@ impl Ring {
         }
     }
 
+    /// Checks a JOIN, shows it to the failure detector, and passes it to the present phase.
     fn on_join(&mut self, join: &Join) {
         let from = join.system_from;
-        // While nodelists are being changed, they may differ in some nodes.
+        // While an operator changes the nodelists one by one, a peer may list a few nodes that we don't know. A peer that lists mostly
+        // unknown nodes belongs to another cluster.
         let unknown = join
             .proc_list
             .iter()
@@ -549,14 +567,15 @@ impl Ring {
             return self.cx.drop_implausible("ring sequence of a join");
         }
         self.cx.ring_seq_high = self.cx.ring_seq_high.max(join.ring_seq);
-        let is_heeded = self
+        let is_accepted = self
             .cx
-            .ask(|rules, view| rules.heeds(view, from, Some(join)));
-        if !is_heeded || !join.is_leave() && self.waits_for_disk(from, join.ring_seq) {
+            .ask(|rules, view| rules.accepts_frame(view, from, Some(join)));
+        if !is_accepted || !join.is_leave() && self.waits_for_disk(from, join.ring_seq) {
             return;
         }
-        self.cx.reserve(self.cx.ring_seq_high + 4);
-        self.note_stance(from, Stance::decode(join.header.encapsulated));
+        // The next ring's sequence number will be four above the highest known number, so its write starts now.
+        self.cx.preallocate(self.cx.ring_seq_high + 4);
+        self.note_advertisement(from, AdvertisedMode::decode(join.header.encapsulated));
         self.observe(Observation::Join(join));
         self.cx.answer_if_missed(join);
         let next = match &mut self.phase {
@@ -588,7 +607,7 @@ impl Ring {
                 Phase::Recovery(phase) => phase.circulation.release(&mut self.cx),
                 Phase::Gather(_) | Phase::Commit(_) => {}
             },
-            Timer::Merge | Timer::Floor | Timer::Linger => {
+            Timer::Merge | Timer::SenderLease | Timer::TokenDelay => {
                 if let Phase::Operational(phase) = &mut self.phase {
                     let next = phase.on_timer(&mut self.cx, timer, source);
                     self.enter(next);

@@ -1,6 +1,7 @@
-//! The core's only source of randomness.
+//! The ring's only source of randomness: a small generator that starts from the caller's seed, so that a run can be replayed. It spreads
+//! out JOINs, and picks a new ring sequence number after an overflow.
 
-/// A generator that follows from its seed: xorshift64*.
+/// The state of an xorshift64* generator.
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Random(pub(super) u64);

@@ -1,4 +1,7 @@
-//! Recovery phase: members from the same old ring exchange missing messages before the new ring is installed.
+//! The recovery phase, between commit and operational.
+//!
+//! Members that come from the same old ring must deliver the same messages from it. So each member resends the old messages that another
+//! member may lack, wrapped in messages of the new ring. The new ring is installed once the token shows that every member has them all.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -7,7 +10,7 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::circulation::{Circulation, FailedToReceive};
-use super::commit::{Hop, concerns};
+use super::commit::{Hop, aborts_forming_ring};
 use super::context::{Context, stored};
 use super::gather::{self, Gather};
 use super::operational::{self, Operational};
@@ -16,30 +19,36 @@ use super::window::{Insert, Window};
 use super::{Phase, Source};
 use crate::NodeId;
 use crate::event::{Event, GatherReason};
-use crate::wire::{self, CommitEntry, ENCAPSULATED, Floor, Frame, Join, Mcast, Token, Writer};
+use crate::wire::{
+    self, CommitEntry, ENCAPSULATED, Frame, Join, Mcast, SenderLease, Token, Writer,
+};
+/// The state of the recovery phase.
 
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Recovery {
+    /// The handling of the new ring's token, which the operational phase takes over.
     pub(super) circulation: Circulation,
+    /// The members of the new ring, ascending.
     pub(super) members: Vec<NodeId>,
     /// Members that move with us from the installed ring, ascending.
     pub(super) transitional: Vec<NodeId>,
-    /// Messages of the new ring; during recovery they carry old ones.
+    /// The messages of the new ring. During recovery, each of them wraps a message of an old ring.
     pub(super) window: Window,
-    /// Old messages that we resend.
+    /// The old ring's messages that this node still has to resend.
     retrans: Retrans,
-    /// True once the commit token has been replaced by the first ORF token, after its second rotation.
+    /// True once this node, as the representative, has replaced the commit token by the ring's first regular token.
     originated: bool,
-    /// True if we set the token's `retrans_flg`.
+    /// True if this node has set the token's `retrans_flg`, which says that old messages are left. The node that sets the flag also clears
+    /// it.
     set_retrans_flg: bool,
     /// Consecutive visits at which no member had old messages left.
     retrans_flg_clear: u32,
     /// Last message that all members must have received before the ring is installed.
     install_seq: Seq,
-    /// Consecutive visits at which all members had received it.
+    /// The number of consecutive visits at which all members had received `install_seq`.
     rotations: u32,
-    /// The shortest time between two visits.
+    /// The shortest time between two visits of the token so far.
     quickest: Duration,
 }
 
@@ -53,7 +62,7 @@ impl Source for Retrans {
         u32::try_from(self.0.len()).unwrap_or(u32::MAX)
     }
 
-    fn room_for_next(&self) -> Option<usize> {
+    fn next_packet_max(&self) -> Option<usize> {
         self.0.front().map(|(_, datagram)| datagram.len())
     }
 
@@ -74,22 +83,23 @@ impl Retrans {
 }
 
 impl Recovery {
+    /// Passes the complete commit token on, and works out from it which old messages have to be resent.
     pub(super) fn enter(cx: &mut Context, mut token: wire::Commit, mut hop: Hop) -> Self {
         cx.stats.recovery_entered += 1;
-        cx.carried = 0;
+        cx.bytes_since_visit = 0;
         cx.stop_joining();
         cx.event(Event::Recovery(token.ring_id));
         hop.send_commit(cx, &mut token);
         cx.await_token(Duration::ZERO);
-        let companions: Vec<_> = token
+        let survivors: Vec<_> = token
             .members
             .iter()
-            .filter(|(node, entry)| moves_with_us(cx, *node, entry))
+            .filter(|(node, entry)| comes_from_our_ring(cx, *node, entry))
             .collect();
-        let retrans = Retrans(old_messages(cx, &companions));
+        let retrans = Retrans(old_messages(cx, &survivors));
         Self {
             circulation: Circulation::new(hop, cx.now),
-            transitional: companions.iter().map(|(node, _)| *node).collect(),
+            transitional: survivors.iter().map(|(node, _)| *node).collect(),
             members: token.members.iter().map(|&(node, _)| node).collect(),
             window: Window::default(),
             retrans,
@@ -113,21 +123,25 @@ impl Recovery {
             self.originated = true;
             self.set_retrans_flg = self.retrans.backlog() > 0;
             let mut members = self.members.iter();
-            let are_ours =
-                members.len() > 1 && members.all(|it| !cx.detector.modes.stances.is_corosync(*it));
-            let floor = (are_ours && cx.timing.has_floor).then(Floor::default);
+            // The representative offers the sender lease if it knows of no corosync member. Any member that disagrees removes the offer
+            // from the token.
+            let are_ours = members.len() > 1
+                && members.all(|it| !cx.detector.modes.advertised.is_corosync(*it));
+            let lease = (are_ours && cx.timing.has_sender_lease).then(SenderLease::default);
             self.circulation
-                .originate(cx, i32::from(self.set_retrans_flg), floor);
+                .originate(cx, i32::from(self.set_retrans_flg), lease);
         }
     }
 
+    /// Handles a visit of the token: resends old messages, and installs the ring if recovery is complete.
     pub(super) fn on_token(&mut self, cx: &mut Context, mut token: Token) -> Option<Phase> {
         let aru_before = self.circulation.accept(cx, &token, &self.window)?;
         if let Some(previous) = cx.evidence.visits.and_then(|it| it.previous) {
             self.quickest = self.quickest.min(cx.now.since(previous));
         }
-        // The token passes all members before any installs the ring, so it only keeps the floor if all of them agree.
-        token.floor = token.floor.filter(|_| cx.timing.has_floor);
+        // The token passes all members before any of them installs the ring. So the sender lease only stays in the token if all members
+        // agree to it.
+        token.sender_lease = token.sender_lease.filter(|_| cx.timing.has_sender_lease);
         self.circulation.exchange(
             cx,
             &mut token,
@@ -142,7 +156,7 @@ impl Recovery {
             return Some(operational::fail_to_receive(cx));
         }
         if self.is_done(cx, &mut token) {
-            let mut next = Operational::install(cx, self, token.floor.is_some());
+            let mut next = Operational::install(cx, self, token.sender_lease.is_some());
             next.circulation.forward(cx, token);
             operational::deliver(cx);
             return Some(Phase::Operational(next));
@@ -151,7 +165,7 @@ impl Recovery {
         None
     }
 
-    /// Returns true if all members have received everything at two consecutive visits.
+    /// Updates the token's `retrans_flg`, and returns true once all members have had all old messages at two consecutive visits.
     fn is_done(&mut self, cx: &Context, token: &mut Token) -> bool {
         if self.retrans.backlog() > 0 {
             if token.retrans_flg == 0 {
@@ -170,6 +184,7 @@ impl Recovery {
         } else {
             0
         };
+        // The flag has stayed clear for a whole rotation, so no more old messages will be sent.
         if self.retrans_flg_clear == 2 {
             self.install_seq = Seq(token.seq);
         }
@@ -189,7 +204,7 @@ impl Recovery {
                 match Frame::decode(&mcast.payload) {
                     Ok(Frame::Mcast(old)) if old.ring_id == cx.installed.ring_id => {
                         self.retrans.remove(Seq(old.seq));
-                        // It is kept even if this recovery fails, so that the next one has less to do.
+                        // The old message is kept even if this recovery fails, so that the next recovery has less to do.
                         cx.store_installed(&old, &mcast.payload);
                     }
                     Ok(Frame::Mcast(_)) => {} // from a ring that we were not on
@@ -201,8 +216,9 @@ impl Recovery {
         }
     }
 
+    /// Returns to the gather phase if a member has given up this ring.
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
-        if !concerns(cx, &self.members, join) {
+        if !aborts_forming_ring(cx, &self.members, join) {
             return None;
         }
         // Other members may have installed the ring, and their JOIN may overtake the token with which this node installs it.
@@ -219,24 +235,25 @@ impl Recovery {
         (!waits).then(|| {
             // The sender agreed with our lists. Nodes that are no longer in its failed list were cleared when it installed this
             // ring.
-            cx.lists.forgive(&join.failed_list);
-            gather::learn(cx, join);
+            cx.lists.retain_failed(&join.failed_list);
+            gather::merge_join(cx, join);
             Phase::Gather(Gather::enter(cx, GatherReason::JoinInRecovery))
         })
     }
 }
 
-fn moves_with_us(cx: &Context, node: NodeId, entry: &CommitEntry) -> bool {
+/// Returns true if a member of the new ring comes from the same old ring as this node.
+fn comes_from_our_ring(cx: &Context, node: NodeId, entry: &CommitEntry) -> bool {
     cx.is_member(node) && entry.ring_id == cx.installed.ring_id
 }
 
-/// Returns the old messages that a member moving with us may lack. All members send their own copies, so duplicates are normal.
-fn old_messages(cx: &Context, companions: &[&(NodeId, CommitEntry)]) -> VecDeque<(Seq, Bytes)> {
-    if companions.iter().all(|(_, entry)| entry.received != 0) {
+/// Returns the old messages that a member from our old ring may lack. All members send their own copies, so duplicates are normal.
+fn old_messages(cx: &Context, survivors: &[&(NodeId, CommitEntry)]) -> VecDeque<(Seq, Bytes)> {
+    if survivors.iter().all(|(_, entry)| entry.received != 0) {
         return VecDeque::new();
     }
     let window = &cx.installed.window;
-    let lowest = companions
+    let lowest = survivors
         .iter()
         .map(|(_, entry)| Seq(entry.aru))
         .fold(window.high(), Seq::earlier);
@@ -256,7 +273,8 @@ mod tests {
     use super::*;
     use crate::Instant;
 
-    /// The flag is set, but the member that set it is done, or no member ever set it: another one must clear it.
+    /// The token's retransmit flag is set, but the member that set it has finished, or no member ever set it. Another member must clear the
+    /// flag.
     #[test]
     fn stale_retrans_flag_does_not_block_installation() {
         let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]);

@@ -1,4 +1,5 @@
-//! Wrapping sequence numbers.
+//! The 32-bit sequence numbers of messages and tokens. A long-lived ring wraps them around, so they are compared by their distance, never
+//! with `<`.
 
 use core::fmt;
 

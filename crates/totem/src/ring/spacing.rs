@@ -1,8 +1,8 @@
-//! How often a node repeats itself in a large ring.
+//! Limits how often a node repeats its JOINs and tokens, above all in a large ring.
 //!
-//! A JOIN of each node to all others takes n² datagrams. corosync sends one at each change of its lists, and again every `join`. With
-//! many nodes, those that wait then bury the answers that they wait for, and the commit token. If the processors can't keep up with
-//! the repetitions, no ring ever forms.
+//! One JOIN from each node to all other nodes takes n² datagrams. corosync sends a JOIN at each change of its lists, and again every
+//! `join`. With many nodes, the repetitions fill the queues in front of the answers and of the commit token. If the processors can't keep
+//! up, no ring ever forms.
 
 use core::time::Duration;
 
@@ -13,8 +13,8 @@ use crate::tuning::{AGREED_FACTOR, CHANGES_MAX, REPEATS};
 use crate::wire::Join;
 
 impl Context {
-    /// Sends the current JOIN: now, or with all further changes until the last one is old enough, or after the random delay that
-    /// `send_join` asks for. Schedules its repetition.
+    /// Sends the current JOIN, and schedules its repetition. With `send_join`, the JOIN leaves after a random delay. In a large ring, it
+    /// waits until the previous JOIN is old enough, so that one JOIN carries many changes.
     pub(super) fn send_join_spaced(&mut self) {
         self.start(Timer::Join, self.deadlines().join_interval());
         if let Ok(spread @ 1..) = u64::try_from(self.timing.send_join.as_nanos()) {
@@ -29,8 +29,8 @@ impl Context {
         }
     }
 
-    /// Repeats the JOIN. If this node `has_consensus`, mostly to the representative alone: the others accept its commit token
-    /// whichever JOINs they have missed.
+    /// Repeats the JOIN. In a large ring that has reached consensus, most repetitions only go to the representative: the other nodes accept
+    /// its commit token even if they have missed JOINs.
     pub(super) fn repeat_join(&mut self, has_consensus: bool) {
         let interval = self.deadlines().join_interval();
         let is_recent = self.now < self.joins.last_to_all + interval * AGREED_FACTOR;
@@ -45,7 +45,8 @@ impl Context {
         }
     }
 
-    /// Answers a JOIN whose sender misses this node. An overloaded node repeats its JOIN less often than the other nodes expect.
+    /// In a large ring, answers a JOIN whose sender doesn't hear this node. An overloaded node repeats its JOIN less often than the other
+    /// nodes expect.
     pub(super) fn answer_if_missed(&mut self, join: &Join) {
         let is_missed = join
             .observations
@@ -56,12 +57,14 @@ impl Context {
         }
     }
 
+    /// Stops the repetition of JOINs.
     pub(super) fn stop_joining(&mut self) {
         self.timers.cancel(Timer::Join);
         self.timers.cancel(Timer::DelayedJoin);
     }
 
-    /// Another node has agreed. While answers still arrive in a large ring, a repeated JOIN would only delay the rest.
+    /// Postpones the next repetition of the JOIN, because another node has just agreed. While answers still arrive in a large ring, a
+    /// repetition would only delay the remaining answers.
     pub(super) fn postpone_join(&mut self) {
         if let Some(due) = self
             .timers
@@ -74,8 +77,9 @@ impl Context {
         }
     }
 
-    /// Returns when to resend a token that was first sent `waited` ago. Early repetitions make up for losses; a long silence has
-    /// another reason, above all in a large ring, where every node would repeat itself during each slow rotation.
+    /// Returns the time until the next retransmission of a token that was first sent `waited` ago. Early retransmissions make up for
+    /// losses. Later retransmissions become rarer, above all in a large ring, where every node would otherwise resend its token during each
+    /// slow rotation.
     pub(super) fn retransmit_again(&self, waited: Duration) -> Duration {
         let part = if self.deadlines().is_large() {
             2

@@ -1,36 +1,54 @@
-//! Counters of the ring protocol.
+//! The counters of the ring protocol. They appear as cmap's `stats.srp` keys and as Prometheus metrics.
 
 use core::time::Duration;
 
 /// Counters since startup. Those that exist in corosync are named after its `stats.srp` keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[expect(
-    missing_docs,
-    reason = "each field is the stats.srp key of the same name"
-)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Stats {
+    /// Regular tokens that this node has sent. ORF stands for ordering, reliability and flow control.
     pub orf_token_tx: u64,
+    /// Regular tokens that this node has received.
     pub orf_token_rx: u64,
+    /// Merge detection frames that this node has sent.
     pub memb_merge_detect_tx: u64,
+    /// Merge detection frames that this node has received.
     pub memb_merge_detect_rx: u64,
+    /// JOINs that this node has sent.
     pub memb_join_tx: u64,
+    /// JOINs that this node has received.
     pub memb_join_rx: u64,
+    /// Ordered messages that this node has sent for the first time.
     pub mcast_tx: u64,
+    /// Ordered messages that this node has resent on request.
     pub mcast_retx: u64,
+    /// Ordered messages that this node has received.
     pub mcast_rx: u64,
+    /// Commit tokens that this node has sent.
     pub memb_commit_token_tx: u64,
+    /// Commit tokens that this node has received.
     pub memb_commit_token_rx: u64,
+    /// Hold cancel frames that this node has sent.
     pub token_hold_cancel_tx: u64,
+    /// Hold cancel frames that this node has received.
     pub token_hold_cancel_rx: u64,
+    /// The number of rings that this node has installed.
     pub operational_entered: u64,
+    /// How often the token was lost on an installed ring.
     pub operational_token_lost: u64,
+    /// How often a gather phase has started or restarted.
     pub gather_entered: u64,
+    /// How often all candidates agreed, but no commit token arrived.
     pub gather_token_lost: u64,
+    /// How often the commit phase has started.
     pub commit_entered: u64,
+    /// How often the commit token was lost.
     pub commit_token_lost: u64,
+    /// How often the recovery phase has started.
     pub recovery_entered: u64,
+    /// How often the token was lost during recovery.
     pub recovery_token_lost: u64,
+    /// How often the consensus timeout has expired.
     pub consensus_timeouts: u64,
     /// Consecutive gather phases without forming a ring.
     pub continuous_gather: u32,
@@ -52,8 +70,9 @@ pub struct Stats {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Average {
-    /// In thousandths, so that it decays to zero.
+    /// The decaying sum of the samples, in thousandths, so that rounding lets it decay to zero.
     sum: u64,
+    /// The number of samples so far, up to 100.
     samples: u32,
 }
 

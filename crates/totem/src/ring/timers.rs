@@ -1,4 +1,4 @@
-//! The ring's timers: a table of deadlines.
+//! The ring's timers, as a table with one deadline for each [`Timer`]. The earliest deadline is what the ring tells its caller to wait for.
 
 use core::time::Duration;
 
@@ -23,10 +23,10 @@ pub(super) enum Timer {
     Detector,
     /// The heartbeat has missed too many tokens.
     Heartbeat,
-    /// This node has the floor, and something to send or to answer.
-    Floor,
-    /// The token has waited long enough for more messages of this node.
-    Linger,
+    /// This node has the sender lease, and has a message to send or a request for the lease to answer.
+    SenderLease,
+    /// This node has delayed the token long enough for more of its own messages.
+    TokenDelay,
 }
 
 const ALL: [Timer; 10] = [
@@ -38,10 +38,11 @@ const ALL: [Timer; 10] = [
     Timer::DelayedJoin,
     Timer::Detector,
     Timer::Heartbeat,
-    Timer::Floor,
-    Timer::Linger,
+    Timer::SenderLease,
+    Timer::TokenDelay,
 ];
 
+/// The deadline of each timer; `None` if the timer isn't running.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Timers([Option<Instant>; ALL.len()]);
@@ -51,7 +52,7 @@ impl Timers {
         self.0[timer as usize] = Some(at);
     }
 
-    /// Moves a timer to `to` if its deadline is within `shortly` before or after that.
+    /// Moves a timer to the time `to` if its deadline is at most `shortly` before or after that time, so that two timers share a wakeup.
     pub(super) fn align(&mut self, timer: Timer, to: Instant, shortly: Duration) {
         let deadline = &mut self.0[timer as usize];
         if deadline.is_some_and(|at| at.since(to).max(to.since(at)) <= shortly) {

@@ -1,4 +1,7 @@
-//! Messages of a ring that members may still request.
+//! The receive window: a ring's messages, stored by sequence number.
+//!
+//! A message stays here until it is delivered and all members are known to have it, since until then a member may request it again. The
+//! gaps tell this node what to request.
 
 use alloc::collections::VecDeque;
 
@@ -14,23 +17,30 @@ pub(super) const WINDOW_MAX: u32 = 16384;
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Stored {
+    /// The whole frame, ready to be resent.
     pub(super) datagram: Bytes,
+    /// The node that first sent the message.
     pub(super) from: NodeId,
-    /// True if it carries a message of an older ring.
+    /// True if the message wraps a message of an older ring, as in recovery.
     pub(super) encapsulated: bool,
 }
 
+/// The place of one sequence number in the window.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum Slot {
     /// Not received; seen missing at this many token visits.
     Missing(u32),
+    /// The message has been received.
     Have(Stored),
 }
 
+/// The result of storing a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Insert {
+    /// The message was stored.
     New,
+    /// The message had been received before.
     Duplicate,
     /// Too far ahead to be stored.
     OutOfWindow,
@@ -40,10 +50,13 @@ pub(super) enum Insert {
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Window {
-    /// Messages up to this one were freed; slot 0 is the next.
+    /// All messages up to this sequence number have been freed.
     freed: Seq,
+    /// One slot for each sequence number after `freed`.
     slots: VecDeque<Slot>,
+    /// "All received up to": this node has every message up to this sequence number.
     aru: Seq,
+    /// The highest sequence number that has been received.
     high: Seq,
 }
 
@@ -81,7 +94,7 @@ impl Window {
         if seq.ahead_of(self.freed) > WINDOW_MAX {
             return Insert::OutOfWindow;
         }
-        let index = self.reach(seq);
+        let index = self.slot_index(seq);
         if matches!(self.slots[index], Slot::Have(_)) {
             return Insert::Duplicate;
         }
@@ -93,25 +106,26 @@ impl Window {
         Insert::New
     }
 
+    /// Frees all messages up to `seq`.
     pub(super) fn free(&mut self, seq: Seq) {
         while seq.follows(self.freed) && self.slots.pop_front().is_some() {
             self.freed = self.freed.next();
         }
     }
 
-    /// Counts a visit for each message missing up to `last`. Returns up to `room` that were missing for at least `visits` and not
-    /// yet `asked` for.
+    /// Counts one more token visit for each message up to `last` that is missing. Returns the messages to request: at most `capacity` of those
+    /// that have been missing for `visits` visits, leaving out those for which `asked` returns true.
     pub(super) fn overdue(
         &mut self,
         last: Seq,
         visits: u32,
-        room: usize,
+        capacity: usize,
         asked: impl Fn(Seq) -> bool,
     ) -> alloc::vec::Vec<Seq> {
         let mut overdue = alloc::vec::Vec::new();
         let mut seq = self.aru.next();
-        while !seq.follows(last) && overdue.len() < room {
-            let index = self.reach(seq);
+        while !seq.follows(last) && overdue.len() < capacity {
+            let index = self.slot_index(seq);
             if let Slot::Missing(seen) = &mut self.slots[index] {
                 *seen += 1;
                 if *seen >= visits && !asked(seq) {
@@ -151,7 +165,7 @@ impl Window {
     }
 
     /// Returns the index of `seq`'s slot, creating it if necessary. `seq` must be within the window.
-    fn reach(&mut self, seq: Seq) -> usize {
+    fn slot_index(&mut self, seq: Seq) -> usize {
         let ahead = seq.ahead_of(self.freed);
         assert!(
             (1..=WINDOW_MAX).contains(&ahead),

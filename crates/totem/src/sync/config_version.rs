@@ -1,4 +1,5 @@
-//! Comparison of configuration versions when members meet (service 0, cmap).
+//! Compares `totem.config_version` when nodes meet. As in corosync, a node that has just started with an older configuration than the
+//! members leaves again.
 
 /// Result of the version check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,8 +19,11 @@ pub enum Verdict {
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct ConfigVersion {
+    /// This node's version; 0 for none.
     own: u64,
+    /// The highest version that has been seen in the present synchronisation.
     highest: u64,
+    /// True once the versions have been compared, which happens only once after a start.
     checked: bool,
 }
 
@@ -55,7 +59,8 @@ impl ConfigVersion {
         self.highest = self.highest.max(version);
     }
 
-    /// Compares the versions once all are known. `transitional`: any member, including this node, comes from a ring with us.
+    /// Compares the versions once all are known. `transitional` is false for the node's very first ring, in which it is alone and nothing
+    /// is compared.
     pub fn activate(&mut self, transitional: bool) -> Verdict {
         if !transitional || core::mem::replace(&mut self.checked, true) {
             return Verdict::Stay;

@@ -34,6 +34,7 @@ pub enum Action {
     Complete,
 }
 
+/// The progress of a synchronisation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum Stage {
@@ -41,7 +42,8 @@ enum Stage {
     Idle,
     /// Waiting for the service lists of all members.
     Building,
-    /// The numbers of services whose messages this node has sent, and of those that are activated.
+    /// The services are exchanging their messages. This node has sent the messages of `sent` services, and has activated `activated`
+    /// services.
     Exchanging { sent: usize, activated: usize },
 }
 
@@ -51,15 +53,19 @@ enum Stage {
 pub struct Sync {
     /// Our services, ascending.
     local: Vec<u32>,
+    /// The progress of the present synchronisation.
     stage: Stage,
+    /// The ring that is being synchronised.
     ring_id: RingId,
+    /// The members of that ring.
     members: Vec<NodeId>,
     /// The services of all members, ascending.
     services: Vec<u32>,
-    /// True if all members send ahead of the barriers.
+    /// True if all members send the messages of all services at once, without waiting at each barrier.
     is_pipelined: bool,
     /// For each member whose service list has arrived, the number of its barriers.
     barriers: VecMap<NodeId, usize>,
+    /// The actions that the engine hasn't polled yet.
     actions: VecDeque<Action>,
 }
 
@@ -117,7 +123,7 @@ impl Sync {
 
     /// Handles a member's service list.
     pub fn on_build(&mut self, from: NodeId, ring_id: RingId, services: &[u32]) {
-        if self.stage != Stage::Building || !self.is_ours(from, ring_id) {
+        if self.stage != Stage::Building || !self.is_from_this_ring(from, ring_id) {
             return;
         }
         for &service in services {
@@ -129,7 +135,7 @@ impl Sync {
         }
         self.barriers.insert(from, 0);
         if self.barriers.len() == self.members.len() {
-            self.go_on(0, 0);
+            self.advance(0, 0);
         }
     }
 
@@ -138,6 +144,7 @@ impl Sync {
         let Stage::Exchanging { sent, activated } = self.stage else {
             return;
         };
+        // Without pipelining, a member can't be more than one barrier ahead.
         let limit = if self.is_pipelined {
             self.services.len()
         } else {
@@ -153,7 +160,7 @@ impl Sync {
         if self.barriers.values().all(|count| *count > activated) {
             self.actions
                 .push_back(Action::Activate(self.services[activated]));
-            self.go_on(sent.max(activated + 1), activated + 1);
+            self.advance(sent.max(activated + 1), activated + 1);
         }
     }
 
@@ -172,11 +179,12 @@ impl Sync {
         self.actions.pop_front()
     }
 
-    fn is_ours(&self, from: NodeId, ring_id: RingId) -> bool {
+    fn is_from_this_ring(&self, from: NodeId, ring_id: RingId) -> bool {
         ring_id == self.ring_id && self.members.contains(&from)
     }
 
-    fn go_on(&mut self, sent: usize, activated: usize) {
+    /// Records the progress, and completes the synchronisation after the last service.
+    fn advance(&mut self, sent: usize, activated: usize) {
         if activated < self.services.len() {
             self.stage = Stage::Exchanging { sent, activated };
         } else {

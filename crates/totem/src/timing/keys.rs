@@ -1,4 +1,6 @@
-//! The corosync.conf keys for the ring's timing: names, defaults and fields.
+//! The table of the corosync.conf keys for the ring's timing, with each key's name, default and field.
+//!
+//! To change a default timeout, change it here. The parser of corosync.conf and cmap's `runtime.config.totem` keys both read this table.
 
 use core::fmt;
 use core::time::Duration;
@@ -249,7 +251,7 @@ pub const TIMING_KEYS: &[TimingKey] = &[
         "detect_pulse",
         KeyDefault::Number(100),
         |k| &mut k.detect_pulse,
-        Some(|t| ms(t.detection.pulse)),
+        Some(|t| ms(t.detection.hold_limit)),
     )
     .zero_is_valid(),
 ];

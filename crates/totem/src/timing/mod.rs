@@ -1,20 +1,24 @@
-//! The ring's timers and constants, with corosync's defaults and formulas.
+//! The ring's timers and constants.
+//!
+//! [`TimingKeys`] has the values as an operator writes them in the `totem` section of corosync.conf. [`Timing::resolve`] fills in
+//! corosync's defaults, applies its formulas and checks, and returns the [`Timing`] with which the ring runs. The defaults are in the table
+//! in `keys.rs`.
 
 mod detection;
 pub(crate) mod keys;
 pub(crate) mod mode;
 
-use core::fmt;
 use core::time::Duration;
 
 pub use detection::Detection;
 use mode::{Cause, FailureDetection, Mode};
 
-/// The `totem` keys of corosync.conf for the ring's timing, as configured. `None` means the default, as 0 does unless it disables
-/// something.
+/// The `totem` keys of corosync.conf for the ring's timing, as configured. `None` selects the default. So does 0, except where 0 disables a
+/// feature.
 ///
-/// Times are in milliseconds, and each timer must be at least 30. `failure_detection` and the keys that start with `detect_` exist only in this
-/// program. All are checked together, by [`Timing::resolve`]. Source: corosync.conf(5) and the `totem` section's validation in corosync 3.1.7.
+/// Times are in milliseconds, and each timer must be at least 30. `failure_detection` and the keys that start with `detect_` exist only in
+/// ringwright. [`Timing::resolve`] checks all keys together. Source: corosync.conf(5) and the `totem` section's validation in corosync
+/// 3.1.7.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimingKeys {
     /// Time without a token after which the ring is declared lost. Default 3000.
@@ -39,15 +43,15 @@ pub struct TimingKeys {
     pub merge: Option<u32>,
     /// Interval between checks of the local interface while alone. Default 1000.
     pub downcheck: Option<u32>,
-    /// Rotations without progress of `aru` caused by a node, after which it declares itself failed. Default 2500.
+    /// The number of rotations for which a node may lack a message before it declares itself failed. Default 2500.
     pub fail_recv_const: Option<u32>,
-    /// Idle rotations before the token is held. Default 30; a ring of ringwright nodes needs two. If a member sets it, only the node that
-    /// has the token may send, as with corosync.
+    /// The number of idle rotations before the token is held. Default 30; a ring of ringwright nodes needs only two. If any member sets
+    /// this key, the ring has no sender lease: only the node that has the token may send, as with corosync.
     pub seqno_unchanged_const: Option<u32>,
     /// Maximum number of messages that the whole ring may send per rotation. Default 50.
     pub window_size: Option<u32>,
-    /// Number of messages that a node may always send per token visit. Default 17. If neither this nor `window_size` is set, a node
-    /// may send up to 170 while none is lost.
+    /// The number of messages that a node may always send per token visit. Default 17. If neither this key nor `window_size` is set, a node
+    /// may send up to 170 while no message is lost.
     pub max_messages: Option<u32>,
     /// Token visits for which a message must be missing before it is requested. Default 5.
     pub miss_count_const: Option<u32>,
@@ -57,7 +61,7 @@ pub struct TimingKeys {
     pub max_network_delay: Option<u32>,
     /// If true, a retransmission request also releases a held token. Default no.
     pub cancel_token_hold_on_retransmit: Option<bool>,
-    /// How silence is judged. Default: [`FailureDetection::Auto`].
+    /// Whether failures are detected early (fast) or with corosync's timeouts (patient). Default: [`FailureDetection::Auto`].
     pub failure_detection: FailureDetection,
     /// See [`Detection::refused`]. Default yes.
     pub detect_refused: Option<bool>,
@@ -69,12 +73,17 @@ pub struct TimingKeys {
     pub detect_silence: Option<u32>,
     /// See [`Detection::suspect_timeout`]. Default 200; 0 disables it.
     pub detect_suspect_timeout: Option<u32>,
-    /// See [`Detection::pulse`]. Default 100; 0 disables it.
+    /// See [`Detection::hold_limit`]. Default 100; 0 disables it.
     pub detect_pulse: Option<u32>,
 }
 
 /// Error for a timing key whose effective value corosync refuses at startup (exit status 8).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{key} is {value}, {}", match rule {
+    TimingRule::AtLeast(min) => alloc::format!("less than the minimum {min}"),
+    TimingRule::AtMost(max) => alloc::format!("more than the maximum {max}"),
+    TimingRule::AtLeastJoin(join) => alloc::format!("less than join ({join})"),
+})]
 pub struct TimingError {
     /// The corosync.conf key, such as `token_retransmit`.
     pub key: &'static str,
@@ -95,62 +104,76 @@ pub enum TimingRule {
     AtLeastJoin(u32),
 }
 
-impl fmt::Display for TimingError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { key, value, rule } = self;
-        match rule {
-            TimingRule::AtLeast(min) => write!(f, "{key} is {value}, less than the minimum {min}"),
-            TimingRule::AtMost(max) => write!(f, "{key} is {value}, more than the maximum {max}"),
-            TimingRule::AtLeastJoin(join) => write!(f, "{key} is {value}, less than join ({join})"),
-        }
-    }
-}
-
-impl core::error::Error for TimingError {}
-
 /// The effective timers and constants of a ring, from [`TimingKeys`]. They have passed corosync's checks.
 ///
 /// Methods return the values that other crates need; [`TIMING_KEYS`](keys::TIMING_KEYS) reads any value by name.
+///
+/// ```
+/// use ringwright_totem::ring::timing::Timing;
+///
+/// // corosync's defaults for three nodes.
+/// let timing = Timing::new(3);
+/// assert_eq!(timing.token().as_millis(), 3650);
+/// assert_eq!(timing.consensus().as_millis(), 4380);
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Timing {
+    /// The time without a token after which the ring is declared lost, including `token_coefficient`.
     pub(crate) token: Duration,
+    /// The percentage of `token` after which a late token is logged; 0 for never.
     pub(crate) token_warning: u32,
+    /// The time without a token after which a node resends its last token.
     pub(crate) token_retransmit: Duration,
+    /// How long the representative holds the token on an idle ring, unless the hold limit is shorter.
     pub(crate) hold: Duration,
+    /// The interval between JOINs.
     pub(crate) join: Duration,
+    /// The longest random delay before a JOIN.
     pub(crate) send_join: Duration,
+    /// The time after which corosync's gather phase declares silent nodes failed.
     pub(crate) consensus: Duration,
+    /// The interval between merge detection frames on an idle ring.
     pub(crate) merge: Duration,
-    /// Used by the transport, not by the ring.
+    /// The interval between checks of the local interface. The transport uses it, not the ring.
     pub(crate) downcheck: Duration,
+    /// The number of rotations for which a node may lack a message before it declares itself failed.
     pub(crate) fail_recv_const: u32,
+    /// The number of idle rotations before the token is held, on a ring without a sender lease.
     pub(crate) seqno_unchanged_const: u32,
-    /// True if this node agrees to a ring with a [floor](crate::wire::Floor).
-    pub(crate) has_floor: bool,
+    /// True if this node agrees to a ring with a [sender lease](crate::wire::SenderLease).
+    pub(crate) has_sender_lease: bool,
+    /// The number of messages that the whole ring may send per rotation.
     pub(crate) window_size: u32,
+    /// The number of messages that a node may always send per visit.
     pub(crate) max_messages: u32,
     /// Maximum number of messages per visit while none is lost; 0 if `max_messages` or `window_size` is configured.
     pub(crate) burst_max: u32,
+    /// The number of visits for which a message must be missing before it is requested.
     pub(crate) miss_count_const: u32,
-    /// A missing message is resent at this many visits in a row, and then only as often as a token.
+    /// A missing message is resent at this many visits in a row. After that, it is only resent once per token retransmission timeout.
     pub(crate) resends_unpaced: u32,
-    /// An idle token goes on resting for this many visits at which a member lacks a message.
-    pub(crate) rests_while_missing: u32,
+    /// While a member lacks a message, the representative still holds an idle token for this many visits.
+    pub(crate) holds_while_missing: u32,
     /// Losses don't shorten packets below this many bytes.
     pub(crate) packet_min: usize,
     /// Other nodes may only join a new ring once its token has returned this often, which shows that all members have installed it.
     pub(crate) visits_to_install: u32,
     /// True if a node goes on repeating its JOIN until the commit token has been round, so that no node takes it for dead meanwhile.
     pub(crate) repeats_join_in_commit: bool,
-    /// The time between JOINs, and the wait for suspects, grow by their configured length with each of this many candidates.
+    /// With each this many candidates, the time between JOINs and the wait for suspects grow by their configured length.
     pub(crate) candidates_per_step: usize,
+    /// The number of missed rotations after which the heartbeat declares the token lost; 0 disables the heartbeat.
     pub(crate) heartbeat_failures_allowed: u32,
+    /// The additional delay that the heartbeat allows.
     pub(crate) max_network_delay: Duration,
+    /// True if the token isn't held while it carries a retransmission request.
     pub(crate) cancel_token_hold_on_retransmit: bool,
+    /// The settings of early failure detection.
     pub(crate) detection: Detection,
+    /// The operator's choice between fast and patient failure detection.
     pub(crate) failure_detection: FailureDetection,
-    /// The reason why these timers themselves ask for patience.
+    /// The reason why this configuration alone makes the ring patient; `None` if it allows a fast ring.
     patience: Option<Cause>,
 }
 
@@ -160,8 +183,7 @@ const BURST_MAX: u32 = 170;
 const TIMER_MIN: u32 = 30;
 /// Minimum for `hold`, which may be shorter because it is a fraction of `token_retransmit`.
 const HOLD_MIN: u32 = 14;
-/// Lower limit in ms for the cap on the default `detect_silence`, so that a process may pause for half the token timeout even if
-/// `token` is set to less than this.
+/// The default of `detect_silence` is capped at the configured `token`, but the cap is never below this many milliseconds.
 const SILENCE_CAP_MIN: u32 = 1000;
 
 impl Timing {
@@ -169,12 +191,16 @@ impl Timing {
     ///
     /// Source: corosync.conf(5) and `totem_volatile_config_read` of corosync 3.1.7 as measured: with three nodes and no
     /// keys, token 3650 ms, `token_retransmit` 869, hold 685, consensus 4380.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`TimingError`] for the first key whose effective value corosync would refuse.
     pub fn resolve(keys: &TimingKeys, nodes: usize) -> Result<Self, TimingError> {
         // Bursts are only allowed if no limit is configured.
         let bounded = [keys.max_messages, keys.window_size]
             .iter()
             .any(|key| key.is_some_and(|messages| messages != 0));
-        let has_floor = keys.seqno_unchanged_const.unwrap_or(0) == 0;
+        let has_sender_lease = keys.seqno_unchanged_const.unwrap_or(0) == 0;
         let patience = patience(keys);
         let keys = keys.with_defaults();
         let value = Option::<u32>::unwrap_or_default;
@@ -195,7 +221,7 @@ impl Timing {
         let (downcheck, max_network_delay) = (value(keys.downcheck), value(keys.max_network_delay));
         let token_warning = value(keys.token_warning);
 
-        check_floors(&[
+        check_minimums(&[
             ("token", token, TIMER_MIN),
             ("token_retransmit", retransmit, TIMER_MIN),
             ("hold", hold, HOLD_MIN),
@@ -220,13 +246,13 @@ impl Timing {
             downcheck: ms(downcheck),
             fail_recv_const: value(keys.fail_recv_const),
             seqno_unchanged_const: value(keys.seqno_unchanged_const),
-            has_floor,
+            has_sender_lease,
             window_size: value(keys.window_size),
             max_messages: value(keys.max_messages),
             burst_max: if bounded { 0 } else { BURST_MAX },
             miss_count_const: value(keys.miss_count_const),
             resends_unpaced: 8,
-            rests_while_missing: u32::MAX,
+            holds_while_missing: u32::MAX,
             packet_min: 0,
             visits_to_install: 2,
             repeats_join_in_commit: true,
@@ -262,7 +288,8 @@ impl Timing {
         self.token_retransmit
     }
 
-    /// Returns how long the representative holds the token on an idle ring, if no `detect_pulse` is shorter; see [`Timing::rest`].
+    /// Returns the configured time for which the representative holds the token on an idle ring. The hold limit may shorten it; see
+    /// [`Timing::hold_time`].
     #[must_use]
     pub fn hold(&self) -> Duration {
         self.hold
@@ -304,17 +331,17 @@ impl Timing {
         self.failure_detection
     }
 
-    /// Returns the reason why a node with these timers is patient, whatever runs on it; `None` if it may be fast.
+    /// Returns the reason why a node with this configuration is patient, whatever runs on it; `None` if the node may be fast.
     #[must_use]
     pub fn patience(&self) -> Option<Cause> {
         self.patience
     }
 
-    /// Returns the timers that apply in a patient ring: no member is suspected early. The token keeps its pulse.
+    /// Returns the timers that apply in a patient ring, in which no member is suspected early. The limit on the token's hold time stays.
     #[must_use]
     pub fn patient(&self) -> Self {
         let detection = Detection {
-            pulse: self.detection.pulse,
+            hold_limit: self.detection.hold_limit,
             ..Detection::OFF
         };
         Self {
@@ -338,20 +365,21 @@ impl Timing {
     #[must_use]
     pub fn pause_survived(&self) -> Duration {
         match (self.detection.unreachable, self.suspect_timeout()) {
-            (Duration::ZERO, _) | (_, None) => self.outage().saturating_sub(self.rest()),
+            (Duration::ZERO, _) | (_, None) => self.outage().saturating_sub(self.hold_time()),
             (unreachable, _) => unreachable,
         }
     }
 
-    /// Returns the timing of corosync itself: no early detection, no bursts, no floor, and no word about the mode.
+    /// Returns the timing with which the ring behaves like corosync, for simulations: no early detection, no bursts, no sender lease, and
+    /// no advertised mode.
     #[must_use]
     pub fn as_corosync(self) -> Self {
         Self {
             burst_max: 0,
-            has_floor: false,
+            has_sender_lease: false,
             resends_unpaced: u32::MAX,
             // This stands for programs that keep sending, and so keep the token moving while a message is missing.
-            rests_while_missing: 0,
+            holds_while_missing: 0,
             packet_min: usize::MAX,
             visits_to_install: 0,
             repeats_join_in_commit: false,
@@ -363,25 +391,26 @@ impl Timing {
         }
     }
 
-    /// Returns how long a representative with these timers holds the token of an idle ring.
+    /// Returns how long a representative with these timers really holds the token of an idle ring: `hold`, or the hold limit if that is
+    /// shorter.
     #[must_use]
-    pub fn rest(&self) -> Duration {
-        match self.detection.pulse {
+    pub fn hold_time(&self) -> Duration {
+        match self.detection.hold_limit {
             Duration::ZERO => self.hold,
-            pulse => self.hold.min(pulse),
+            limit => self.hold.min(limit),
         }
     }
 
-    /// Returns the retransmission timeout of the token, not counting its rest.
+    /// Returns the retransmission timeout of the token, not counting its hold time.
     pub(crate) fn retransmit(&self) -> Duration {
-        match self.detection.pulse {
+        match self.detection.hold_limit {
             Duration::ZERO => self.token_retransmit,
-            pulse => self.token_retransmit.min(pulse / 4),
+            limit => self.token_retransmit.min(limit / 4),
         }
     }
 
     /// Returns the token loss timeout, given the longest recent rotation.
-    pub(crate) fn loss(&self, longest: Duration) -> Duration {
+    pub(crate) fn token_loss_timeout(&self, longest: Duration) -> Duration {
         match self.detection.silence {
             Duration::ZERO => self.token,
             silence => self.token.min(silence.max(longest * 3 / 2)),
@@ -398,7 +427,7 @@ impl Timing {
     /// Returns how long the token of an idle ring may be absent before it is declared lost, if recent rotations were short.
     #[must_use]
     pub fn silence(&self) -> Duration {
-        (self.loss(Duration::ZERO) + self.rest()).min(self.token)
+        (self.token_loss_timeout(Duration::ZERO) + self.hold_time()).min(self.token)
     }
 
     /// Returns how long a ring has no token after a silent member failure, if the other members hear each other.
@@ -409,7 +438,8 @@ impl Timing {
     }
 }
 
-/// An operator who sets a timer relies on it.
+/// Returns the reason why these keys make a node patient. An operator who sets a timeout relies on that timeout, so by default it switches
+/// early detection off.
 fn patience(keys: &TimingKeys) -> Option<Cause> {
     let is_set = |key: Option<u32>| key.is_some_and(|value| value != 0);
     let has_timers =
@@ -421,8 +451,8 @@ fn patience(keys: &TimingKeys) -> Option<Cause> {
     }
 }
 
-/// `written` is the configured token timeout or its default, `token` includes the addition for the number of nodes, both in
-/// milliseconds.
+/// Returns the settings of early detection. `written` is the configured token timeout or its default, and `token` includes the addition for
+/// the number of nodes. Both are in milliseconds.
 fn detection(keys: &TimingKeys, written: u32, token: u32) -> Detection {
     let ms = |value: u32| Duration::from_millis(u64::from(value));
     let silence = written.max(SILENCE_CAP_MIN).min(token / 20 * 11);
@@ -432,12 +462,13 @@ fn detection(keys: &TimingKeys, written: u32, token: u32) -> Detection {
         unreachable: ms(keys.detect_unreachable.unwrap_or_default()),
         silence: ms(keys.detect_silence.unwrap_or(silence)),
         suspect_timeout: ms(keys.detect_suspect_timeout.unwrap_or_default()),
-        pulse: ms(keys.detect_pulse.unwrap_or_default()),
+        hold_limit: ms(keys.detect_pulse.unwrap_or_default()),
     }
 }
 
-fn check_floors(floors: &[(&'static str, u32, u32)]) -> Result<(), TimingError> {
-    match floors.iter().find(|(_, value, min)| value < min) {
+/// Checks triples of a key, its value and its minimum.
+fn check_minimums(values: &[(&'static str, u32, u32)]) -> Result<(), TimingError> {
+    match values.iter().find(|(_, value, min)| value < min) {
         Some(&(key, value, min)) => Err(TimingError {
             key,
             value,
@@ -450,7 +481,7 @@ fn check_floors(floors: &[(&'static str, u32, u32)]) -> Result<(), TimingError> 
 /// Checks the `detect_` keys. Zero disables them; values below corosync's shortest timer would only add load.
 fn check_detection(keys: &TimingKeys) -> Result<(), TimingError> {
     let written = |key: Option<u32>| key.filter(|&value| value != 0).unwrap_or(u32::MAX);
-    check_floors(&[
+    check_minimums(&[
         (
             "detect_unreachable",
             written(keys.detect_unreachable),

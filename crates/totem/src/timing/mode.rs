@@ -1,8 +1,8 @@
-//! The two ways to judge silence, and how the members agree on one.
+//! The two modes of failure detection, and how the members agree on one of them.
 //!
-//! *Patient* nodes wait exactly as long as corosync does. *Fast* ones suspect a member early; see [`Detection`](super::Detection).
-//! Speed must not cost another program its safety, so one member that needs patience makes the whole ring patient. Each node states
-//! its [`Stance`] in its JOINs, and in an ordered message on each new ring and after each change.
+//! *Patient* nodes wait exactly as long as corosync does. *Fast* nodes suspect a member early; see [`Detection`](super::Detection). A false
+//! alarm can make Pacemaker fence a healthy node, so one member that needs corosync's timeouts makes the whole ring patient. Each node
+//! sends its [`AdvertisedMode`] in its JOINs, and in an ordered message on each new ring and after each change.
 
 use core::fmt;
 
@@ -14,12 +14,12 @@ use crate::NodeId;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum FailureDetection {
-    /// Fast, unless any member has a [`Cause`] for patience.
+    /// Fast, unless any member has a [`Cause`] to be patient.
     #[default]
     Auto,
-    /// corosync's times.
+    /// Always corosync's timeouts.
     Patient,
-    /// Fast whatever runs on the members, unless another member's configuration asks for patience.
+    /// Fast whatever runs on the members, unless another member's configuration asks for corosync's timeouts.
     Fast,
 }
 
@@ -41,29 +41,29 @@ impl FailureDetection {
     }
 }
 
-/// The reason why a node needs patience.
+/// The reason why a node needs corosync's timeouts, which makes its ring patient.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Cause {
-    /// Its configuration says `failure_detection: patient`.
+    /// The node's configuration says `failure_detection: patient`.
     Chosen,
-    /// Its configuration sets `token`, `token_coefficient` or `consensus`.
+    /// The node's configuration sets `token`, `token_coefficient` or `consensus`.
     Timers,
-    /// It runs corosync, which learns of its own exclusion only after these times.
+    /// The node runs corosync, which only learns of its own exclusion after corosync's timeouts.
     Corosync,
-    /// A program there follows the membership, and may fence a node or give it up: Pacemaker, dlm, sbd, pmxcfs.
+    /// A client on the node subscribes to the membership, and may fence a lost node or give it up: Pacemaker, dlm, sbd, pmxcfs.
     Program,
-    /// Its resource manager has services, which a new ring would stop or restart.
+    /// The node's resource manager has services, which a new ring would stop or restart.
     Services,
-    /// Its quorum options let both halves of a split be quorate, as `two_node` does, or leave the choice to a quorum device.
+    /// The node's quorum options let both halves of a split be quorate, as `two_node` does, or leave the choice to a quorum device.
     Quorum,
-    /// Its resource manager has addresses, and would start them in both halves of a split.
+    /// The node's resource manager has addresses, and would start them in both halves of a split.
     Addresses,
 }
 
 impl fmt::Display for Cause {
-    /// Completes "node 2 …".
+    /// Prints the rest of a sentence that begins with the node, such as "node 2 …".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Chosen => "has `failure_detection: patient`",
@@ -77,20 +77,20 @@ impl fmt::Display for Cause {
     }
 }
 
-/// How a ring judges silence, and why.
+/// The mode of a ring's failure detection, and the node that has caused it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Mode {
-    /// Members are suspected early, and none needs patience.
+    /// Members are suspected early, and no member needs corosync's timeouts.
     Fast,
-    /// Members are suspected early, as the operator has chosen, although this node needs patience.
+    /// Members are suspected early because the operator has chosen that, although the given node needs corosync's timeouts.
     FastDespite(NodeId, Cause),
-    /// corosync's times apply, because of this node.
+    /// corosync's timeouts apply, because the given node needs them.
     Patient(NodeId, Cause),
 }
 
 impl Mode {
-    /// Returns true if corosync's times apply.
+    /// Returns true if corosync's timeouts apply.
     #[must_use]
     pub fn is_patient(self) -> bool {
         matches!(self, Self::Patient(..))
@@ -110,18 +110,21 @@ impl fmt::Display for Mode {
     }
 }
 
-/// What one node says about the mode.
+/// What one node tells the other nodes about the mode of failure detection that it needs. On the wire, it is one byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Stance {
-    /// Its configuration says `failure_detection: fast`.
-    pub(crate) insists: bool,
+pub(crate) struct AdvertisedMode {
+    /// True if the node's configuration says `failure_detection: fast`.
+    pub(crate) is_forced_fast: bool,
+    /// The reason why the node needs corosync's timeouts; `None` if it doesn't.
     pub(crate) cause: Option<Cause>,
 }
 
-/// Bits of a stance on the wire. The lowest ones number its cause.
+/// The bit that every ringwright node sets in its advertised mode.
 const RINGWRIGHT: u8 = 0x80;
-const INSISTS: u8 = 0x40;
+/// The bit for `failure_detection: fast`.
+const FORCED_FAST: u8 = 0x40;
+/// The causes by their number, which is in the low bits of an advertised mode.
 const CAUSES: [Option<Cause>; 7] = [
     None,
     Some(Cause::Chosen),
@@ -132,70 +135,73 @@ const CAUSES: [Option<Cause>; 7] = [
     Some(Cause::Addresses),
 ];
 
-impl Stance {
-    /// corosync says nothing: it sends 0 in place of a stance.
+impl AdvertisedMode {
+    /// The mode of a corosync node, which advertises nothing and sends 0 in that byte.
     pub(crate) const COROSYNC: Self = Self {
-        insists: false,
+        is_forced_fast: false,
         cause: Some(Cause::Corosync),
     };
 
     pub(crate) fn encode(self) -> u8 {
         let number = (0..).zip(CAUSES).find(|(_, cause)| *cause == self.cause);
-        let insists = if self.insists { INSISTS } else { 0 };
+        let insists = if self.is_forced_fast { FORCED_FAST } else { 0 };
         number.map_or(0, |(number, _)| RINGWRIGHT | insists | number)
     }
 
-    /// A cause of a later version is still a cause.
+    /// Decodes an advertised mode. An unknown cause from a later version still makes the ring patient.
     pub(crate) fn decode(byte: u8) -> Self {
         if byte & RINGWRIGHT == 0 {
             return Self::COROSYNC;
         }
-        let cause = CAUSES.get(usize::from(byte & !(RINGWRIGHT | INSISTS)));
+        let cause = CAUSES.get(usize::from(byte & !(RINGWRIGHT | FORCED_FAST)));
         Self {
-            insists: byte & INSISTS != 0,
+            is_forced_fast: byte & FORCED_FAST != 0,
             cause: cause.copied().unwrap_or(Some(Cause::Chosen)),
         }
     }
 }
 
-/// The last stance of each node of the nodelist that has been heard.
+/// The last mode that each node has advertised.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Stances(VecMap<NodeId, Stance>);
+pub(crate) struct AdvertisedModes(VecMap<NodeId, AdvertisedMode>);
 
-impl Stances {
-    /// Records a stance. Returns true if it is new.
-    pub(crate) fn set(&mut self, node: NodeId, stance: Stance) -> bool {
-        self.0.insert(node, stance) != Some(stance)
+impl AdvertisedModes {
+    /// Records a node's advertised mode. Returns true if it has changed.
+    pub(crate) fn set(&mut self, node: NodeId, advertised: AdvertisedMode) -> bool {
+        self.0.insert(node, advertised) != Some(advertised)
     }
 
     /// Forgets nodes outside a new ring, which may return with another program. A member counts as corosync until it says otherwise.
     pub(crate) fn on_ring(&mut self, members: &[NodeId]) {
         self.0.retain(|node, _| members.contains(node));
         for &member in members {
-            self.0.entry(member).or_insert(Stance::COROSYNC);
+            self.0.entry(member).or_insert(AdvertisedMode::COROSYNC);
         }
     }
 
     pub(crate) fn is_corosync(&self, node: NodeId) -> bool {
-        self.0.get(&node) == Some(&Stance::COROSYNC)
+        self.0.get(&node) == Some(&AdvertisedMode::COROSYNC)
     }
 
-    /// Returns the mode of a ring of these nodes. It is the same on each node that knows their stances.
+    /// Returns the mode of a ring of these nodes. All nodes that have received the same advertisements compute the same mode.
     pub(crate) fn mode(&self, nodes: &[NodeId]) -> Mode {
         let all = || {
             nodes
                 .iter()
                 .filter_map(|node| Some((*node, *self.0.get(node)?)))
         };
-        let mut ours = all().filter(|(_, it)| *it != Stance::COROSYNC).peekable();
-        let all_insist = ours.peek().is_some() && ours.all(|(_, it)| it.insists);
-        let first = |counts: &dyn Fn(Stance) -> bool| {
+        let mut ours = all()
+            .filter(|(_, it)| *it != AdvertisedMode::COROSYNC)
+            .peekable();
+        // If all ringwright nodes are configured as fast, that overrides even a corosync member.
+        let all_insist = ours.peek().is_some() && ours.all(|(_, it)| it.is_forced_fast);
+        let first = |counts: &dyn Fn(AdvertisedMode) -> bool| {
             let counted = all().filter(|(_, it)| counts(*it));
             let causes = counted.filter_map(|(node, it)| Some((it.cause?, node)));
             causes.min()
         };
-        if let Some((cause, node)) = first(&|it| !it.insists && !all_insist) {
+        if let Some((cause, node)) = first(&|it| !it.is_forced_fast && !all_insist) {
             return Mode::Patient(node, cause);
         }
         first(&|_| true).map_or(Mode::Fast, |(cause, node)| Mode::FastDespite(node, cause))
@@ -208,28 +214,34 @@ mod tests {
 
     use super::*;
 
-    const fn stance(insists: bool, cause: Option<Cause>) -> Stance {
-        Stance { insists, cause }
+    const fn advertised(insists: bool, cause: Option<Cause>) -> AdvertisedMode {
+        AdvertisedMode {
+            is_forced_fast: insists,
+            cause,
+        }
     }
 
     #[test]
-    fn stances_round_trip_and_unknown_causes_ask_for_patience() {
+    fn advertised_modes_round_trip_and_unknown_causes_ask_for_patience() {
         for cause in CAUSES {
             for insists in [false, true] {
-                let stance = stance(insists, cause);
-                assert_eq!(Stance::decode(stance.encode()), stance);
+                let advertised = advertised(insists, cause);
+                assert_eq!(AdvertisedMode::decode(advertised.encode()), advertised);
             }
         }
-        assert_eq!(Stance::COROSYNC.encode(), 0);
-        assert_eq!(Stance::decode(0), Stance::COROSYNC);
-        assert!(Stance::decode(RINGWRIGHT | 0x3f).cause.is_some());
+        assert_eq!(AdvertisedMode::COROSYNC.encode(), 0);
+        assert_eq!(AdvertisedMode::decode(0), AdvertisedMode::COROSYNC);
+        assert!(AdvertisedMode::decode(RINGWRIGHT | 0x3f).cause.is_some());
     }
 
     #[test]
     fn one_member_makes_the_ring_patient_unless_the_operator_overrules_it() {
-        let (auto, fast) = (stance(false, None), stance(true, None));
-        let program = |insists| stance(insists, Some(Cause::Program));
-        let (corosync, chosen) = (Stance::COROSYNC, stance(false, Some(Cause::Chosen)));
+        let (auto, fast) = (advertised(false, None), advertised(true, None));
+        let program = |insists| advertised(insists, Some(Cause::Program));
+        let (corosync, chosen) = (
+            AdvertisedMode::COROSYNC,
+            advertised(false, Some(Cause::Chosen)),
+        );
         let patient = |node, cause| Mode::Patient(NodeId(node), cause);
         let despite = |node, cause| Mode::FastDespite(NodeId(node), cause);
         for (members, expected) in [
@@ -241,9 +253,9 @@ mod tests {
             ([fast, fast, corosync], despite(3, Cause::Corosync)),
             ([corosync; 3], patient(1, Cause::Corosync)),
         ] {
-            let stances = Stances((1..).map(NodeId).zip(members).collect());
+            let modes = AdvertisedModes((1..).map(NodeId).zip(members).collect());
             let nodes: Vec<_> = (1..=4).map(NodeId).collect();
-            assert_eq!(stances.mode(&nodes), expected, "{members:?}");
+            assert_eq!(modes.mode(&nodes), expected, "{members:?}");
         }
     }
 }

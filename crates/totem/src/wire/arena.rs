@@ -1,4 +1,4 @@
-//! Buffers for data that is written once and then shared.
+//! An arena for buffers that are written once and then shared, such as encoded datagrams. It saves an allocation for each message.
 
 use alloc::collections::VecDeque;
 
@@ -16,8 +16,9 @@ const SPENT_MAX: usize = 16;
 /// Larger buffers are allocated separately.
 #[derive(Debug, Default)]
 pub struct Arena {
+    /// The unused rest of the chunk that is being filled.
     current: BytesMut,
-    /// Oldest first.
+    /// Full chunks that may still be referenced, oldest first.
     spent: VecDeque<BytesMut>,
 }
 
@@ -35,7 +36,7 @@ impl Arena {
             return Writer::with_capacity(capacity);
         }
         if self.current.capacity() < capacity && !self.current.try_reclaim(CHUNK) {
-            self.change();
+            self.switch_chunk();
         }
         Writer::within(core::mem::take(&mut self.current))
     }
@@ -51,7 +52,7 @@ impl Arena {
     }
 
     /// Switches to a chunk that is no longer referenced, or to a new one.
-    fn change(&mut self) {
+    fn switch_chunk(&mut self) {
         let free = self
             .spent
             .iter_mut()

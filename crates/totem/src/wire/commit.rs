@@ -37,13 +37,13 @@ pub struct Commit {
 /// State of a member on its old ring.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CommitEntry {
-    /// The last ring on which it was operational.
+    /// The last ring that the member has installed.
     pub ring_id: RingId,
-    /// All messages up to this one were received on that ring.
+    /// The member has received all messages of that ring up to this sequence number.
     pub aru: u32,
-    /// All messages up to this one were delivered.
+    /// The member has delivered all messages of that ring up to this sequence number.
     pub high_delivered: u32,
-    /// Nonzero if no message is missing up to the highest one that any member of that ring has.
+    /// Not 0 if the member has every message that any member from its old ring has.
     pub received: u32,
 }
 

@@ -5,7 +5,7 @@
 //! | 0 | u16 | magic 0xC070, also indicates the sender's byte order |
 //! | 2 | u8 | version 3 |
 //! | 3 | u8 | type |
-//! | 4 | u8 | MCAST: encapsulated; JOIN: the stance of a ringwright node |
+//! | 4 | u8 | MCAST: encapsulated; JOIN: the detection mode that a ringwright node advertises |
 //! | 5 | u32 | the sending node; for an MCAST the original sender; 0 in a LEAVE |
 //! | 9 | u32 | target, for knet; garbage from corosync's udp and udpu |
 
@@ -65,8 +65,8 @@ impl Kind {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Header {
-    /// MCAST: [`super::ENCAPSULATED`] or [`super::NORMAL`]. JOIN: what a ringwright node says about the
-    /// mode of failure detection. Otherwise 0.
+    /// In an MCAST, [`super::ENCAPSULATED`] or [`super::NORMAL`]. In a JOIN, the detection mode that a ringwright node advertises.
+    /// Otherwise 0.
     pub encapsulated: u8,
     /// The node that sends the frame.
     pub node: NodeId,

@@ -2,11 +2,13 @@
 
 use bytes::Bytes;
 
-use super::floor::FLOOR_LEN;
-use super::{Floor, HEADER_LEN, Header, Kind, Malformed, Reader, Writer};
+use super::sender_lease::SENDER_LEASE_LEN;
+use super::{HEADER_LEN, Header, Kind, Malformed, Reader, SenderLease, Writer};
 use crate::{NodeId, RingId};
 
+/// The bytes that mark [`Extension::TokenOverdue`].
 const TOKEN_OVERDUE: &[u8; 4] = b"rwo1";
+/// The bytes that mark [`Extension::Isolated`].
 const ISOLATED: &[u8; 4] = b"rwi1";
 
 /// A request to release a held token, because a node has something to send.
@@ -25,10 +27,10 @@ pub struct HoldCancel {
 pub enum Extension {
     /// corosync's meaning: the sender has something to send. No bytes follow.
     None,
-    /// The sender asks for the floor. A [`Floor`] follows whose holder is 0.
-    FloorRequest,
-    /// The sender hands the floor over. A [`Floor`] follows, and the sequence number of the ring's last message as a u32.
-    FloorGrant(Floor, u32),
+    /// The sender requests the sender lease. A [`SenderLease`] follows whose holder is 0.
+    LeaseRequest,
+    /// The sender grants the sender lease. A [`SenderLease`] follows, and the sequence number of the ring's last message as a u32.
+    LeaseGrant(SenderLease, u32),
     /// The sender is alive, and its token is overdue. `rwo1` follows.
     TokenOverdue,
     /// The sender is alone, and has long received nothing. `rwi1` follows.
@@ -38,12 +40,12 @@ pub enum Extension {
 impl HoldCancel {
     pub(super) fn decode(header: Header, r: &mut Reader<'_>) -> Result<Self, Malformed> {
         let ring_id = r.ring()?;
-        let extension = match Floor::decode(r)? {
+        let extension = match SenderLease::decode(r)? {
             None if r.rest().starts_with(TOKEN_OVERDUE) => Extension::TokenOverdue,
             None if r.rest().starts_with(ISOLATED) => Extension::Isolated,
             None => Extension::None,
-            Some(floor) if floor.holder == NodeId(0) => Extension::FloorRequest,
-            Some(floor) => Extension::FloorGrant(floor, r.u32()?),
+            Some(lease) if lease.holder == NodeId(0) => Extension::LeaseRequest,
+            Some(lease) => Extension::LeaseGrant(lease, r.u32()?),
         };
         Ok(Self {
             header,
@@ -64,8 +66,8 @@ impl HoldCancel {
     #[must_use]
     pub fn encoded_len(&self) -> usize {
         let extension = match &self.extension {
-            Extension::FloorRequest => FLOOR_LEN,
-            Extension::FloorGrant(..) => FLOOR_LEN + 4,
+            Extension::LeaseRequest => SENDER_LEASE_LEN,
+            Extension::LeaseGrant(..) => SENDER_LEASE_LEN + 4,
             Extension::TokenOverdue | Extension::Isolated => 4,
             Extension::None => 0,
         };
@@ -80,9 +82,9 @@ impl HoldCancel {
             Extension::None => {}
             Extension::TokenOverdue => _ = w.bytes(TOKEN_OVERDUE),
             Extension::Isolated => _ = w.bytes(ISOLATED),
-            Extension::FloorRequest => Floor::default().write(w),
-            Extension::FloorGrant(floor, seq) => {
-                floor.write(w);
+            Extension::LeaseRequest => SenderLease::default().write(w),
+            Extension::LeaseGrant(lease, seq) => {
+                lease.write(w);
                 w.u32(seq);
             }
         }

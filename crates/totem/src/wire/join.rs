@@ -27,6 +27,7 @@ use bytes::Bytes;
 use super::{Header, Kind, Malformed, NODES_MAX, Reader, Writer};
 use crate::NodeId;
 
+/// The bytes with which the appended [`Observations`] begin.
 const OBSERVATIONS: &[u8; 4] = b"rwj1";
 
 /// A node's proposal for the members of the next ring.
@@ -46,7 +47,7 @@ pub struct Join {
     pub observations: Option<Observations>,
 }
 
-/// What a node has observed while it gathers. Its failed list only shows the conclusion.
+/// What a node has observed itself during the gather phase. The failed list alone would only show the node's conclusions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Observations {
     /// True if the sender's last ring had most of the listed nodes.

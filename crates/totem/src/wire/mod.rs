@@ -10,7 +10,6 @@
 
 mod arena;
 mod commit;
-mod floor;
 mod header;
 mod hold;
 mod join;
@@ -18,6 +17,7 @@ mod mcast;
 mod merge;
 pub mod packet;
 mod reader;
+mod sender_lease;
 pub mod service;
 mod token;
 mod writer;
@@ -28,13 +28,13 @@ use bytes::Bytes;
 
 pub use arena::Arena;
 pub use commit::{Commit, CommitEntry};
-pub use floor::Floor;
 pub use header::{HEADER_LEN, Header, Kind, MAGIC, VERSION};
 pub use hold::{Extension, HoldCancel};
 pub use join::{Join, Observations};
 pub use mcast::{ENCAPSULATED, MCAST_HEADER_LEN, Mcast, NORMAL};
 pub use merge::MergeDetect;
 pub use reader::Reader;
+pub use sender_lease::SenderLease;
 pub use token::{RTR_MAX, RetransmitRequest, Token};
 pub use writer::Writer;
 
@@ -56,14 +56,18 @@ pub enum Frame {
     Join(Join),
     /// The token that forms a ring, type 4.
     Commit(Commit),
-    /// A request to release an idle token, type 5.
+    /// A request that the representative release the token which it holds on an idle ring, type 5.
     HoldCancel(HoldCancel),
 }
 
 impl Frame {
     /// Decodes a datagram; the payload of an [`Mcast`] shares its memory.
     ///
-    /// Trailing bytes are ignored, as in corosync, except for a [`Floor`] and the payload of an MCAST, which extends to the end.
+    /// Unknown trailing bytes are ignored, as in corosync. The payload of an MCAST extends to the end of the datagram.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Malformed`] if the datagram is too short, belongs to another protocol, or has a field out of range.
     pub fn decode(datagram: &Bytes) -> Result<Self, Malformed> {
         let mut r = Reader::new(datagram);
         let (kind, header) = Header::decode(&mut r)?;
@@ -105,10 +109,11 @@ impl Frame {
 }
 
 /// Error for malformed bytes from a peer. They are counted and dropped; the caller isn't at fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Malformed {
     /// The data ends too early.
+    #[error("truncated: the next field needs {need} bytes, {have} are left")]
     Truncated {
         /// Bytes needed for the next field.
         need: usize,
@@ -116,12 +121,16 @@ pub enum Malformed {
         have: usize,
     },
     /// The data belongs to another protocol.
+    #[error("foreign: {0}")]
     Foreign(Foreign),
     /// A Totem frame with another protocol version; ours is 3.
+    #[error("totem version {0}, expected {VERSION}")]
     Version(u8),
     /// An unknown frame type.
+    #[error("unknown frame type {0}")]
     Type(u8),
     /// A field's value is out of range.
+    #[error("{field} is {value}, more than {max}")]
     OutOfRange {
         /// The field's name.
         field: &'static str,
@@ -131,6 +140,7 @@ pub enum Malformed {
         max: u64,
     },
     /// The lengths in the data do not match its total length.
+    #[error("{have} bytes, but the lengths add up to {expected}")]
     Length {
         /// Actual number of bytes.
         have: usize,
@@ -169,25 +179,3 @@ impl fmt::Display for Foreign {
         })
     }
 }
-
-impl fmt::Display for Malformed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Truncated { need, have } => write!(
-                f,
-                "truncated: the next field needs {need} bytes, {have} are left"
-            ),
-            Self::Foreign(what) => write!(f, "foreign: {what}"),
-            Self::Version(v) => write!(f, "totem version {v}, expected {VERSION}"),
-            Self::Type(t) => write!(f, "unknown frame type {t}"),
-            Self::OutOfRange { field, value, max } => {
-                write!(f, "{field} is {value}, more than {max}")
-            }
-            Self::Length { have, expected } => {
-                write!(f, "{have} bytes, but the lengths add up to {expected}")
-            }
-        }
-    }
-}
-
-impl core::error::Error for Malformed {}

@@ -21,7 +21,7 @@ pub const PACKET_HEADER_LEN: usize = 8;
 /// Overhead per piece in bytes.
 pub const PIECE_OVERHEAD: usize = 2;
 
-/// Pieces of one node's messages, in order.
+/// One packet of a node's messages. Each piece in it is a whole message or a fragment of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Packet {
     /// 0 if the last piece ends its message. Otherwise a fragment id, and the message continues in this node's next packet.
@@ -34,11 +34,19 @@ pub struct Packet {
 
 impl Packet {
     /// Decodes a normal MCAST's payload; the pieces share its memory. The lengths must add up to exactly the payload length.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Malformed`] if the header is wrong, or if the lengths don't add up.
     pub fn decode(payload: &Bytes) -> Result<Self, Malformed> {
         Self::decode_into(payload, Vec::new())
     }
 
     /// Like [`Packet::decode`], but reuses the allocation of `pieces`, which must be empty.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Malformed`] if the header is wrong, or if the lengths don't add up.
     pub fn decode_into(payload: &Bytes, mut pieces: Vec<Bytes>) -> Result<Self, Malformed> {
         let mut r = Reader::new(payload);
         for field in ["totempg version", "totempg type"] {

@@ -1,4 +1,5 @@
-//! Bounds-checked decoding of integers.
+//! Decodes little-endian integers, ids and lists from untrusted bytes. Every decoder of a frame or a message reads through this module, so
+//! a short input is an error and never a panic.
 
 use super::Malformed;
 use crate::{NodeId, RingId};
@@ -6,7 +7,9 @@ use crate::{NodeId, RingId};
 /// A cursor over bytes that checks every read.
 #[derive(Clone, Debug)]
 pub struct Reader<'a> {
+    /// The length of the whole input, in bytes.
     whole: usize,
+    /// The bytes that haven't been read yet.
     rest: &'a [u8],
 }
 

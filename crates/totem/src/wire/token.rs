@@ -12,20 +12,20 @@
 //! | 49 | i32 | retrans_flg |
 //! | 53 | i32 | n |
 //! | 57 | 16·n | retransmission requests: ring_id, u32 seq |
-//! | | 12 | among ringwright's nodes: the [`Floor`] |
+//! | | 12 | among ringwright's nodes: the [`SenderLease`] |
 
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use super::floor::FLOOR_LEN;
-use super::{Floor, HEADER_LEN, Header, Kind, Malformed, Reader, Writer};
+use super::sender_lease::SENDER_LEASE_LEN;
+use super::{HEADER_LEN, Header, Kind, Malformed, Reader, SenderLease, Writer};
 use crate::{NodeId, RingId};
 
 /// Maximum number of retransmission requests in a token.
 pub const RTR_MAX: usize = 30;
 
-/// The ORF token: the node that has it may send.
+/// Totem's regular token, which corosync calls the ORF token (ordering, reliability, flow control). The node that has it may send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Token {
@@ -35,7 +35,7 @@ pub struct Token {
     pub seq: u32,
     /// Incremented at every hop, to detect duplicates.
     pub token_seq: u32,
-    /// All messages up to this one were received by all nodes; `u32::MAX` in the first token.
+    /// "All received up to": every node has all messages up to this sequence number. It is `u32::MAX` in a ring's first token.
     pub aru: u32,
     /// The node that lowered `aru`; 0 for none.
     pub aru_addr: NodeId,
@@ -49,8 +49,8 @@ pub struct Token {
     pub retrans_flg: i32,
     /// Requests for missing messages; at most [`RTR_MAX`].
     pub rtr: Vec<RetransmitRequest>,
-    /// Who may send; `None` unless all members know of the floor.
-    pub floor: Option<Floor>,
+    /// The holder of the sender lease; `None` unless all members have agreed to use that lease.
+    pub sender_lease: Option<SenderLease>,
 }
 
 /// A request for a missing message.
@@ -86,7 +86,7 @@ impl Token {
                     })
                     .collect::<Result<_, Malformed>>()?
             },
-            floor: Floor::decode(r)?,
+            sender_lease: SenderLease::decode(r)?,
         })
     }
 
@@ -105,7 +105,7 @@ impl Token {
     #[must_use]
     pub fn encoded_len(&self) -> usize {
         let requests = self.rtr.len().saturating_mul(16);
-        let rest = requests.saturating_add(self.floor.map_or(0, |_| FLOOR_LEN));
+        let rest = requests.saturating_add(self.sender_lease.map_or(0, |_| SENDER_LEASE_LEN));
         HEADER_LEN.saturating_add(44).saturating_add(rest)
     }
 
@@ -132,8 +132,8 @@ impl Token {
         for request in &self.rtr {
             w.ring(request.ring_id).u32(request.seq);
         }
-        if let Some(floor) = self.floor {
-            floor.write(w);
+        if let Some(lease) = self.sender_lease {
+            lease.write(w);
         }
     }
 }

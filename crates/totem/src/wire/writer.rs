@@ -1,4 +1,4 @@
-//! Encoding of integers into a growing buffer.
+//! Encodes little-endian integers, ids and lists into a growing buffer. Every encoder of a frame or a message writes through this module.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -8,6 +8,7 @@ use crate::{NodeId, RingId};
 /// An encoder with preallocated capacity.
 #[derive(Debug)]
 pub struct Writer {
+    /// The bytes that have been written so far.
     buf: BytesMut,
 }
 
@@ -122,7 +123,7 @@ impl Writer {
     /// Appends `n` zero bytes.
     #[inline]
     pub fn zeros(&mut self, n: usize) -> &mut Self {
-        // Padding of a known length then needs no call.
+        // Short padding is copied from an array, which the compiler inlines if `n` is a constant.
         match [0; 8].get(..n) {
             Some(padding) => self.buf.put_slice(padding),
             None => self.buf.put_bytes(0, n),

@@ -1,6 +1,6 @@
 //! Calls from operators, programs and a quorum device, and explanations of quorum decisions.
 
-use ringwright_totem::quorum::scenario::{Cluster, Op};
+use ringwright_totem::quorum::scenario::{Op, QuorumCluster};
 use ringwright_totem::quorum::{
     CallError, Change, DEVICE, DeviceOptions, Notice, Options, Reason, Refusal, Votequorum,
 };
@@ -30,7 +30,8 @@ fn votes_change_on_all_nodes() {
     assert_eq!(cluster.service(n(2)).unwrap().info(n(1)).unwrap().votes, 3);
 }
 
-/// corosync 3.1.7 then expects four votes, 8 of 8 times. A node that reads its file late must not revert that.
+/// After a fourth node is added to the file, corosync 3.1.7 expects four votes (seen in 8 of 8 runs). A node that reads its file late must
+/// not lower the number again.
 #[test]
 fn added_node_raises_expected_votes_everywhere() {
     for late in [[2, 3], [3, 2]] {
@@ -150,7 +151,7 @@ fn waiting_for_all() -> Options {
 
 #[test]
 fn explanation_names_rule_and_changes() {
-    let why = |cluster: &Cluster| cluster.service(n(1)).unwrap().explain();
+    let why = |cluster: &QuorumCluster| cluster.service(n(1)).unwrap().explain();
     let waiting = why(&up_together(waiting_for_all(), 1));
     assert_eq!(waiting.reason, Reason::WaitForAll);
     let changes = [

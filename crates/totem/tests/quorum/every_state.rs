@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use ringwright_totem::NodeId;
 use ringwright_totem::quorum::Options;
-use ringwright_totem::quorum::scenario::{Cluster, Op, Order};
+use ringwright_totem::quorum::scenario::{Op, Order, QuorumCluster};
 
 use super::{n, up, votes};
 
@@ -21,7 +21,7 @@ enum Found {
 }
 
 fn search(options: &Options) -> Found {
-    let empty = Cluster::new(options.clone(), Order::Ascending);
+    let empty = QuorumCluster::new(options.clone(), Order::Ascending);
     let mut seen = BTreeSet::from([state(&empty)]);
     let mut queue = VecDeque::from([(empty, Vec::new())]);
     while let Some((cluster, path)) = queue.pop_front() {
@@ -41,11 +41,11 @@ fn search(options: &Options) -> Found {
 }
 
 /// Returns everything that determines future behaviour: the services with their rings. Partition numbers are only names.
-fn state(cluster: &Cluster) -> String {
+fn state(cluster: &QuorumCluster) -> String {
     format!("{:?}", NODES.map(|node| cluster.service(node)))
 }
 
-fn partitions(cluster: &Cluster) -> BTreeMap<u32, Vec<NodeId>> {
+fn partitions(cluster: &QuorumCluster) -> BTreeMap<u32, Vec<NodeId>> {
     let mut partitions = BTreeMap::<u32, Vec<NodeId>>::new();
     for (node, view) in cluster.views() {
         partitions.entry(view.partition).or_default().push(node);
@@ -53,7 +53,7 @@ fn partitions(cluster: &Cluster) -> BTreeMap<u32, Vec<NodeId>> {
     partitions
 }
 
-fn quorate_sides(cluster: &Cluster) -> usize {
+fn quorate_sides(cluster: &QuorumCluster) -> usize {
     let quorate = cluster.views().into_values().filter(|view| view.quorate);
     quorate
         .map(|view| view.partition)
@@ -62,7 +62,7 @@ fn quorate_sides(cluster: &Cluster) -> usize {
 }
 
 /// Returns all crashes, restarts into any partition or alone, splits of one node, and merges of two partitions.
-fn possible(cluster: &Cluster) -> Vec<Op> {
+fn possible(cluster: &QuorumCluster) -> Vec<Op> {
     let partitions = partitions(cluster);
     let free = (0..=3)
         .find(|label| !partitions.contains_key(label))

@@ -4,13 +4,13 @@
 
 use std::time::Duration;
 
-use ringwright_totem::quorum::scenario::{Cluster, Op, Order};
+use ringwright_totem::quorum::scenario::{Op, Order, QuorumCluster};
 use ringwright_totem::quorum::{Notice, Options, Votequorum};
 
 use super::{cut, heal, n, rows, up, up_together, votes};
 
 fn play(options: Options, script: &[(Op, &[&str])]) {
-    let mut cluster = Cluster::new(options, Order::Ascending);
+    let mut cluster = QuorumCluster::new(options, Order::Ascending);
     for (number, (op, expected)) in script.iter().enumerate() {
         cluster.apply(op);
         assert_eq!(rows(&cluster), *expected, "step {number}: {op:?}");

@@ -10,7 +10,7 @@ mod reloads;
 mod scenarios;
 
 use ringwright_totem::NodeId;
-use ringwright_totem::quorum::scenario::{Cluster, Op, Order};
+use ringwright_totem::quorum::scenario::{Op, Order, QuorumCluster};
 use ringwright_totem::quorum::{Options, TwoNode};
 
 fn n(id: u32) -> NodeId {
@@ -31,8 +31,8 @@ fn votes(votes: &[u32]) -> Options {
 }
 
 /// A cluster with nodes 1 to `count` running in one partition.
-fn up_together(options: Options, count: u32) -> Cluster {
-    let mut cluster = Cluster::new(options, Order::Ascending);
+fn up_together(options: Options, count: u32) -> QuorumCluster {
+    let mut cluster = QuorumCluster::new(options, Order::Ascending);
     for node in 1..=count {
         cluster.apply(&up(node));
     }
@@ -40,7 +40,7 @@ fn up_together(options: Options, count: u32) -> Cluster {
 }
 
 /// Returns the nodes' views, one line per partition: members, quorate, expected, total, quorum.
-fn rows(cluster: &Cluster) -> Vec<String> {
+fn rows(cluster: &QuorumCluster) -> Vec<String> {
     let mut rows = Vec::new();
     for view in cluster.views().into_values() {
         let yes = if view.quorate { "yes" } else { "no" };

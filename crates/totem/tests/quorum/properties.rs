@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use ringwright_totem::quorum::scenario::{Cluster, Op, Order};
+use ringwright_totem::quorum::scenario::{Op, Order, QuorumCluster};
 use ringwright_totem::quorum::{Options, Output, TwoNode, Votequorum};
 use ringwright_totem::{Instant, NodeId, RingId};
 
@@ -57,7 +57,7 @@ fn safe_options() -> impl Strategy<Value = Options> {
 }
 
 /// Returns the quorate rings published by the nodes.
-fn quorate_rings(cluster: &Cluster) -> Vec<Vec<NodeId>> {
+fn quorate_rings(cluster: &QuorumCluster) -> Vec<Vec<NodeId>> {
     let views = cluster.views().into_values().filter(|view| view.quorate);
     views.map(|view| view.members).collect()
 }
@@ -67,7 +67,7 @@ fn disjoint(a: &[NodeId], b: &[NodeId]) -> bool {
 }
 
 /// Returns false for operations that start an unconfigured or already running node.
-fn possible(options: &Options, cluster: &Cluster, op: &Op) -> bool {
+fn possible(options: &Options, cluster: &QuorumCluster, op: &Op) -> bool {
     match op {
         Op::Up { node, .. } => {
             options.nodes.iter().any(|(id, _)| id == node) && cluster.service(*node).is_none()
@@ -82,7 +82,7 @@ proptest! {
         options in safe_options(),
         ops in vec(accident(), 1..60),
     ) {
-        let mut cluster = Cluster::new(options.clone(), Order::Ascending);
+        let mut cluster = QuorumCluster::new(options.clone(), Order::Ascending);
         for op in &ops {
             if !possible(&options, &cluster, op) {
                 continue;
@@ -102,7 +102,7 @@ proptest! {
     ) {
         let strict = Options { two_node: 1, wait_for_all: wait, ..Options::new([1, 2]) };
         let corosync = Options { two_node_semantics: TwoNode::Corosync, ..strict.clone() };
-        let mut clusters = [strict.clone(), corosync].map(|options| Cluster::new(options, Order::Ascending));
+        let mut clusters = [strict.clone(), corosync].map(|options| QuorumCluster::new(options, Order::Ascending));
         for op in &ops {
             if possible(&strict, &clusters[0], op) {
                 let views = clusters.each_mut().map(|cluster| {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ringwright_totem::NodeId;
-use ringwright_totem::quorum::scenario::{Cluster, Op, Order};
+use ringwright_totem::quorum::scenario::{Op, Order, QuorumCluster};
 use ringwright_totem::quorum::{Options, TwoNode, Votequorum};
 
 use super::options::{flags, options};
@@ -17,12 +17,13 @@ const TABLE: &str = include_str!("../data/reloads.txt");
 enum Reading {
     /// At the reload's place in the total order, as corosync does.
     Together,
-    /// Each after the messages of the one before: our daemons read while the ring goes on.
+    /// Each member reads after it has received the previous member's messages, because our daemons read the file while the ring keeps
+    /// running.
     InTurn(Order),
 }
 
 struct Replay {
-    cluster: Cluster,
+    cluster: QuorumCluster,
     semantics: TwoNode,
     reading: Reading,
 }
@@ -120,7 +121,7 @@ fn differences(semantics: TwoNode, reading: Reading) -> Vec<String> {
     for history in TABLE.split("\n\n").skip(1) {
         let (name, steps) = history.split_once('\n').expect("a name and steps");
         let mut replay = Replay {
-            cluster: Cluster::new(Options::default(), Order::Ascending),
+            cluster: QuorumCluster::new(Options::default(), Order::Ascending),
             semantics,
             reading,
         };

@@ -1,4 +1,7 @@
-//! The options and the statistics that both benchmarks of membership convergence use.
+//! Command-line options and statistics for the benchmarks of membership convergence.
+//!
+//! These benchmarks measure how long the nodes take to agree on the members after a fault, and how often they exclude a healthy node. The
+//! simulations are in `ringwright_sims`; `ringwright bench` and the comparison with other protocols in `benches/` both use this module.
 
 use clap::{Args, ValueEnum};
 use ringwright_sims::convergence::{Measurement, Outage, Profile, Scenario, Trial};
@@ -7,12 +10,12 @@ use super::chart::{Chart, Measure, Panel, Point, Spacing};
 use super::sample::{Sample, float};
 use super::table;
 
-/// Seconds for which a cluster is observed before each cut of a trade-off.
+/// In each trial of a trade-off, an idle cluster is observed for this many seconds before a node is cut off.
 const IDLE_SECONDS: u32 = 600;
 
-/// The named profiles.
+/// The predefined network profiles.
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum Named {
+enum NamedProfile {
     /// A quiet local network
     Lan,
     /// Virtual machines, each of which stalls for 0.01 to 5 s four times an hour
@@ -29,7 +32,7 @@ enum Named {
 pub struct NetworkOptions {
     /// The profile of the network; the other options change single values of it
     #[arg(long, value_name = "PROFILE", default_value = "lan")]
-    network: Named,
+    network: NamedProfile,
     /// The least one-way latency in ms; up to as much again is added at random
     #[arg(long, value_name = "MS", value_parser = |text: &str| scaled(text, 1000, 10_000))]
     latency: Option<u32>,
@@ -48,10 +51,10 @@ impl NetworkOptions {
     /// Returns the network that the options describe.
     pub fn profile(&self) -> Profile {
         let named = match self.network {
-            Named::Lan => Profile::LAN,
-            Named::Vm => Profile::VM,
-            Named::Regions => Profile::REGIONS,
-            Named::Lossy => Profile::LOSSY,
+            NamedProfile::Lan => Profile::LAN,
+            NamedProfile::Vm => Profile::VM,
+            NamedProfile::Regions => Profile::REGIONS,
+            NamedProfile::Lossy => Profile::LOSSY,
         };
         // The length of stalls would mean nothing on hosts that never stall.
         let implied = self.stall_max.map(|_| Profile::VM.stall_interval_s);
@@ -90,8 +93,8 @@ pub fn hours(text: &str) -> Result<f64, String> {
     hours.ok_or_else(|| "must be a number above 0 and up to 10000".into())
 }
 
-/// Returns the trials for one point of a trade-off. Together they observe an idle cluster for at least `hours`. Each ends with a cut,
-/// so the detection time is that of a failure detector that has adapted to the network.
+/// Returns the trials for one point of the trade-off between detection time and false exclusions. Together they observe an idle cluster for
+/// at least `hours`. Each ends by cutting a node off, so the detection time is that of a failure detector that has adapted to the network.
 pub fn trade_off_trials(profile: Profile, hours: f64) -> impl Iterator<Item = Trial> {
     let seeds =
         (0..).take_while(move |&seed| float(seed) * f64::from(IDLE_SECONDS) < hours * 3600.0);
@@ -150,12 +153,12 @@ impl Summary {
         self.sample(rate).median() / f64::from(nodes)
     }
 
-    /// Returns the number of runs in which the cluster wasn't whole even before the fault.
+    /// Returns the number of runs in which the fault was never applied, because not all nodes were in the cluster beforehand.
     pub fn runs_without_fault(&self) -> usize {
         self.0.iter().filter(|it| !it.was_applied()).count()
     }
 
-    /// Returns the median of a figure of the outage after the fault; `None` if the fault was never applied to a ring.
+    /// Returns the median of one `figure` of the outage after the fault; `None` if no run measured an outage.
     pub fn outage(&self, figure: impl Fn(Outage) -> f64) -> Option<f64> {
         let outages = self.0.iter().filter_map(|it| it.fault.outage);
         Some(Sample::new(outages.map(figure))?.median())
@@ -167,7 +170,7 @@ impl Summary {
         outages.filter(|it| it.ends_without_quorum).count()
     }
 
-    /// Returns true if idle clusters had no quorum at any time.
+    /// Returns true if the idle cluster lacked quorum throughout every run.
     pub fn never_has_quorum(&self) -> bool {
         let lacks = |it: &Measurement| {
             it.idle

@@ -1,4 +1,7 @@
-//! What `ringwright bench` and the comparison in `benches/` share: spreading runs over cores and machines, and showing their results.
+//! Code that `ringwright bench` shares with the comparison programs in `benches/`.
+//!
+//! The modules `parallel` and `shard` spread runs over cores and machines; the others summarise the results as statistics, tables and
+//! charts.
 
 pub mod chart;
 pub mod convergence;

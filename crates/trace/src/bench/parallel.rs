@@ -1,4 +1,6 @@
-//! Runs independent work on all cores, and shows its progress.
+//! Runs independent simulations on all cores, and shows the progress on standard error.
+//!
+//! The benchmarks use it. The order of the results doesn't depend on the number of cores.
 
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,7 +9,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use rayon::ThreadPoolBuilder;
 use rayon::prelude::*;
 
-/// Seconds between two lines of progress where standard error is no terminal.
+/// If standard error isn't a terminal, a line of progress is printed at this interval, in seconds, instead of a bar.
 const LINE_INTERVAL: u64 = 15;
 
 /// Applies `work` to each item and returns the results in the order of the items, which is also the order in which they are

@@ -1,8 +1,10 @@
-//! Repeated measurements of one quantity.
+//! Simple statistics over repeated measurements of one quantity.
+//!
+//! The benchmarks use them for the cells of their tables and the points of their charts.
 
 use super::chart::Point;
 
-/// Measurements of one quantity, ascending.
+/// Measurements of one quantity, in ascending order. There is at least one.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sample(Vec<f64>);
 

@@ -1,23 +1,27 @@
-//! Determines which part of a sweep to run.
+//! The option `--shard`, which divides the seeds of a sweep among several machines.
+//!
+//! The user either names the part, or lets it be derived from the environment variables of a Slurm job array or a Kubernetes Indexed Job.
 
 use std::ops::Range;
 
 use ringwright_term::Failure;
 use serde::{Deserialize, Serialize};
 
-/// Part `index` of `of`, counting from 1.
+/// One of several equal parts of a sweep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
+    /// The part's number, counting from 1.
     pub index: u64,
+    /// The total number of parts.
     pub of: u64,
 }
 
-/// The option on the command line.
+/// The value of the option `--shard`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shard {
-    /// `I/N`.
+    /// `I/N`: part I of N.
     Given(Part),
-    /// `auto`: derived from a complete job array; `auto/N`: one of N parts, regardless of which tasks exist.
+    /// `auto` or `auto/N`: the part follows from the task's id in a job array. Without N, the number of parts is the size of the array.
     Auto(Option<u64>),
 }
 
@@ -84,12 +88,17 @@ impl Shard {
     }
 }
 
-/// Slurm's description of a task's array, or of the tasks that are repeated; the variables are the same.
+/// A Slurm job array, as its environment variables describe it. If some tasks are resubmitted, the variables describe only those.
 struct Array {
+    /// This task's id.
     id: u64,
+    /// The lowest task id.
     first: u64,
+    /// The highest task id.
     last: u64,
+    /// The distance between successive ids.
     step: u64,
+    /// The number of tasks.
     count: u64,
 }
 
@@ -110,8 +119,8 @@ fn slurm(
 }
 
 impl Array {
-    /// If N is specified, the id is the part, regardless of the other tasks. All tasks reject ids that don't fit, so that none
-    /// runs the wrong part.
+    /// Returns the part for `auto/N`, which is the task's id. If any id of the array is out of range, every task fails, so that none runs
+    /// the wrong part.
     fn numbered(&self, of: u64) -> Result<Part, String> {
         let Self { first, last, .. } = self;
         if *first == 0 || *last > of {
@@ -122,8 +131,8 @@ impl Array {
         Part::new(self.id, of)
     }
 
-    /// Without N, the array must be complete. If it starts in the middle or has a single task, it probably repeats a part of
-    /// another array, and would run all seeds instead of its own.
+    /// Returns the part for `auto`, which needs a complete array. An array that starts in the middle or has a single task probably repeats
+    /// part of a larger one, and would run all seeds instead of only its share.
     fn counted(&self) -> Result<Part, String> {
         let Self { first, count, .. } = self;
         if *first > 1 || *count == 1 {

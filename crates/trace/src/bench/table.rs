@@ -1,4 +1,6 @@
-//! Aligned tables and readable numbers.
+//! Aligned text tables and short, readable numbers for the output of the benchmarks.
+//!
+//! A table can be printed on a terminal or added to an HTML page.
 
 use std::io::{self, Write};
 
@@ -12,8 +14,11 @@ const BOLD: Style = Style::new().bold();
 /// A table of strings; all columns but the first `left` are right-aligned.
 #[derive(Debug)]
 pub struct Table {
+    /// The column headings.
     head: Vec<String>,
+    /// The cells, row by row.
     rows: Vec<Vec<String>>,
+    /// The number of leading columns that are left-aligned.
     left: usize,
 }
 

@@ -1,4 +1,6 @@
-//! Reads capture files in the pcap or pcapng format, from a file or standard input.
+//! Reads a capture file, or standard input, and yields its datagrams and control packets.
+//!
+//! This is the entry point of `decode`. It chains `frames` (the file format), `packet` (link layer and IP) and `knet`.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -12,14 +14,16 @@ use ringwright_term::Failure;
 
 use super::datagram::Datagram;
 use super::frames::Frames;
-use super::knet::{Found, Reader, Reading, Signal};
+use super::knet::{Found, KnetStats, Reader, Signal};
 use super::link::{Arp, Unreachable};
 use super::packet::{Content, Packets};
 
-/// Control traffic that explains the fate of datagrams.
+/// A packet that isn't cluster traffic, but explains why datagrams didn't arrive.
 #[derive(Clone, Copy, Debug)]
 pub enum Control {
+    /// An ARP request or reply.
     Arp(Arp),
+    /// An ICMP "destination unreachable".
     Unreachable(Unreachable),
 }
 
@@ -36,16 +40,22 @@ pub enum Item {
     Fragment,
     /// ARP, or an ICMP error.
     Control {
+        /// The number of the captured frame, starting from 1.
         frame: u64,
+        /// The time since the first captured frame.
         time: Duration,
+        /// The packet.
         packet: Control,
     },
     /// Something else.
     Other,
     /// A frame that was truncated, or whose headers contradict its length.
     Broken {
+        /// The number of the captured frame, starting from 1.
         frame: u64,
+        /// The time since the first captured frame.
         time: Duration,
+        /// What is wrong with the frame.
         why: String,
     },
 }
@@ -53,14 +63,19 @@ pub enum Item {
 /// Iterates over the frames of a capture file in order; a frame with several datagrams yields each of them. Messages are extracted
 /// from knet's packets.
 pub struct Capture {
+    /// The file's name, for error messages.
     name: String,
+    /// The reader of the file format.
     reader: Frames,
-    /// The parser for the link type of the last frame.
+    /// The link type of the last frame, and the parser for that type.
     packets: (DataLink, Packets),
+    /// Decrypts knet's packets and reassembles its messages.
     knet: Reader,
     /// Remaining items of the last frame.
     waiting: VecDeque<Item>,
+    /// The number of frames read so far.
     frames: u64,
+    /// The timestamp of the first frame, as time since 1970.
     start: Option<Duration>,
 }
 
@@ -94,9 +109,9 @@ impl Capture {
         u64::try_from(nanos).unwrap_or(0)
     }
 
-    /// Returns the state of reading knet so far.
-    pub fn knet(&self) -> Reading {
-        self.knet.reading()
+    /// Returns statistics about the knet packets that were read so far.
+    pub fn knet(&self) -> KnetStats {
+        self.knet.stats()
     }
 
     /// Returns the next frame; fails if the file can't be read any further.
@@ -154,6 +169,7 @@ impl Capture {
             Ok(Content::Fragment) => Item::Fragment,
             Ok(Content::Sctp) => Item::Sctp,
             Ok(Content::Other) => Item::Other,
+            // A frame that was truncated by the snapshot length fails to parse; name that cause rather than the parser's error.
             Err(_) if cut => Item::Broken {
                 frame,
                 time,

@@ -1,4 +1,6 @@
-//! Captured datagrams.
+//! A UDP datagram from a capture, with its addresses and time.
+//!
+//! This is what `capture` yields and what `record` decodes further.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -16,16 +18,19 @@ pub struct Datagram {
     pub frame: u64,
     /// Time since the first captured frame.
     pub time: Duration,
+    /// The source address and port.
     pub from: SocketAddr,
+    /// The destination address and port.
     pub to: SocketAddr,
-    /// Link addresses of the last frame.
+    /// The Ethernet addresses of the frame that completed it.
     pub link: Hop,
+    /// The UDP payload, or the message that knet carried.
     pub payload: Bytes,
     /// The packet of knet that carried it, if any; the payload is then the whole message.
     pub carrier: Option<Carrier>,
 }
 
-/// A readable packet of knet.
+/// The header information of a knet packet that could be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Carrier {
     /// The node that sent it.

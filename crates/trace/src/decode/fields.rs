@@ -1,28 +1,39 @@
-//! Named values of a frame or message, used for the short line, the long listing and JSON.
+//! A list of named values, as the common form of every decoded frame and message.
+//!
+//! The modules `frame` and `message` build these lists. The one-line output, the long listing and the JSON are all generated from them.
 
 use std::io::{self, Write};
 
 use ringwright_totem::{NodeId, RingId};
 use serde_json::{Map, json};
 
-/// A value.
+/// The value of a field; the variant decides how it is printed.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Value {
+    /// An unsigned number, printed in decimal.
     Number(u64),
+    /// A signed number.
     Signed(i64),
     /// A number printed in hexadecimal, like sequence numbers in corosync.
     Hex(u64),
+    /// A ring id.
     Ring(RingId),
+    /// A list of node ids.
     Nodes(Vec<NodeId>),
+    /// A list of numbers.
     Numbers(Vec<u64>),
+    /// Any text.
     Text(String),
+    /// A list of nested items, each with fields of its own.
     List(Vec<Fields>),
 }
 
 /// A named value.
 #[derive(Clone, Debug, PartialEq)]
 struct Field {
+    /// The name, which is also the key in JSON.
     name: &'static str,
+    /// The value.
     value: Value,
     /// True if the short line includes it.
     brief: bool,
@@ -31,7 +42,9 @@ struct Field {
 /// A frame's or message's name and values, in wire order.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Fields {
+    /// What the values describe, such as `cpg mcast`; may be empty.
     pub label: String,
+    /// The values.
     fields: Vec<Field>,
 }
 

@@ -1,4 +1,6 @@
-//! Identifies datagrams that are neither Totem nor knet.
+//! Describes datagrams that are neither Totem nor knet.
+//!
+//! The module `record` uses it to tell foreign traffic from malformed Totem frames.
 
 use ringwright_totem::wire::{Foreign, Malformed};
 

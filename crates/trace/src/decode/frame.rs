@@ -1,4 +1,6 @@
-//! Converts ring frames to named values.
+//! Converts Totem frames (tokens, joins and so on) to named values for printing.
+//!
+//! The names follow corosync's source code. The content of multicast frames is decoded by `streams` and `message`.
 
 use ringwright_totem::wire::{
     Commit, Extension, Frame, HoldCancel, Join, Mcast, MergeDetect, Token,
@@ -55,20 +57,20 @@ fn hold_cancel(f: &HoldCancel) -> Fields {
         .with("from", f.header.node)
         .with("ring", f.ring_id);
     let fields = match f.extension {
-        Extension::FloorRequest => fields.with("asks_floor", f.header.node),
+        Extension::LeaseRequest => fields.with("requests_sender_lease", f.header.node),
         Extension::TokenOverdue => fields.with("token_overdue", f.header.node),
         Extension::Isolated => fields.with("isolated", f.header.node),
-        Extension::FloorGrant(floor, seq) => fields
-            .with("floor", floor.holder)
+        Extension::LeaseGrant(lease, seq) => fields
+            .with("sender_lease", lease.holder)
             .with("seq", hex(seq))
-            .detail("floor_serial", floor.serial),
+            .detail("sender_lease_serial", lease.serial),
         Extension::None => fields,
     };
     fields.detail("target", f.header.target)
 }
 
 fn token(f: &Token) -> Fields {
-    let holder = f.floor.unwrap_or_default().holder;
+    let holder = f.sender_lease.unwrap_or_default().holder;
     let requests = f
         .rtr
         .iter()
@@ -83,7 +85,7 @@ fn token(f: &Token) -> Fields {
         .with_if(f.backlog != 0, "backlog", f.backlog)
         .with_if(f.fcc != 0, "fcc", f.fcc)
         .with_if(f.retrans_flg != 0, "retrans_flg", f.retrans_flg)
-        .with_if(holder.0 != 0, "floor", holder)
+        .with_if(holder.0 != 0, "sender_lease", holder)
         .with_if(!f.rtr.is_empty(), "rtr", requests.collect::<Vec<_>>())
         .detail("target", f.header.target)
 }

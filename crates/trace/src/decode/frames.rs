@@ -1,4 +1,6 @@
-//! Takes the frames out of a file in the pcap or pcapng format.
+//! Reads the link-layer frames of a file in the pcap or pcapng format.
+//!
+//! It hides the difference between the two formats from the module `capture`.
 
 use std::io::{self, Read};
 use std::time::Duration;
@@ -12,17 +14,22 @@ const PCAPNG: [u8; 4] = [0x0a, 0x0d, 0x0d, 0x0a];
 
 /// A captured frame.
 pub(super) struct Frame {
-    /// The interfaces of a pcapng file may have different ones.
+    /// The link type. The interfaces of a pcapng file may have different types.
     pub(super) link: DataLink,
+    /// The timestamp, as time since 1970.
     pub(super) time: Duration,
+    /// The captured bytes, which may be fewer than `len`.
     pub(super) data: Vec<u8>,
-    /// Its length on the wire.
+    /// The frame's length on the wire, in bytes.
     pub(super) len: u32,
 }
 
+/// A reader for either file format.
 pub(super) enum Frames {
-    Classic(PcapReader<Box<dyn Read>>),
-    Next(PcapNgReader<Box<dyn Read>>),
+    /// The classic pcap format.
+    Pcap(PcapReader<Box<dyn Read>>),
+    /// The pcapng format.
+    PcapNg(PcapNgReader<Box<dyn Read>>),
 }
 
 impl Frames {
@@ -33,24 +40,25 @@ impl Frames {
             .map_err(|error| format!("not a capture file: {error}"))?;
         let input: Box<dyn Read> = Box::new(io::Cursor::new(magic).chain(input));
         if magic == PCAPNG {
-            let reader = PcapNgReader::new(input).map(Self::Next);
-            return reader.map_err(|error| format!("not a pcapng file: {}", describe_next(&error)));
+            let reader = PcapNgReader::new(input).map(Self::PcapNg);
+            return reader
+                .map_err(|error| format!("not a pcapng file: {}", describe_pcapng(&error)));
         }
-        let reader = PcapReader::new(input).map(Self::Classic);
+        let reader = PcapReader::new(input).map(Self::Pcap);
         reader.map_err(|error| format!("not a pcap file: {}", describe(&error)))
     }
 
     /// Returns the link type of all frames, if the file has only one.
     pub(super) fn link(&self) -> Option<DataLink> {
         match self {
-            Self::Classic(reader) => Some(reader.header().datalink),
-            Self::Next(_) => None,
+            Self::Pcap(reader) => Some(reader.header().datalink),
+            Self::PcapNg(_) => None,
         }
     }
 
     pub(super) fn next(&mut self) -> Result<Option<Frame>, String> {
         match self {
-            Self::Classic(reader) => {
+            Self::Pcap(reader) => {
                 let link = reader.header().datalink;
                 let packet = reader
                     .next_packet()
@@ -63,10 +71,10 @@ impl Frames {
                     len: it.orig_len(),
                 }))
             }
-            Self::Next(reader) => {
+            Self::PcapNg(reader) => {
                 while let Some(block) = reader.next_block() {
                     if let (Block::EnhancedPacket(packet), state) =
-                        block.map_err(|it| describe_next(&it))?
+                        block.map_err(|it| describe_pcapng(&it))?
                     {
                         let interface = state.interfaces().get(packet.interface_id as usize);
                         let link = interface.ok_or("its interface is unknown")?.linktype;
@@ -84,7 +92,7 @@ impl Frames {
     }
 }
 
-fn describe_next(error: &PcapNgReadError) -> String {
+fn describe_pcapng(error: &PcapNgReadError) -> String {
     match error {
         PcapNgReadError::Io(source) if source.kind() == io::ErrorKind::UnexpectedEof => {
             "the file ends within it".to_owned()

@@ -1,7 +1,9 @@
-//! Reads kronosnet: decrypts packets and reassembles messages.
+//! Reads the packets of kronosnet (knet) in a capture: it decrypts them, reassembles fragmented messages, and drops duplicates.
+//!
+//! The module `capture` passes every UDP datagram through here. What comes out is either a Totem frame or a [`Signal`], such as a ping.
 
+mod batch;
 mod pings;
-mod train;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -28,6 +30,7 @@ pub use pings::{Gap, PeerState, Pings};
 pub(super) enum Found {
     /// A message that knet carried, or a datagram that isn't of knet.
     Datagram(Datagram),
+    /// A knet packet that completes no message.
     Signal(Signal),
 }
 
@@ -36,6 +39,7 @@ pub(super) enum Found {
 pub struct Signal {
     /// The datagram as captured. Its `carrier` is unknown if it is encrypted.
     pub datagram: Datagram,
+    /// The type of the packet.
     pub kind: Kind,
 }
 
@@ -64,9 +68,10 @@ pub enum Kind {
     Unreadable(String),
 }
 
-/// The receiver of messages.
+/// The receiver of a knet message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Receiver {
+    /// A node whose id is known from its own packets.
     Node(NodeId),
     /// A node that hasn't sent anything yet.
     Unknown(IpAddr),
@@ -75,34 +80,41 @@ enum Receiver {
 /// A node's message: sender, receiver, and knet's number for it.
 type MessageId = (NodeId, Receiver, u16);
 
-/// After this many misses, the key is only tried on one datagram in [`MISSES_STEP`]: most datagrams may belong to other programs, or
-/// to another key.
+/// After this many consecutive datagrams from a socket that the key doesn't decrypt, it is only tried on every [`MISSES_STEP`]th. That
+/// saves time if most datagrams belong to other programs or use another key.
 const MISSES_MAX: u32 = 256;
+/// See [`MISSES_MAX`].
 const MISSES_STEP: u32 = 16;
-/// Number of datagrams from an unknown host that are searched for packets which the kernel has merged.
+/// For a host that isn't known to have the key, only this many undecryptable datagrams are searched for a batch of packets.
 const SEARCHES_MAX: u32 = 8;
 
 /// Reads packets. Messages are counted once per receiver, even if they arrive on several links.
 #[derive(Debug, Default)]
 pub(super) struct Reader {
+    /// Decrypts packets; `None` without a key.
     opener: Option<Opener>,
+    /// The number of datagrams that the key has decrypted.
     opened: u64,
     /// Number of datagrams from a socket since the last one that the key decrypted.
     misses: BTreeMap<SocketAddr, u32>,
-    /// Length of the datagrams in the last train that was encrypted.
-    train: Option<usize>,
+    /// The length of the packets in the last encrypted batch, in bytes.
+    batch: Option<usize>,
+    /// The node that each address belongs to, learnt from its packets.
     nodes: BTreeMap<IpAddr, NodeId>,
-    /// Length of the HMAC after unencrypted packets from an address, derived from its pings.
+    /// For each address, the length in bytes of the HMAC after its unencrypted packets, derived from its pings.
     tags: BTreeMap<IpAddr, usize>,
+    /// The state of reassembly and duplicate detection, by sender and receiver.
     inboxes: BTreeMap<(NodeId, Receiver), Inbox>,
     /// Incomplete messages, and the time and frame of their first fragment.
     unfinished: BTreeMap<MessageId, (Duration, u64)>,
+    /// The number of messages reassembled from fragments.
     joined: u64,
 }
 
-/// The final state of a [`Reader`].
+/// Statistics about the knet packets in a capture.
 #[derive(Clone, Debug, Default)]
-pub struct Reading {
+pub struct KnetStats {
+    /// True if a key was given.
     pub has_key: bool,
     /// Cipher and hash, if a key decrypted any datagrams.
     pub suite: Option<Suite>,
@@ -138,9 +150,9 @@ impl Reader {
         }
     }
 
-    pub(super) fn reading(&self) -> Reading {
+    pub(super) fn stats(&self) -> KnetStats {
         let opener = self.opener.as_ref().filter(|_| self.opened > 0);
-        Reading {
+        KnetStats {
             has_key: self.opener.is_some(),
             suite: opener.map(Opener::suite),
             joined: self.joined,
@@ -187,7 +199,7 @@ impl Reader {
                 // The search is slow, so it soon ends for hosts that aren't known to have the key.
                 if packets.is_empty() && (self.nodes.contains_key(&from) || *misses < SEARCHES_MAX)
                 {
-                    packets = train::encrypted(opener, payload, &mut self.train);
+                    packets = batch::encrypted(opener, payload, &mut self.batch);
                 }
             }
             if !packets.is_empty() {
@@ -197,10 +209,10 @@ impl Reader {
             }
             *misses = misses.saturating_add(1);
         }
-        if !train::is_clear(payload) {
+        if !batch::is_clear(payload) {
             return (Vec::new(), Suite::CLEAR);
         }
-        // The pongs of ringwright are longer.
+        // Only pings have a fixed length from which the HMAC's length follows; ringwright's pongs are longer.
         let is_ping = payload[1] == 0x81;
         if let Some(tag) = payload.len().checked_sub(PING_LEN).filter(|_| is_ping)
             && Hash::ALL.iter().any(|hash| hash.tag_len() == tag)
@@ -208,9 +220,10 @@ impl Reader {
             self.tags.insert(from, tag);
         }
         let tag = self.tags.get(&from).copied().unwrap_or(0);
-        (train::clear(payload, tag), Suite::CLEAR)
+        (batch::clear(payload, tag), Suite::CLEAR)
     }
 
+    /// Decodes one plaintext knet packet of a datagram.
     fn packet(&mut self, datagram: &Datagram, suite: Suite, bytes: &Bytes) -> Found {
         let signal = |kind, carrier| {
             let datagram = datagram.clone();
@@ -246,10 +259,10 @@ impl Reader {
             Body::Routes(_) => Err(Kind::Routes),
             Body::RelayedPing(_) => Err(Kind::RelayedPing),
             Body::Data(data) => self.message(datagram, node, receiver, &data),
-            Body::Detour(detour) => {
-                let origin = NodeId(detour.relaying.origin.into());
-                let receiver = Receiver::Node(NodeId(detour.relaying.to.into()));
-                self.message(datagram, origin, receiver, &detour.data)
+            Body::RelayedData(relayed) => {
+                let origin = NodeId(relayed.relaying.origin.into());
+                let receiver = Receiver::Node(NodeId(relayed.relaying.to.into()));
+                self.message(datagram, origin, receiver, &relayed.data)
             }
         };
         match taken {

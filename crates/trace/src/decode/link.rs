@@ -1,4 +1,6 @@
-//! Information around datagrams: link addresses, ARP, and ICMP errors.
+//! Link-layer information in a capture: Ethernet addresses, ARP, and ICMP errors.
+//!
+//! `ringwright explain` uses it to find duplicate addresses, machines that are off, and closed ports.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
@@ -20,7 +22,9 @@ impl fmt::Display for Mac {
 /// The link addresses of a frame, as far as the capture contains them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Hop {
+    /// The source address.
     pub from: Option<Mac>,
+    /// The destination address; `None` also for a broadcast or multicast.
     pub to: Option<Mac>,
 }
 
@@ -44,12 +48,15 @@ impl Hop {
 /// An ARP request or reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Arp {
+    /// True for a reply, false for a request.
     pub reply: bool,
     /// True for a broadcast; requests to a known owner are unicast.
     pub to_all: bool,
     /// The sender; 0.0.0.0 in a probe.
     pub from: Ipv4Addr,
+    /// The sender's Ethernet address.
     pub mac: Mac,
+    /// The target address: in a request, the one that is asked for.
     pub target: Ipv4Addr,
 }
 
@@ -77,9 +84,11 @@ pub struct Unreachable {
     pub by: IpAddr,
     /// True if the host was reached but the port was closed; false if the host was unreachable.
     pub port: bool,
-    /// Source and destination of the datagram.
+    /// The source of the undeliverable datagram.
     pub from: IpAddr,
+    /// Its destination address.
     pub to: IpAddr,
+    /// Its destination port.
     pub to_port: u16,
 }
 

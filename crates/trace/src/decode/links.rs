@@ -1,4 +1,6 @@
-//! Summary of knet: links, fragments and encrypted traffic.
+//! The part of a capture's summary that is about knet: pings, periods without pongs, fragments and encrypted traffic.
+//!
+//! The module `summary` feeds it and appends its rows.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -6,7 +8,7 @@ use std::net::IpAddr;
 
 use serde_json::json;
 
-use super::knet::{Direction, Kind, Pings, Reading, Signal};
+use super::knet::{Direction, Kind, KnetStats, Pings, Signal};
 use super::row::row;
 
 /// Maximum number of links and of encrypted connections shown.
@@ -15,17 +17,22 @@ const ROWS_MAX: usize = 12;
 /// Counters of knet's packets.
 #[derive(Debug, Default)]
 pub(super) struct Links {
+    /// The pings and their pongs.
     pings: Pings,
+    /// The number of duplicate messages.
     copies: u64,
-    /// By source and destination.
+    /// The datagrams that couldn't be decrypted, by source and destination.
     encrypted: BTreeMap<(IpAddr, IpAddr), Flow>,
 }
 
-/// Datagrams of which only the length can be seen.
+/// The encrypted datagrams from one address to another.
 #[derive(Debug)]
 struct Flow {
+    /// Their number.
     datagrams: u64,
+    /// The length of the shortest, in bytes.
     shortest: usize,
+    /// The length of the longest, in bytes.
     longest: usize,
 }
 
@@ -61,7 +68,7 @@ impl Links {
         node.map_or_else(|| address.to_string(), |node| format!("n{node}"))
     }
 
-    pub(super) fn write(&self, out: &mut dyn Write, reading: &Reading) -> io::Result<()> {
+    pub(super) fn write(&self, out: &mut dyn Write, stats: &KnetStats) -> io::Result<()> {
         let pings: u64 = self
             .pings
             .directions()
@@ -73,12 +80,12 @@ impl Links {
             .map(|(_, direction)| direction.pongs)
             .sum();
         if pings > 0 {
-            let crypto = reading.suite.map_or("not encrypted".into(), |suite| {
+            let crypto = stats.suite.map_or("not encrypted".into(), |suite| {
                 let (cipher, hash) = (suite.cipher().name(), suite.hash().name());
                 format!("cipher {cipher}, hash {hash}")
             });
             let counts = [
-                (reading.joined, "messages joined from fragments"),
+                (stats.joined, "messages joined from fragments"),
                 (self.copies, "duplicates skipped"),
             ];
             let counts = counts.iter().filter(|(count, _)| *count > 0);
@@ -87,8 +94,8 @@ impl Links {
             let text = text.collect::<Vec<_>>().join("; ");
             row(out, "knet", &text)?;
         }
-        if let Some((time, frame)) = reading.unfinished.first() {
-            let (count, seconds) = (reading.unfinished.len(), time.as_secs_f64());
+        if let Some((time, frame)) = stats.unfinished.first() {
+            let (count, seconds) = (stats.unfinished.len(), time.as_secs_f64());
             let text = format!(
                 "{count} messages lack fragments, the first in frame {frame} at {seconds:.6}"
             );
@@ -107,16 +114,16 @@ impl Links {
         if let more @ 1.. = gaps.len().saturating_sub(ROWS_MAX) {
             row(out, "", &format!("and {more} more gaps without pongs"))?;
         }
-        self.write_encrypted(out, reading)
+        self.write_encrypted(out, stats)
     }
 
-    fn write_encrypted(&self, out: &mut dyn Write, reading: &Reading) -> io::Result<()> {
+    fn write_encrypted(&self, out: &mut dyn Write, stats: &KnetStats) -> io::Result<()> {
         let encrypted = self.encrypted();
         if encrypted == 0 {
             return Ok(());
         }
-        let why = match reading.suite {
-            _ if !reading.has_key => "use `--key FILE` with a node's /etc/corosync/authkey",
+        let why = match stats.suite {
+            _ if !stats.has_key => "use `--key FILE` with a node's /etc/corosync/authkey",
             None => "the key decrypts none of them",
             Some(_) => "the key doesn't decrypt them: their senders use another key",
         };
@@ -133,7 +140,7 @@ impl Links {
     }
 
     /// Returns an object, or null if the capture has nothing of knet.
-    pub(super) fn json(&self, reading: &Reading) -> serde_json::Value {
+    pub(super) fn json(&self, stats: &KnetStats) -> serde_json::Value {
         if self.pings.directions().next().is_none() && self.encrypted.is_empty() {
             return serde_json::Value::Null;
         }
@@ -158,10 +165,10 @@ impl Links {
             })
         });
         json!({
-            "cipher": reading.suite.map(|suite| suite.cipher().name()),
-            "hash": reading.suite.map(|suite| suite.hash().name()),
-            "joined": reading.joined,
-            "incomplete": reading.unfinished.len(),
+            "cipher": stats.suite.map(|suite| suite.cipher().name()),
+            "hash": stats.suite.map(|suite| suite.hash().name()),
+            "joined": stats.joined,
+            "incomplete": stats.unfinished.len(),
             "copies": self.copies,
             "links": links.collect::<Vec<_>>(),
             "without_pong": gaps.collect::<Vec<_>>(),

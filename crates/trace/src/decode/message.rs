@@ -1,4 +1,6 @@
-//! Converts messages of the sync engine and the services to named values.
+//! Converts the messages of corosync's services (cpg, votequorum and so on) and of its sync engine to named values for printing.
+//!
+//! The module `streams` calls it for each reassembled message.
 
 use ringwright_totem::wire::service::{
     CFG, CMAP, CPG, Message, PLOAD, QUORUM, VOTEQUORUM, cfg, cmap, cpg, votequorum,
@@ -23,8 +25,8 @@ pub(super) fn fields(message: &Message) -> Fields {
         Message::Cfg(message) => cfg(message),
         Message::Cpg(message) => cpg(message),
         Message::Votequorum(message) => votequorum(message),
-        Message::Stance(stance) => {
-            Fields::new("ringwright stance").with("stance", u32::from(*stance))
+        Message::AdvertisedMode(mode) => {
+            Fields::new("ringwright detection mode").with("mode", u32::from(*mode))
         }
         Message::Unknown {
             service,

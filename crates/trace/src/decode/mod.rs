@@ -1,4 +1,7 @@
-//! Decodes captured rings: capture file → datagrams → knet's packets, if it is used → frames and messages → lines and a summary.
+//! Decodes packet captures of a ring, for `ringwright decode` and `ringwright explain`.
+//!
+//! A [`Capture`] reads the file, extracts the UDP datagrams, and unwraps and decrypts knet's packets. A [`Decoder`] turns each datagram
+//! into a [`Record`] with its Totem frame and messages, which can be printed. A [`Summary`] counts what the whole capture contains.
 
 mod capture;
 mod datagram;

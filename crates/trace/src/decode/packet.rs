@@ -1,4 +1,6 @@
-//! Extracts UDP datagrams from captured frames: link layers, IP, fragments.
+//! Extracts UDP datagrams from link-layer frames, and reassembles IP fragments.
+//!
+//! It also recognises ARP, ICMP errors and SCTP. The module `capture` calls it for every frame.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -17,33 +19,50 @@ const SLL2_LEN: usize = 20;
 
 /// The content of a captured frame.
 pub(super) enum Content {
+    /// A complete UDP datagram.
     Datagram {
+        /// The source address and port.
         from: SocketAddr,
+        /// The destination address and port.
         to: SocketAddr,
+        /// The Ethernet addresses of the frame.
         link: Hop,
+        /// The UDP payload.
         payload: Bytes,
     },
+    /// An IP fragment that doesn't complete its datagram.
     Fragment,
+    /// An SCTP packet.
     Sctp,
+    /// An ARP request or reply.
     Arp(Arp),
+    /// An ICMP "destination unreachable" about a UDP datagram.
     Unreachable(Unreachable),
+    /// Anything else.
     Other,
 }
 
 /// The supported link layers.
 #[derive(Clone, Copy, Debug)]
 enum Link {
+    /// Ethernet II.
     Ethernet,
+    /// Linux cooked capture v1, as from `tcpdump -i any`.
     LinuxSll,
+    /// Linux cooked capture v2.
     LinuxSll2,
+    /// Raw IP, without a link-layer header.
     Ip,
 }
 
 /// Parses captured frames and reassembles fragments.
 #[derive(Debug)]
 pub(super) struct Packets {
+    /// The link layer of the frames.
     link: Link,
+    /// The incomplete datagrams, each with the time at which it was last seen.
     fragments: IpDefragPool<Duration>,
+    /// The capture time at which expired fragments were last removed.
     pruned: Duration,
 }
 

@@ -1,4 +1,6 @@
-//! A decoded datagram.
+//! Decodes one captured datagram, and prints it as a line of text or JSON.
+//!
+//! `ringwright decode` passes each datagram from a `Capture` to the [`Decoder`], and prints or counts the resulting [`Record`].
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -11,7 +13,7 @@ use ringwright_totem::{NodeId, RingId};
 use super::datagram::Datagram;
 use super::fields::Fields;
 use super::knet::{Kind, Signal};
-use super::streams::{Contained, Streams};
+use super::streams::{DecodedMessage, Streams};
 use super::{foreign, frame};
 
 /// The type of a datagram.
@@ -44,20 +46,26 @@ pub enum Type {
 /// A decoded datagram.
 #[derive(Debug)]
 pub struct Record {
+    /// The datagram as it was captured.
     pub datagram: Datagram,
+    /// Its type.
     pub kind: Type,
     /// The node that sent it.
     pub node: Option<NodeId>,
     /// The ring, and during recovery also the old one.
     pub rings: Vec<RingId>,
+    /// Its values, for printing.
     pub(super) fields: Fields,
+    /// The Totem frame, if it is one.
     pub(super) frame: Option<Frame>,
-    pub(super) messages: Vec<Contained>,
+    /// The messages that this datagram completes; empty for a retransmission.
+    pub(super) messages: Vec<DecodedMessage>,
 }
 
 /// Decodes datagrams; keeps state for messages that span several of them.
 #[derive(Debug, Default)]
 pub struct Decoder {
+    /// Reassembles the messages in multicast frames.
     streams: Streams,
 }
 

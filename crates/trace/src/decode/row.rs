@@ -1,11 +1,12 @@
-//! Rows of the summary.
+//! Formats one row of a capture's summary, for the modules `summary` and `links`.
 
 use std::io::{self, Write};
 
 use ringwright_term::{width, wrapped};
 
-/// Width of the summary in columns, and of the names of its rows.
+/// The width of the summary, in columns.
 const WIDTH: usize = 80;
+/// The width of a row's name with its indentation, in columns.
 const NAME_WIDTH: usize = 18;
 
 /// Writes a row of the summary, wrapped to the width of the terminal.

@@ -1,7 +1,7 @@
-//! Splits captured payloads that contain several datagrams.
+//! Splits a captured UDP payload that consists of several Totem datagrams.
 //!
-//! With UDP segmentation offload or receive offload, many datagrams are captured in one frame. All have the same length, except
-//! for the last, which may be shorter.
+//! With UDP segmentation offload or receive offload, many datagrams are captured as one. All have the same length, except that the last may
+//! be shorter. The module `knet` calls this for traffic without knet.
 
 use bytes::Bytes;
 use ringwright_totem::wire::packet::Packet;

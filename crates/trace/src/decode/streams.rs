@@ -1,4 +1,7 @@
-//! Reassembles the messages in MCASTs, per ring and sender.
+//! Reassembles the messages in Totem's multicast frames (MCASTs), per ring and sender.
+//!
+//! A frame may hold several messages, or a fragment of one, and a capture usually has a copy of it for each receiver. The module `record`
+//! calls this for every such frame.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,7 +15,7 @@ use ringwright_totem::{NodeId, RingId};
 use super::fields::{Fields, Value};
 use super::{frame, message};
 
-/// Number of decoded MCASTs kept for duplicates sent to other nodes.
+/// The number of recent MCASTs whose decoded messages are kept, so that further copies can be shown with the same content.
 const RECENT_MAX: usize = 4096;
 
 /// A message's ring and sequence number.
@@ -21,15 +24,20 @@ type MessageId = (RingId, u32);
 /// The messages of a capture. Copies of a packet are counted once.
 #[derive(Debug, Default)]
 pub(super) struct Streams {
+    /// The MCASTs that have been seen.
     seen: BTreeSet<MessageId>,
+    /// The incomplete messages of each ring.
     partial: BTreeMap<RingId, Reassembly>,
-    recent: VecDeque<(MessageId, Vec<Contained>)>,
+    /// The messages that each recent MCAST completed, oldest first.
+    recent: VecDeque<(MessageId, Vec<DecodedMessage>)>,
 }
 
 /// A complete message, or an error.
 #[derive(Clone, Debug)]
-pub(super) struct Contained {
+pub(super) struct DecodedMessage {
+    /// The message's values; for an error, only a label.
     pub(super) fields: Fields,
+    /// True if the message couldn't be decoded.
     pub(super) malformed: bool,
 }
 
@@ -38,10 +46,10 @@ pub(super) struct Contained {
 pub(super) struct Contents {
     /// The values, including those of the MCAST header.
     pub(super) fields: Fields,
-    /// The old ring's message that it contains during recovery.
+    /// During recovery, the id of the old ring's message that the MCAST encapsulates.
     pub(super) inner: Option<MessageId>,
     /// The messages that it completes, if this is its first copy.
-    pub(super) new: Vec<Contained>,
+    pub(super) new: Vec<DecodedMessage>,
     /// Why the content can't be decoded.
     pub(super) error: Option<String>,
 }
@@ -115,15 +123,17 @@ impl Streams {
         }
     }
 
-    fn complete(&mut self, ring: RingId, from: NodeId, payload: &Bytes) -> Vec<Contained> {
+    fn complete(&mut self, ring: RingId, from: NodeId, payload: &Bytes) -> Vec<DecodedMessage> {
         match self.partial.entry(ring).or_default().push(from, payload) {
-            Ok(messages) => messages.iter().map(Contained::decode).collect(),
-            Err(Undeliverable::Malformed(error)) => vec![Contained::malformed(&error.to_string())],
-            Err(error) => vec![Contained::malformed(&error.to_string())],
+            Ok(messages) => messages.iter().map(DecodedMessage::decode).collect(),
+            Err(Undeliverable::Malformed(error)) => {
+                vec![DecodedMessage::malformed(&error.to_string())]
+            }
+            Err(error) => vec![DecodedMessage::malformed(&error.to_string())],
         }
     }
 
-    fn remember(&mut self, id: MessageId, messages: Vec<Contained>) {
+    fn remember(&mut self, id: MessageId, messages: Vec<DecodedMessage>) {
         if self.recent.len() == RECENT_MAX {
             self.recent.pop_front();
         }
@@ -131,7 +141,7 @@ impl Streams {
     }
 }
 
-impl Contained {
+impl DecodedMessage {
     fn decode(message: &Bytes) -> Self {
         match Message::decode(message) {
             Ok(message) => Self {

@@ -1,4 +1,6 @@
-//! Summary of a capture.
+//! The summary that `ringwright decode` prints at the end: counts, senders, rings, retransmissions and lost tokens.
+//!
+//! The command passes it every item and every record of the capture.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -10,12 +12,12 @@ use ringwright_totem::{NodeId, RingId};
 use serde_json::json;
 
 use super::capture::Item;
-use super::knet::{Kind, Reading};
+use super::knet::{Kind, KnetStats};
 use super::links::Links;
 use super::record::{Record, Type};
 use super::row::row;
 
-/// Two captures of a token within this time are the same token passing a switch, not a retransmission: corosync's shortest
+/// If a token is captured twice within this time, that is one datagram passing a switch and not a retransmission. corosync's shortest
 /// retransmission timeout is 30 ms.
 const RESEND_MIN: Duration = Duration::from_millis(5);
 /// A ring has lost its token if none was seen for this long, and for twice its longest previous pause: with corosync's default
@@ -25,27 +27,44 @@ const SILENCE_MIN: Duration = Duration::from_secs(1);
 /// Counters for a whole capture.
 #[derive(Debug, Default)]
 pub struct Summary {
+    /// The number of captured items.
     frames: u64,
+    /// The number of frames that aren't UDP or SCTP.
     other: u64,
+    /// The number of IP and knet fragments that completed nothing.
     fragments: u64,
+    /// The number of truncated or inconsistent frames.
     broken: u64,
+    /// The number of SCTP packets.
     sctp: u64,
+    /// The statistics of knet.
     links: Links,
+    /// The number of datagrams of each type.
     types: BTreeMap<Type, u64>,
+    /// What each node sent.
     senders: BTreeMap<NodeId, Sender>,
+    /// Every ring that was mentioned.
     rings: BTreeMap<RingId, Ring>,
-    /// Receivers of each message, to detect retransmissions.
+    /// The ring, sequence number and receiver of each MCAST so far; a repetition is a retransmission.
     copies: BTreeSet<(RingId, u32, IpAddr)>,
+    /// The number of MCASTs that were sent again.
     retransmissions: u64,
+    /// The number of retransmit requests in all tokens.
     requests: u64,
+    /// The number of tokens that were sent again.
     resends: u64,
+    /// The number of messages, by label.
     messages: BTreeMap<String, u64>,
+    /// The number of messages that couldn't be decoded.
     malformed_messages: u64,
 }
 
+/// The traffic of one node.
 #[derive(Debug, Default)]
 struct Sender {
+    /// The number of its datagrams.
     datagrams: u64,
+    /// The addresses that it sent from.
     addresses: BTreeSet<IpAddr>,
 }
 
@@ -56,12 +75,15 @@ struct Ring {
     seen: Option<Duration>,
     /// True if the capture contains its formation.
     formed: bool,
+    /// The nodes that sent in it, or that its commit token lists.
     members: BTreeSet<NodeId>,
+    /// The sequence number and time of its latest token.
     last_token: Option<(u32, Duration)>,
     /// Longest time between two tokens.
     pause: Duration,
     /// True if the last token had to be retransmitted.
     resent: bool,
+    /// When a member noticed that the token was lost.
     lost: Option<Duration>,
 }
 
@@ -91,7 +113,7 @@ impl Summary {
             sender.datagrams += 1;
             let carrier = record.datagram.carrier;
             if record.kind != Type::Mcast && carrier.is_none_or(|carrier| carrier.node == node) {
-                // An MCAST contains its originator, even if another node retransmits it; knet's detours forward anything.
+                // The source address may be another node's if the frame is a retransmitted MCAST, or was relayed.
                 sender.addresses.insert(record.datagram.from.ip());
             }
         }
@@ -130,6 +152,7 @@ impl Summary {
                     ring.resent = true;
                 }
             }
+            // An older token that was captured late says nothing new.
             Some((seq, _)) if token.token_seq < seq => {}
             last => {
                 if let Some((_, at)) = last {
@@ -184,7 +207,7 @@ impl Summary {
     }
 
     /// Writes the summary as text, with the findings that need attention at the end.
-    pub fn write(&self, out: &mut dyn Write, knet: &Reading) -> io::Result<()> {
+    pub fn write(&self, out: &mut dyn Write, knet: &KnetStats) -> io::Result<()> {
         writeln!(out, "\nSummary")?;
         let datagrams: u64 = self.types.values().sum();
         let counts = [
@@ -251,7 +274,7 @@ impl Summary {
     }
 
     /// Writes an object `{"summary": …}` on one line.
-    pub fn write_json(&self, out: &mut dyn Write, knet: &Reading) -> io::Result<()> {
+    pub fn write_json(&self, out: &mut dyn Write, knet: &KnetStats) -> io::Result<()> {
         let types: BTreeMap<_, _> = self.types.iter().map(|(t, n)| (t.name(), n)).collect();
         let ids = |nodes: &BTreeSet<NodeId>| nodes.iter().map(|node| node.0).collect::<Vec<_>>();
         let senders: Vec<_> = self

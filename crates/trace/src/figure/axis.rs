@@ -1,4 +1,4 @@
-//! Draws the time axis below the lanes, and its grid lines.
+//! Draws the time axis of a timeline's figure below the lanes, and its grid lines behind them.
 
 use std::fmt::Write;
 

@@ -1,5 +1,6 @@
-//! Draws marks on a picture whose x axis is time. Each mark includes its times, so that the page's script can lay it out again
-//! for another width or time range.
+//! The drawing primitives for a timeline's figure: bars, labels and lines, positioned by time.
+//!
+//! Each SVG element also carries its times as attributes, so that the page's script can lay it out again for another width or time range.
 
 use std::fmt::Write;
 
@@ -14,14 +15,16 @@ const PADDING: f64 = 5.0;
 
 /// A picture being drawn.
 pub(super) struct Canvas {
+    /// The SVG elements so far.
     pub(super) svg: String,
+    /// The mapping from times to x positions.
     pub(super) scale: Scale,
 }
 
 /// Maps times to pixels.
 #[derive(Clone, Copy)]
 pub(super) struct Scale {
-    /// The end time; the start is 0.
+    /// The time at the right edge, in µs; the left edge is 0.
     pub(super) until: Micros,
     /// Width of the whole picture in px.
     pub(super) width: f64,

@@ -1,4 +1,6 @@
-//! Draws the faults as flags above the cluster.
+//! Draws the faults of a timeline as labelled flags at the top of its figure.
+//!
+//! Each flag has a pole that runs down through all lanes at the time of the fault. Flags that would overlap go into further rows.
 
 use std::fmt::Write;
 
@@ -11,8 +13,11 @@ use crate::story;
 
 /// Maximum number of rows; a flag that doesn't fit is drawn as a pole only.
 const ROWS_MAX: usize = 5;
+/// The distance between two rows, in px.
 const ROW: f64 = 19.0;
+/// The height of a flag, in px.
 const FLAG: f64 = 16.0;
+/// The distance from the top of a flag to the baseline of its text, in px.
 const BASE: f64 = 12.0;
 /// Space between a flag's edges and its text, in px.
 const PADDING: f64 = 5.0;
@@ -24,10 +29,10 @@ fn flags(timeline: &Timeline) -> Vec<(Micros, String)> {
     let faults = story::faults(timeline);
     let moments = faults.chunk_by(|one, next| one.at == next.at);
     let flag = |faults: &[Fault]| match faults.len() - 1 {
-        0 => (faults[0].at, short(&faults[0].verb)),
+        0 => (faults[0].at, short(&faults[0].command)),
         more => (
             faults[0].at,
-            format!("{}; {more} more", short(&faults[0].verb)),
+            format!("{}; {more} more", short(&faults[0].command)),
         ),
     };
     moments.map(flag).collect()
@@ -42,7 +47,7 @@ fn short(text: &str) -> String {
     text
 }
 
-/// Returns each flag's left edge and row, or `None` if there is no room. The page's script does the same.
+/// Returns each flag's left edge and row; the row is `None` if the flag fits in none. The page's script repeats this layout.
 fn places(flags: &[(Micros, f64)], scale: Scale) -> Vec<(f64, Option<usize>)> {
     let mut ends = [f64::MIN; ROWS_MAX];
     let place = |(at, wide): &(Micros, f64)| {

@@ -1,22 +1,31 @@
-//! Draws a node's lane: the state of the ring protocol, the output of its tools, the floating address, and lost datagrams.
+//! Draws one node's lane in a timeline's figure.
+//!
+//! From top to bottom it shows the state of the ring protocol, the membership that the node's tools report, whether it holds the floating
+//! address, and the datagrams that were lost on the way to it.
 
 use std::collections::BTreeMap;
 
 use ringwright_sims::Timeline;
-use ringwright_sims::host::Cause;
+use ringwright_sims::host::LossCause;
 use ringwright_sims::timeline::{Lane, Loss, Micros, Span, State};
 
 use super::canvas::{Canvas, float};
 use crate::story;
 
+/// The height of the node's name, in px.
 const HEADING: f64 = 18.0;
+/// The height of the bar for the protocol's state, in px.
 const STATE: f64 = 18.0;
+/// The height of the bar for the membership, in px.
 const VIEW: f64 = 18.0;
+/// The height of the bar for the floating address, in px.
 const HOLDS: f64 = 5.0;
+/// The height of the histogram of lost datagrams, in px.
 const LOSSES: f64 = 14.0;
+/// The distance from the top of a bar to the baseline of its label, in px.
 const BASE: f64 = 13.0;
 
-/// Maximum number of bars for losses per lane and family.
+/// The maximum number of time slots in the histogram of lost datagrams.
 const BARS_MAX: u64 = 600;
 
 /// Draws a lane of a cluster with `nodes` nodes, starting at `y`; returns the start of the next lane.
@@ -47,11 +56,11 @@ fn states(canvas: &mut Canvas, lane: &Lane, y: f64) {
         .spans
         .iter()
         .map(|span| ((span.from, span.to), &span.state));
-    for (stretch, state) in story::joined(parts) {
+    for (period, state) in story::joined(parts) {
         let class = class(state);
-        canvas.bar(&format!("state s-{class}"), stretch, y, STATE);
+        canvas.bar(&format!("state s-{class}"), period, y, STATE);
         let long = story::state(state);
-        canvas.label(&format!("on-{class}"), stretch, y + BASE, &[&long, class]);
+        canvas.label(&format!("on-{class}"), period, y + BASE, &[&long, class]);
     }
 }
 
@@ -66,7 +75,7 @@ pub(super) fn class(state: &State) -> &'static str {
         State::Recovery => "recovery",
         State::Operational => "operational",
         State::Paused => "paused",
-        State::Deaf => "deaf",
+        State::SendOnly => "send-only",
         State::Dead { .. } => "dead",
     }
 }
@@ -80,13 +89,13 @@ fn views(canvas: &mut Canvas, nodes: usize, lane: &Lane, y: f64) {
         .spans
         .iter()
         .map(|span| ((span.from, span.to), view(span)));
-    for (stretch, view) in story::joined(parts) {
+    for (period, view) in story::joined(parts) {
         let Some((members, quorate, ring)) = view else {
             continue;
         };
         canvas.bar(
             if quorate { "quorate" } else { "inquorate" },
-            stretch,
+            period,
             y,
             VIEW,
         );
@@ -96,7 +105,7 @@ fn views(canvas: &mut Canvas, nodes: usize, lane: &Lane, y: f64) {
         let long = format!("{members} {verdict}, ring {ring}");
         let middle = format!("{members} {verdict}");
         let texts = [&long, &middle, &members, &story::ranges(&members), &count];
-        canvas.label("on-bar", stretch, y + BASE, &texts.map(String::as_str));
+        canvas.label("on-bar", period, y + BASE, &texts.map(String::as_str));
     }
     for ring in &lane.rings {
         canvas.tick("ring", ring.at, y - 3.0, y + VIEW);
@@ -104,21 +113,25 @@ fn views(canvas: &mut Canvas, nodes: usize, lane: &Lane, y: f64) {
 }
 
 fn holds(canvas: &mut Canvas, timeline: &Timeline, lane: &Lane, y: f64) {
-    for (stretch, who) in story::holders(timeline) {
+    for (period, who) in story::holders(timeline) {
         if who.contains(&lane.node) {
             let class = if who.len() > 1 { "alarm" } else { "holds" };
-            canvas.bar(class, stretch, y, HOLDS);
+            canvas.bar(class, period, y, HOLDS);
         }
     }
 }
 
 /// Returns the category of a loss.
-pub(super) fn family(cause: Cause) -> &'static str {
+pub(super) fn family(cause: LossCause) -> &'static str {
     match cause {
-        Cause::Cut | Cause::Loss | Cause::TooLong | Cause::Chosen | Cause::Full => "path",
-        Cause::Away | Cause::NoOwner | Cause::WrongOwner => "address",
-        Cause::NotBound => "closed",
-        Cause::Unlisted | Cause::WrongKey => "refused",
+        LossCause::Cut
+        | LossCause::Loss
+        | LossCause::TooLong
+        | LossCause::Chosen
+        | LossCause::Full => "path",
+        LossCause::Away | LossCause::NoOwner | LossCause::WrongOwner => "address",
+        LossCause::NotBound => "closed",
+        LossCause::Unlisted | LossCause::WrongKey => "refused",
     }
 }
 
@@ -131,6 +144,7 @@ fn place(loss: &Loss) -> u32 {
     }
 }
 
+/// Draws the histogram of lost datagrams, stacked by category. All lanes use the same scale.
 fn losses(canvas: &mut Canvas, timeline: &Timeline, lane: &Lane, y: f64) {
     let slot = (timeline.until / BARS_MAX).max(100_000);
     let mut sums: BTreeMap<(u32, Micros), BTreeMap<&str, u64>> = BTreeMap::new();

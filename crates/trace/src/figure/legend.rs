@@ -1,4 +1,6 @@
-//! Draws the legend below a standalone picture. A page has its own.
+//! The legend of a timeline's figure.
+//!
+//! It is drawn here for a standalone picture. An HTML page makes its own legend from the same entries.
 
 use std::fmt::Write;
 
@@ -8,11 +10,12 @@ use super::canvas::length;
 use super::lane::{class, family};
 use crate::story;
 
+/// The distance between two rows, in px.
 const ROW: f64 = 20.0;
 /// Width of a sample in px.
 const SAMPLE: f64 = 22.0;
 
-/// Returns the class and description of each sample that occurs in the picture.
+/// Returns the CSS class and the description of each kind of bar in the timeline, or of all kinds if `timeline` is `None`.
 pub fn entries(timeline: Option<&Timeline>) -> Vec<(String, &'static str)> {
     let wants = |found: &dyn Fn(&Timeline) -> bool| timeline.is_none_or(found);
     let mut entries = Vec::new();

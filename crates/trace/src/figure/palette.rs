@@ -1,5 +1,7 @@
-//! Named colours, light and dark. The hues of the states are those of Okabe and Ito, which colour-blind readers can distinguish;
-//! patterns distinguish them as well, so that nothing depends on colour alone.
+//! The named colours of figures, charts and pages, for light and dark backgrounds.
+//!
+//! The hues of the states are those of Okabe and Ito, which colour-blind readers can distinguish. The states also have patterns, so that
+//! nothing depends on colour alone.
 
 use std::fmt::Write;
 
@@ -19,7 +21,7 @@ const COLOURS: [Colour; 27] = [
     ("recovery", "#62a9d8", "#0e4f80"),
     ("operational", "#a6e0cb", "#0b6b50"),
     ("paused", "#c3c8cf", "#4d545e"),
-    ("deaf", "#ee9a6d", "#9a4310"),
+    ("send-only", "#ee9a6d", "#9a4310"),
     ("dead", "#33383f", "#000000"),
     ("dead-ink", "#ffffff", "#ff9b9b"),
     ("quorate", "#cfe3fb", "#1e4573"),

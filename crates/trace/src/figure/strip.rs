@@ -1,12 +1,17 @@
-//! Draws the state of the whole cluster: the different views, how many are quorate, and which node holds the floating address.
+//! Draws the strip above the lanes of a timeline's figure, which summarises the whole cluster.
+//!
+//! It shows the distinct memberships, how many of them are quorate, and which node holds the floating address.
 
 use ringwright_sims::Timeline;
 
 use super::canvas::Canvas;
 use crate::story;
 
+/// The height of the heading, in px.
 const HEADING: f64 = 18.0;
+/// The height of a bar, in px.
 const BAR: f64 = 18.0;
+/// The space between the two bars, in px.
 const GAP: f64 = 2.0;
 /// Distance from the top of a bar to the baseline of its label, in px.
 const BASE: f64 = 13.0;
@@ -20,7 +25,7 @@ pub(super) fn draw(canvas: &mut Canvas, timeline: &Timeline, y: f64) -> f64 {
     );
     let mut y = y + HEADING;
     canvas.open("strip");
-    for (stretch, verdict) in story::verdicts(timeline) {
+    for (period, verdict) in story::verdicts(timeline) {
         if verdict.groups.is_empty() {
             continue;
         }
@@ -29,7 +34,7 @@ pub(super) fn draw(canvas: &mut Canvas, timeline: &Timeline, y: f64) -> f64 {
             1 => "quorate",
             _ => "alarm",
         };
-        canvas.bar(class, stretch, y, BAR);
+        canvas.bar(class, period, y, BAR);
         let count = verdict.quorate.len();
         let sets = verdict.groups.iter().map(|(members, _)| members.as_str());
         let sets = sets.collect::<Vec<_>>().join(" ");
@@ -41,10 +46,10 @@ pub(super) fn draw(canvas: &mut Canvas, timeline: &Timeline, y: f64) -> f64 {
         };
         let class = if count > 1 { "on-alarm" } else { "on-bar" };
         let texts = [&long, &sets, &story::ranges(&sets)];
-        canvas.label(class, stretch, y + BASE, &texts.map(String::as_str));
+        canvas.label(class, period, y + BASE, &texts.map(String::as_str));
     }
     y += BAR + GAP;
-    for (stretch, holders) in story::holders(timeline) {
+    for (period, holders) in story::holders(timeline) {
         let names: Vec<&str> = holders
             .iter()
             .map(|&node| story::name(timeline, node))
@@ -52,15 +57,15 @@ pub(super) fn draw(canvas: &mut Canvas, timeline: &Timeline, y: f64) -> f64 {
         match names.as_slice() {
             [] => {}
             [one] => {
-                canvas.bar("holds", stretch, y, BAR);
+                canvas.bar("holds", period, y, BAR);
                 let long = format!("floating address on {one}");
-                canvas.label("on-bar", stretch, y + BASE, &[&long, one]);
+                canvas.label("on-bar", period, y + BASE, &[&long, one]);
             }
             many => {
-                canvas.bar("alarm", stretch, y, BAR);
+                canvas.bar("alarm", period, y, BAR);
                 let who = story::list(many);
                 let long = format!("floating address on {who} at once");
-                canvas.label("on-alarm", stretch, y + BASE, &[&long, &who, "two!"]);
+                canvas.label("on-alarm", period, y + BASE, &[&long, &who, "two!"]);
             }
         }
     }
@@ -70,10 +75,10 @@ pub(super) fn draw(canvas: &mut Canvas, timeline: &Timeline, y: f64) -> f64 {
 
 /// Marks the times when two nodes hold the floating address, behind all lanes.
 pub(super) fn zones(canvas: &mut Canvas, timeline: &Timeline, from: f64, to: f64) {
-    for (stretch, _) in story::holders(timeline)
+    for (period, _) in story::holders(timeline)
         .iter()
         .filter(|(_, who)| who.len() > 1)
     {
-        canvas.bar("zone", *stretch, from, to - from);
+        canvas.bar("zone", *period, from, to - from);
     }
 }

@@ -1,4 +1,7 @@
-//! Creates self-contained pages with texts, tables and timelines, without network resources.
+//! Builds the HTML reports that commands write with `--html`.
+//!
+//! A [`Page`] collects text, tables, charts and timelines. The result is a single file with its style and script included, so it can be
+//! mailed and opened offline.
 
 use std::fmt::Write;
 use std::fs::{self, OpenOptions};
@@ -22,8 +25,11 @@ const LINES_MAX: usize = 2000;
 /// A page, written from top to bottom. All texts are plain: markup in them is escaped.
 #[derive(Debug)]
 pub struct Page {
+    /// The title, not yet escaped.
     title: String,
+    /// The HTML that has been added so far.
     body: String,
+    /// The number of timelines so far, which gives each a unique id.
     timelines: usize,
 }
 
@@ -222,13 +228,13 @@ pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
 /// A bar of [`Page::shares`].
 #[derive(Clone, Debug)]
 pub struct Share {
-    /// The result.
+    /// The outcome that the bar stands for.
     pub what: String,
     /// Number of occurrences.
     pub count: u64,
     /// Text beside the bar.
     pub note: String,
-    /// True for bad results.
+    /// True if the outcome is highlighted as bad.
     pub is_bad: bool,
 }
 

@@ -31,7 +31,7 @@
   const set = (members) => "{" + members.join(",") + "}";
   const STATES = {
     off: "no daemon runs", loading: "loads", waiting: "waits for its address", paused: "paused",
-    deaf: "deaf, hears not even itself",
+    "send-only": "send-only: receives nothing",
   };
   const CAUSES = {
     cut: "cut", loss: "lost at random", "too-long": "too long", chosen: "dropped by the script", away: "sender's address gone",
@@ -256,7 +256,7 @@
       const parts = [html("div", "at", seconds(at))];
       const near = (this.view[1] - this.view[0]) / this.width * 4;
       for (const fault of story.data.faults) {
-        if (Math.abs(fault.at - at) <= near) parts.push(html("div", "done", "⚑ " + seconds(fault.at) + " " + fault.verb));
+        if (Math.abs(fault.at - at) <= near) parts.push(html("div", "done", "⚑ " + seconds(fault.at) + " " + fault.command));
       }
       const holders = story.holders(at);
       if (holders.length > 1) {

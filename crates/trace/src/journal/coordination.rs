@@ -1,4 +1,6 @@
-//! Describes the inputs and outputs of a node's replicas, leaders and shards.
+//! Describes a node's inputs and outputs that concern replicas, leader election and shards, as entries of a replayed journal.
+//!
+//! The modules `input` and `event` delegate to it.
 
 use ringwright_node::coordination::{
     ClusterInput, Input, Output, ReplicaId, ReplicaInput, Report, replica,
@@ -14,7 +16,7 @@ fn name(id: ReplicaId) -> String {
     }
 }
 
-/// Returns the name of an enum's variant. Its fields may hold whole logs, or the program's data.
+/// Returns only the name of an enum's variant, because its fields may hold whole logs or the application's data.
 fn variant(value: &impl std::fmt::Debug) -> String {
     let text = format!("{value:?}");
     text.chars().take_while(char::is_ascii_alphabetic).collect()
@@ -31,7 +33,7 @@ pub(super) fn input(input: &Input) -> EntryBody {
             format!("opens `{}` as {}", open.name, name(*id)),
         ),
         Input::Close(id) => (Detail::Groups, format!("closes {}", name(*id))),
-        Input::Cluster(ClusterInput::Offer { group, .. }) => {
+        Input::Cluster(ClusterInput::Candidacy { group, .. }) => {
             (Detail::Groups, format!("is a candidate for {group}"))
         }
         Input::Cluster(ClusterInput::Resign(group)) => {

@@ -1,11 +1,13 @@
-//! An event of a node.
+//! An entry: one line in the description of a replayed journal.
+//!
+//! The module `story` creates entries from the steps of a replay, and `show` prints them.
 
 use std::time::Duration;
 
 use jiff::{Timestamp, ZonedDateTime, tz::TimeZone};
 use serde_json::{Map, Value};
 
-/// Level of detail.
+/// The level of detail from which an entry is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Detail {
     /// Rings, quorum, phases, dropped datagrams, and events around the node.
@@ -16,23 +18,29 @@ pub enum Detail {
     Inputs,
 }
 
-/// Severity of an entry.
+/// The severity of an entry, which decides its colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
+    /// Neither good nor bad.
     Plain,
+    /// A recovery, such as a new ring or regained quorum.
     Good,
+    /// Something unusual that may do harm.
     Warning,
+    /// A failure, such as a lost node or lost quorum.
     Bad,
 }
 
-/// An event.
+/// The description of one event in a journal.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// Time of the node.
+    /// The time since the node's start.
     pub at: Duration,
     /// Clock of the host, in nanoseconds since 1970.
     pub wall: u64,
+    /// The level of detail from which it is shown.
     pub detail: Detail,
+    /// Whether it is good or bad.
     pub severity: Severity,
     /// Name of the event's type.
     pub kind: &'static str,
@@ -49,7 +57,7 @@ impl Entry {
     }
 }
 
-/// Converts to local time.
+/// Converts nanoseconds since 1970 to the local time zone.
 pub fn local(wall: u64) -> ZonedDateTime {
     let nanos = i128::from(wall);
     let time = Timestamp::from_nanosecond(nanos).unwrap_or(Timestamp::UNIX_EPOCH);
@@ -59,10 +67,15 @@ pub fn local(wall: u64) -> ZonedDateTime {
 /// An entry without its time.
 #[derive(Debug)]
 pub(super) struct EntryBody {
+    /// The level of detail from which it is shown.
     pub(super) detail: Detail,
+    /// Whether it is good or bad.
     pub(super) severity: Severity,
+    /// The name of the event's type.
     pub(super) kind: &'static str,
+    /// The description.
     pub(super) text: String,
+    /// Further values for JSON.
     pub(super) values: Map<String, Value>,
 }
 
@@ -78,6 +91,7 @@ impl EntryBody {
         }
     }
 
+    /// Sets the level of detail from which the entry is shown.
     pub(super) fn at(self, detail: Detail) -> Self {
         Self { detail, ..self }
     }

@@ -1,4 +1,6 @@
-//! Describes a node's outputs.
+//! Describes the outputs of a replayed node as entries: ring events, transmitted datagrams, and group messages.
+//!
+//! The module `story` calls it for each output. The inputs are described in `input`.
 
 use ringwright_node::group::{self, Process};
 use ringwright_node::{Event, NodeId, Output, RingId, Target, ring};
@@ -8,6 +10,7 @@ use super::entry::{Detail, EntryBody, Severity};
 use super::frame::{frame_name, other_name};
 use super::resource;
 
+/// Describes an output; returns `None` for a transitional configuration in which no node left.
 pub(super) fn output(output: &Output) -> Option<EntryBody> {
     Some(match output {
         Output::Event(Event::Transitional(c)) if c.left.is_empty() => return None,
@@ -27,7 +30,7 @@ pub(super) fn output(output: &Output) -> Option<EntryBody> {
                 .with("to", to)
                 .with("bytes", len)
         }
-        Output::Store(stable) | Output::Reserve(stable) => {
+        Output::Store(stable) | Output::Preallocate(stable) => {
             EntryBody::new("store", format!("stores ring sequence {}", stable.ring_seq))
                 .at(Detail::Inputs)
                 .with("ring_seq", stable.ring_seq)
@@ -137,7 +140,7 @@ fn ring(event: &ring::Event) -> EntryBody {
         E::RetransmitRequested { .. } => entry("missing").at(Detail::Groups),
         E::FailedToReceive => entry("failed").severity(Severity::Bad),
         E::Left(node) => entry("goodbye").with("node", node.0),
-        E::Apart(node) => entry("apart")
+        E::CannotJoin(node) => entry("apart")
             .severity(Severity::Warning)
             .with("node", node.0),
         E::Stalled(node, _) => entry("stalled")

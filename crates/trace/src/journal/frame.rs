@@ -1,4 +1,4 @@
-//! The type and the sender of a frame.
+//! Names the type and the sender of a datagram, for the entries about datagrams that a replayed node sends or receives.
 
 use ringwright_node::NodeId;
 use ringwright_node::manager::datagram_name;

@@ -1,7 +1,7 @@
 //! The code that the fuzzer of journals runs, as a plain function, so that its findings can become tests.
 
 use bytes::Bytes;
-use ringwright::journal::{Continuation, Head, PartWriter, Record, sealed};
+use ringwright::journal::{Continuation, Head, PartWriter, Record, part_with_records};
 use ringwright_node::Instant;
 
 use super::reader::PartReader;
@@ -22,11 +22,11 @@ pub fn journal(data: &[u8]) {
         at: 0,
         before: Continuation::default(),
     };
-    // Damaged records are not parsed, so half of the time all records get a valid seal.
+    // Records with a wrong checksum are never parsed, so for half of the inputs give all records a valid one.
     let part = if first.is_multiple_of(2) {
         data.to_vec()
     } else {
-        sealed(&head, bodies(data))
+        part_with_records(&head, bodies(data))
     };
     let Some((head, records)) = read(part.into()) else {
         return;

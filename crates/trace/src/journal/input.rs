@@ -1,4 +1,6 @@
-//! Describes a node's inputs.
+//! Describes the inputs of a replayed node as entries: datagrams, timeouts, hints about links, and requests of clients.
+//!
+//! The module `story` calls it for each input. The outputs are described in `event`.
 
 use bytes::Bytes;
 use ringwright_node::{Config, GroupName, Input, LinkHint, QuorumCall};
@@ -13,14 +15,19 @@ pub(super) fn describe(input: &Input) -> EntryBody {
         Input::Datagram(datagram) => received(datagram),
         Input::Timeout => EntryBody::new("timeout", "a deadline").at(Detail::Inputs),
         Input::LinkHint(hint) => link_hint(*hint),
-        Input::Reserved(seq) => EntryBody::new("stored", format!("ring sequence {seq} is stored"))
-            .at(Detail::Inputs)
-            .with("ring_seq", *seq),
-        Input::Followed(is_followed) => {
-            let who = if *is_followed { "a" } else { "no" };
-            EntryBody::new("followed", format!("{who} program follows the membership"))
-                .at(Detail::Groups)
-                .with("followed", *is_followed)
+        Input::Preallocated(seq) => {
+            EntryBody::new("stored", format!("ring sequence {seq} is stored"))
+                .at(Detail::Inputs)
+                .with("ring_seq", *seq)
+        }
+        Input::ConservativeTimeouts(is_conservative) => {
+            let who = if *is_conservative { "a" } else { "no" };
+            EntryBody::new(
+                "timeouts",
+                format!("{who} client needs conservative timeouts"),
+            )
+            .at(Detail::Groups)
+            .with("conservative", *is_conservative)
         }
         Input::Coordination(input) => coordination::input(input),
         Input::JoinGroup { pid, group } => {
@@ -137,9 +144,9 @@ fn link_hint(hint: LinkHint) -> EntryBody {
                 .at(Detail::Inputs)
                 .with("node", node.0)
         }
-        LinkHint::Trickling(node) => {
+        LinkHint::SlowReassembly(node) => {
             let text = format!("a long message of node {node} is arriving slowly");
-            EntryBody::new("trickling", text)
+            EntryBody::new("slow-reassembly", text)
                 .at(Detail::Inputs)
                 .with("node", node.0)
         }

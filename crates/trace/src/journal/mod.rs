@@ -1,6 +1,7 @@
-//! Replays and describes the journals of nodes.
+//! Replays and describes the journals of nodes, for `ringwright replay` and `ringwright explain`.
 //!
-//! [`story`] turns a journal into a sequence of events, each an `Entry`; all output about a journal is derived from these.
+//! A journal records every input of a node, in files called parts. [`replay()`] feeds these inputs to a new node, which reproduces the
+//! outputs. [`story()`] describes the replay as a sequence of entries for printing, and [`timeline()`] converts it for drawing.
 
 mod coordination;
 mod entry;

@@ -1,4 +1,7 @@
-//! Reads a part.
+//! Parses one file of a journal, called a part, into records.
+//!
+//! The writer and the format are in `ringwright::journal`. The module `replay` uses this reader, which tells a file that was cut off by a
+//! crash from one that is damaged.
 
 use std::time::Duration;
 
@@ -12,16 +15,23 @@ use ringwright_node::{Input, Instant};
 /// Reads the records of a part one by one.
 #[derive(Debug)]
 pub struct PartReader {
+    /// The whole file.
     bytes: Bytes,
+    /// The version of ringwright that wrote it.
     version: String,
+    /// The file's header.
     head: Head,
+    /// Verifies each record's checksum, which depends on the records before it.
     chain: Chain,
+    /// The earlier datagrams against which later ones are delta-encoded.
     references: References,
     /// Time of the last record.
     at: Instant,
-    /// Offset and number of the next record.
+    /// The offset of the next record, in bytes.
     offset: usize,
+    /// The number of the next record, counting from 1, for error messages.
     number: u64,
+    /// The incomplete record at the end, once it has been reached.
     torn: Option<Torn>,
 }
 

@@ -1,4 +1,7 @@
-//! Replays a journal: feeds the same inputs to the same core.
+//! Replays a journal: it feeds the recorded inputs to a new `Node`, which is deterministic, and so reproduces the outputs.
+//!
+//! At each checkpoint and snapshot the replayed node is compared with the recording, and differences are reported. The modules `story` and
+//! `timeline`, and `ringwright explain`, observe the replay through a callback.
 
 use std::fmt;
 use std::fs;
@@ -188,17 +191,25 @@ pub fn node_of(snapshot: &[u8]) -> Result<Node, String> {
     decoded(snapshot)
 }
 
+/// The state of a replay in progress.
 struct Replay<'e> {
+    /// The callback that gets every step.
     each: &'e mut dyn FnMut(ReplayStep<'_>),
+    /// The summary so far.
     outcome: Outcome,
+    /// The run of the node that is being replayed; `None` before the first part.
     life: Option<Incarnation>,
 }
 
-/// State of the node being replayed.
+/// The replay's state for one run of the node, from a start to its end.
 struct Incarnation {
+    /// The header of the current part.
     head: Head,
+    /// The node's time at the current record.
     at: Instant,
+    /// The replayed node; `None` until a start or a snapshot has been read, and after damage.
     node: Option<Node>,
+    /// The number of inputs and the digest of the outputs so far.
     reached: Continuation,
     /// The last position at which it agreed with the recording.
     agreed: Position,
@@ -231,7 +242,9 @@ impl Incarnation {
 
 /// The file being read.
 struct Source<'a> {
+    /// Its path.
     file: &'a Path,
+    /// The version of ringwright that wrote it.
     version: &'a str,
 }
 
@@ -258,6 +271,7 @@ impl Replay<'_> {
         Ok(())
     }
 
+    /// Begins a part. If it doesn't continue the previous one exactly, the node is dropped until a start or a snapshot provides one.
     fn begin(&mut self, file: &Path, head: &Head, version: &str) {
         let continues = self.life.as_ref().is_some_and(|life| {
             life.head.life == head.life

@@ -1,4 +1,6 @@
-//! Describes resource events.
+//! Describes the inputs and outputs of a replayed node's resource manager as entries.
+//!
+//! The modules `input` and `event` delegate to it.
 
 use ringwright_node::manager::{Change, Event, Input, Output};
 use ringwright_node::resource::{Fencing, WatchdogLease};
@@ -104,9 +106,9 @@ pub(super) fn output(output: &Output) -> EntryBody {
         )
         .at(Detail::Groups)
         .with("attempt", attempt.0),
-        Output::Ticket(_) => EntryBody::new(
-            "ticket",
-            "replaces the ticket that revokes its leases".to_owned(),
+        Output::RevocationNonce(_) => EntryBody::new(
+            "revocation-nonce",
+            "replaces the nonce that revokes its leases".to_owned(),
         )
         .at(Detail::Inputs),
         Output::Watchdog(lease) => watchdog(lease.as_ref()),
@@ -161,13 +163,13 @@ fn severity(event: &Event) -> Severity {
         Event::Done {
             result, expected, ..
         } if *result != (0, *expected) => Severity::Bad,
-        Event::Waits { .. }
-        | Event::Lapsed { .. }
+        Event::WaitingForLeases { .. }
+        | Event::LeaseExpired { .. }
         | Event::NotRenewed { .. }
         | Event::Fenced { .. }
         | Event::FenceFailed { .. }
-        | Event::Features { .. }
-        | Event::Stranger { .. }
+        | Event::MixedVersions { .. }
+        | Event::ForeignConfiguration { .. }
         | Event::Dropped { .. } => Severity::Warning,
         _ => Severity::Plain,
     }

@@ -1,4 +1,6 @@
-//! Prints entries as text or JSON.
+//! Prints the entries of a replayed journal, and the summary of the replay, as text or JSON.
+//!
+//! This is the output of `ringwright replay`.
 
 use std::io::{self, Write};
 
@@ -17,6 +19,7 @@ const HEADING: Style = Style::new().bold();
 /// Prints one line per entry, with a heading for each day.
 #[derive(Debug, Default)]
 pub struct Lines {
+    /// The date of the last entry that was printed.
     day: Option<Date>,
 }
 

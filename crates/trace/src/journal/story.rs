@@ -1,4 +1,6 @@
-//! Converts the steps of a replay to entries.
+//! Converts the steps of a replay to entries, which `ringwright replay` prints.
+//!
+//! It describes the journal's own records, such as starts and checkpoints, and leaves the node's inputs and outputs to `input` and `event`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,17 +14,17 @@ use super::entry::{Detail, Entry, EntryBody, Severity, local};
 use super::event::{ids, list};
 use super::{event, input};
 
-/// Replays a journal's files and reports the events in order of time.
+/// Replays a journal's files, and passes an entry for each event to `each`, in order of time.
 ///
-/// Successive datagrams dropped for the same reason are combined into one entry, which is reported at the end of the run.
+/// Successive datagrams that were dropped for the same reason are combined into one entry, which is reported after the last of them.
 pub fn story(files: &[PathBuf], mut each: impl FnMut(Entry)) -> Outcome {
     let mut row: Option<(Entry, u64)> = None;
-    let outcome = replay(files, |moment| {
-        let Some(body) = describe(&moment) else {
+    let outcome = replay(files, |step| {
+        let Some(body) = describe(&step) else {
             return;
         };
-        let entry = body.timed(Duration::from_nanos(moment.at.as_nanos()), moment.wall);
-        // The individual datagrams don't end a run of drops.
+        let entry = body.timed(Duration::from_nanos(step.at.as_nanos()), step.wall);
+        // Entries about single inputs don't interrupt a series of drops.
         if entry.kind != "dropped" && entry.detail == Detail::Inputs {
             each(entry);
             return;
@@ -55,8 +57,8 @@ fn counted(mut entry: Entry, count: u64) -> Entry {
     entry
 }
 
-fn describe(moment: &ReplayStep<'_>) -> Option<EntryBody> {
-    Some(match &moment.event {
+fn describe(step: &ReplayStep<'_>) -> Option<EntryBody> {
+    Some(match &step.event {
         ReplayEvent::Part {
             file,
             head,
@@ -78,7 +80,7 @@ fn describe(moment: &ReplayStep<'_>) -> Option<EntryBody> {
                 .with("continues", *continues)
         }
         ReplayEvent::Start(start) => started(start),
-        ReplayEvent::Resumed => resumed(moment.node?),
+        ReplayEvent::Resumed => resumed(step.node?),
         ReplayEvent::Input(input) => input::describe(input),
         ReplayEvent::Output(output) => event::output(output)?,
         ReplayEvent::Host(event) => host(event),
@@ -96,7 +98,7 @@ fn describe(moment: &ReplayStep<'_>) -> Option<EntryBody> {
                 .with("bytes", torn.len)
         }
         // A file that isn't a journal has no times; the summary reports it.
-        ReplayEvent::Damaged(_) if moment.wall == 0 => return None,
+        ReplayEvent::Damaged(_) if step.wall == 0 => return None,
         ReplayEvent::Damaged(error) => {
             EntryBody::new("damaged", error.to_string()).severity(Severity::Bad)
         }

@@ -1,4 +1,6 @@
-//! Converts journals to a timeline with a lane per recorded node, by their hosts' clocks.
+//! Converts the journals of one or more nodes to a timeline, so that a real incident can be drawn like a simulated one.
+//!
+//! Each recorded node gets a lane. The lanes are aligned by the hosts' wall clocks.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -32,40 +34,46 @@ pub struct Recorded {
 /// Different host clocks shift the lanes; a clock that was set back is held until it catches up.
 pub fn timeline(files: &[PathBuf]) -> Option<Recorded> {
     let mut builder = TimelineBuilder::default();
-    replay(files, |moment| builder.add(&moment));
+    replay(files, |step| builder.add(&step));
     builder.finish()
 }
 
-/// The data of one node.
+/// What has been collected about one node.
 #[derive(Debug, Default)]
 struct NodeRecords {
+    /// Its name in the nodelist; may be empty.
     name: String,
+    /// The number of times that it was started or resumed from a snapshot.
     runs: u32,
+    /// True if its latest run has no recorded end yet.
     is_running: bool,
     /// Time of the last record.
     last: Wall,
+    /// Its events, each with the time and the number of the run.
     records: Vec<(Wall, u32, RecordKind)>,
 }
 
+/// Collects the steps of a replay for a timeline.
 #[derive(Debug, Default)]
 struct TimelineBuilder {
+    /// The events of each node.
     nodes: BTreeMap<NodeId, NodeRecords>,
     /// The node whose part is being read, once known.
     current: Option<NodeId>,
-    /// Host events before the node is known.
+    /// Host events that were recorded before the part revealed its node.
     early: Vec<(Wall, HostEvent)>,
-    /// Flags: time, node and text.
+    /// The events to show as flags above the lanes: time, node and text.
     flags: Vec<(Wall, NodeId, String)>,
 }
 
 impl TimelineBuilder {
-    fn add(&mut self, moment: &ReplayStep<'_>) {
-        match (&moment.event, moment.node) {
+    fn add(&mut self, step: &ReplayStep<'_>) {
+        match (&step.event, step.node) {
             (ReplayEvent::Part { continues, .. }, _) if !continues => self.current = None,
             (ReplayEvent::Start(start), _) => self.current = Some(start.config.me()),
             (ReplayEvent::Resumed, Some(node)) => self.current = Some(node.config().me()),
             (ReplayEvent::Host(event), _) if self.current.is_none() => {
-                self.early.push((moment.wall, (*event).clone()));
+                self.early.push((step.wall, (*event).clone()));
             }
             _ => {}
         }
@@ -73,10 +81,10 @@ impl TimelineBuilder {
         for (wall, event) in std::mem::take(&mut self.early) {
             self.host(me, wall, &event);
         }
-        let wall = moment.wall.max(self.records_mut(me).last);
-        match &moment.event {
+        let wall = step.wall.max(self.records_mut(me).last);
+        match &step.event {
             ReplayEvent::Start(start) => self.start(me, wall, start),
-            ReplayEvent::Resumed => self.resume(me, wall, moment.node),
+            ReplayEvent::Resumed => self.resume(me, wall, step.node),
             ReplayEvent::Output(Output::Event(event)) => {
                 self.push_record(me, wall, RecordKind::Event(event.clone()));
             }
@@ -182,7 +190,7 @@ impl TimelineBuilder {
             .iter()
             .map(|(wall, node, text)| Fault {
                 at: at(*wall).as_nanos() / 1000,
-                verb: if is_one {
+                command: if is_one {
                     text.clone()
                 } else {
                     format!("{}: {text}", name_of(*node))
@@ -197,7 +205,7 @@ impl TimelineBuilder {
             .map(|(&node, node_records)| {
                 let record = |(wall, number, what): &(Wall, u32, RecordKind)| Record {
                     at: at(*wall),
-                    life: Incarnation {
+                    incarnation: Incarnation {
                         node,
                         number: *number,
                     },

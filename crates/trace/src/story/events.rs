@@ -1,10 +1,12 @@
-//! Lists the events of a timeline.
+//! Lists the events of a timeline in order: script commands, changes on each node, and dangerous situations.
+//!
+//! The list is printed by `ringwright sim`, and shown below the figure on a page.
 
 use ringwright_sims::Timeline;
 use ringwright_sims::timeline::{Lane, Micros, Span, State};
 
-use super::stretch::alarms;
-use super::verbs::verb;
+use super::commands::command;
+use super::period::alarms;
 use super::words::{set, shows, software};
 
 /// The kind of an event.
@@ -14,13 +16,13 @@ pub enum Kind {
     Fault,
     /// A dangerous situation.
     Alarm,
-    /// A daemon ended, is deaf, or is paused.
+    /// A daemon ended, stopped receiving, or is paused.
     Broken,
     /// A change of ring, quorum or floating address.
     Ring,
     /// A step of the ring protocol.
     Phase,
-    /// An action of a process.
+    /// An action of a client process, such as joining a group or sending.
     Process,
 }
 
@@ -41,13 +43,13 @@ pub struct StoryEvent {
 pub fn events(timeline: &Timeline) -> Vec<StoryEvent> {
     let faults = timeline.faults.iter().map(|fault| StoryEvent {
         at: fault.at,
-        kind: if is_process_action(&fault.verb) {
+        kind: if is_process_action(&fault.command) {
             Kind::Process
         } else {
             Kind::Fault
         },
         node: None,
-        text: verb(timeline, fault),
+        text: command(timeline, fault),
     });
     let alarms = alarms(timeline)
         .into_iter()
@@ -63,11 +65,11 @@ pub fn events(timeline: &Timeline) -> Vec<StoryEvent> {
     events
 }
 
-/// Returns true if a verb is an action of processes, not a fault.
-pub(super) fn is_process_action(verb: &str) -> bool {
+/// Returns true if a command is an action of processes, not a fault.
+pub(super) fn is_process_action(command: &str) -> bool {
     ["send ", "join ", "quit "]
         .iter()
-        .any(|work| verb.starts_with(work))
+        .any(|work| command.starts_with(work))
 }
 
 fn lane(lane: &Lane) -> Vec<StoryEvent> {
@@ -144,7 +146,7 @@ fn describe_state(lane: &Lane, before: &State, after: &State) -> (Kind, String) 
                 "is paused; its tools show the last view".into(),
             );
         }
-        State::Deaf => {
+        State::SendOnly => {
             let text = "its address is gone: listens on 127.0.0.1, hears no node, not even itself";
             return (Kind::Broken, text.into());
         }

@@ -1,14 +1,16 @@
-//! Describes a [`Timeline`](ringwright_sims::Timeline): events, final states and losses.
+//! Describes a [`Timeline`](ringwright_sims::Timeline) in words: its events, the nodes' final states, and the lost datagrams.
+//!
+//! The terminal output of `ringwright sim`, the figures and the HTML pages all take their wording from here.
 
+mod commands;
 mod events;
 mod faults;
-mod stretch;
+mod period;
 mod summary;
-mod verbs;
 mod words;
 
 pub use events::{Kind, StoryEvent, events};
 pub use faults::faults;
-pub use stretch::{alarms, holders, joined, list, name, nodes, seconds, verdicts};
-pub use summary::{Ends, ends, lost};
+pub use period::{alarms, holders, joined, list, name, nodes, seconds, verdicts};
+pub use summary::{FinalState, ends, lost};
 pub use words::{STATES, implementation, ranges, set, shows, software, state, view};

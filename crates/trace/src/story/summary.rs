@@ -1,34 +1,41 @@
-//! Summarises the final states and all losses.
+//! Summarises the end of a timeline: each node's final state, and the datagrams that were lost.
+//!
+//! The terminal output and the HTML page both show these as tables.
 
 use std::collections::BTreeMap;
 
 use ringwright_sims::Timeline;
-use ringwright_sims::host::Cause;
+use ringwright_sims::host::LossCause;
 use ringwright_sims::timeline::View;
 use ringwright_term::counted;
 
-use super::stretch::name;
+use super::period::name;
 use super::words::{software, state};
 
 /// A node's final state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ends {
+pub struct FinalState {
+    /// The node's id.
     pub node: u32,
+    /// The machine's name.
     pub name: String,
+    /// What it runs, such as `corosync 2.4.3`.
     pub software: String,
     /// State of the daemon.
     pub state: String,
     /// Output of its tools.
     pub view: View,
+    /// The id of its last ring; may be empty.
     pub ring: String,
+    /// True if it holds the floating address.
     pub floating: bool,
 }
 
 /// Returns the final state of all nodes.
-pub fn ends(timeline: &Timeline) -> Vec<Ends> {
+pub fn ends(timeline: &Timeline) -> Vec<FinalState> {
     let lanes = timeline.lanes.iter().filter_map(|lane| {
         let last = lane.spans.last()?;
-        Some(Ends {
+        Some(FinalState {
             node: lane.node,
             name: lane.name.clone(),
             software: software(lane),
@@ -44,9 +51,11 @@ pub fn ends(timeline: &Timeline) -> Vec<Ends> {
 /// Datagrams lost for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lost {
-    pub cause: Cause,
+    /// Why they were lost.
+    pub cause: LossCause,
+    /// The number of datagrams.
     pub count: u64,
-    /// Sender, receiver and count, highest first: `master1 to master2 12`.
+    /// The paths with the most losses, each as sender, receiver and count, such as `master1 to master2 12`.
     pub paths: String,
 }
 
@@ -55,12 +64,12 @@ const PATHS_MAX: usize = 4;
 
 /// Returns the losses by cause, highest first.
 pub fn lost(timeline: &Timeline) -> Vec<Lost> {
-    let mut causes: BTreeMap<Cause, BTreeMap<(u32, u32), u64>> = BTreeMap::new();
+    let mut causes: BTreeMap<LossCause, BTreeMap<(u32, u32), u64>> = BTreeMap::new();
     for loss in &timeline.losses {
         let paths = causes.entry(loss.cause).or_default();
         *paths.entry((loss.sender, loss.receiver)).or_default() += u64::from(loss.count);
     }
-    let summarize = |(cause, paths): (Cause, BTreeMap<(u32, u32), u64>)| {
+    let summarize = |(cause, paths): (LossCause, BTreeMap<(u32, u32), u64>)| {
         let count = paths.values().sum();
         let mut paths: Vec<_> = paths.into_iter().collect();
         paths.sort_by_key(|(path, count)| (u64::MAX - count, *path));

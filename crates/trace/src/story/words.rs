@@ -1,4 +1,6 @@
-//! Descriptions of states and views.
+//! The wording for a node's state, its view of the membership, and its software.
+//!
+//! It is kept in one place so that the terminal output, the figures and the pages agree.
 
 use ringwright_sims::Implementation;
 use ringwright_sims::timeline::{Lane, Span, State, View};
@@ -13,7 +15,7 @@ pub const STATES: &[(&str, &str)] = &[
     ("recovery", "recovery: old messages are exchanged"),
     ("operational", "operational: messages are ordered"),
     ("paused", "its process is paused"),
-    ("deaf", "deaf: hears not even itself"),
+    ("send-only", "send-only: receives nothing"),
     ("dead", "dead: aborted, exited or killed"),
 ];
 
@@ -28,7 +30,7 @@ pub fn state(state: &State) -> String {
         State::Recovery => "recovery",
         State::Operational => "operational",
         State::Paused => "paused",
-        State::Deaf => "deaf",
+        State::SendOnly => "send-only",
         State::Dead { how } => return format!("dead: {how}"),
     };
     word.into()

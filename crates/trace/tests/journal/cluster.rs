@@ -98,7 +98,10 @@ fn command(event: usize) -> Option<(usize, Input)> {
              interval=\"{interval}s\"/></operations></primitive></resources><constraints/></configuration></cib>"
         );
         let (text, base) = (text.into(), None);
-        let change = Change::Replace { text, base };
+        let change = Change::Replace {
+            text,
+            based_on: base,
+        };
         Input::Resource(manager::Input::Change { id, change })
     };
     let payload = Bytes::from(vec![7; event % 4000]);

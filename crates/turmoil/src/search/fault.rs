@@ -1,4 +1,5 @@
-//! The faults that a search can cause, and their steps.
+//! Which kinds of fault a [`Search`](crate::Search) can cause, and at which times within a fault something changes. The module `trial`
+//! applies those changes to the simulation.
 
 use std::fmt;
 use std::ops::Range;
@@ -6,8 +7,9 @@ use std::time::Duration;
 
 use ringwright_faults::FaultKind;
 
-/// A [busy](FaultKind::Busy) process waits for the first part of each turn.
+/// A [busy](FaultKind::Busy) process is paused once in each period of this length.
 const BUSY_TURN: Duration = Duration::from_millis(50);
+/// How long a busy process is paused in each period.
 const BUSY_WAIT: Duration = Duration::from_millis(40);
 
 /// All kinds that a search can cause.
@@ -19,7 +21,7 @@ pub(super) const SUPPORTED: [&[FaultKind]; 5] = [
     FaultKind::REPLACEMENTS,
 ];
 
-/// The kinds for which each host has a spare machine.
+/// The kinds that need a spare machine for each host.
 pub(super) const SPARE: &[FaultKind] = &[FaultKind::Twin, FaultKind::Neighbour];
 
 /// The kinds that exchange a machine or a disk, and later put it back. A run has at most one such fault.
@@ -43,20 +45,20 @@ pub(super) const OFF: &[FaultKind] = &[
 /// One fault of a [`Trial`](crate::Trial).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// Its place among the faults of its seed.
+    /// The fault's index among the faults of its seed.
     pub number: usize,
     /// What happens.
     pub kind: FaultKind,
     /// The host, and the second host of the kinds that concern two hosts, such as [`FaultKind::CutFromOne`].
     pub hosts: [String; 2],
-    /// The virtual time from its beginning to its end.
+    /// When the fault begins and ends, in simulated time.
     pub time: Range<Duration>,
-    /// The same fault with numbers for the hosts, and with its details.
+    /// The same fault as it was drawn, with numbers for the hosts, and with its details.
     pub(super) drawn: ringwright_faults::Fault,
 }
 
 impl Fault {
-    /// Returns the times within it at which something changes, in a world of this many hosts.
+    /// Returns the times at which this fault changes something, in a simulation with this many hosts.
     pub(super) fn edges(&self, hosts: usize) -> Vec<Duration> {
         let Range { start, end } = self.time;
         let parts: Vec<_> = match self.kind {
@@ -83,13 +85,13 @@ impl Fault {
         (self.time.start + self.time.end) / 2
     }
 
-    /// Returns true if it lets a busy process wait at this time.
+    /// Returns true if this is a [busy](FaultKind::Busy) fault that pauses its process at this time.
     pub(super) fn starves(&self, at: Duration) -> bool {
         let phase = at.saturating_sub(self.time.start).as_nanos() % BUSY_TURN.as_nanos();
         self.kind == FaultKind::Busy && phase < BUSY_WAIT.as_nanos()
     }
 
-    /// Returns the times at which a [resize](FaultKind::Resize) has a host off, by its place among this many.
+    /// Returns the periods in which a [resize](FaultKind::Resize) has a host switched off. `place` is the host's index among all `hosts`.
     pub(super) fn restarts(&self, place: usize, hosts: usize) -> Vec<Range<Duration>> {
         let (start, middle, kept) = (self.time.start, self.middle(), Self::kept(hosts));
         let Some(turn) = kept.checked_sub(place).filter(|turn| *turn > 0) else {

@@ -1,10 +1,12 @@
-//! Searches for faults that make a program fail, and shrinks them to those that matter.
+//! [`Search`], which runs a test under the random faults of many seeds, on all cores.
+//!
+//! If a seed fails, the search removes one fault after another to find the faults that the failure needs, and prints a command that replays
+//! them.
 
 mod fault;
 mod trial;
 
 use std::collections::BTreeMap;
-use std::error::Error;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,16 +22,16 @@ pub use trial::{Roster, Trial};
 /// The environment variable that selects some of a seed's faults, by their numbers.
 const FAULTS: &str = "RINGWRIGHT_FAULTS";
 
-/// A seed that fails, reduced to the faults that the failure needs. Its `Display` ends with the command that replays it.
-#[derive(Clone, Debug)]
+/// A seed that fails, reduced to the faults that the failure needs. Its `Display` output ends with the command that replays it.
+#[derive(Clone, Debug, thiserror::Error)]
 pub struct Failure {
     /// The seed.
     pub seed: u64,
     /// The test's error or panic.
     pub error: String,
-    /// The faults that are left.
+    /// The faults that the failure needs.
     pub faults: Vec<Fault>,
-    /// The latency of the network, and the time of a sync.
+    /// The network's latency, and the time that a sync takes.
     world: [Duration; 2],
     /// The command that runs the test.
     command: String,
@@ -62,13 +64,37 @@ impl fmt::Display for Failure {
     }
 }
 
-impl Error for Failure {}
-
-/// Runs a test under the faults of many seeds, on all cores. `docs/simulating/your-program.md` has an example.
+/// Runs a test once for each seed, on all cores, and injects the faults that the seed selects.
+///
+/// If a run fails, the search reduces its faults to those that the failure needs, and prints the command that replays them.
+/// `docs/simulating/your-program.md` is the guide.
+///
+/// # Examples
+///
+/// ```
+/// use ringwright::Node;
+/// use ringwright_turmoil::Search;
+///
+/// async fn service(me: u32) -> turmoil::Result {
+///     let peers = (1..=3).map(|id| (id, format!("n{id}:7400")));
+///     let _node = Node::builder(me).peers(peers).key([7; 32]).start().await?;
+///     std::future::pending().await
+/// }
+///
+/// Search::new(0..1).run(|trial| {
+///     let mut sim = trial.builder().build();
+///     for me in 1..=3 {
+///         trial.host(&mut sim, &format!("n{me}"), move || service(me));
+///     }
+///     trial.run(&mut sim)
+/// });
+/// ```
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Search {
+    /// The seeds to try.
     seeds: Range<u64>,
+    /// The kinds of fault to draw from.
     kinds: Vec<FaultKind>,
 }
 
@@ -92,10 +118,11 @@ impl Search {
         self
     }
 
-    /// Runs `test` once for each seed. It builds a simulation, adds hosts with [`Trial::host`], calls [`Trial::run`], and checks what
-    /// happened.
+    /// Runs `test` once for each seed. The test has to build a simulation, add hosts with [`Trial::host`], call [`Trial::run`], and check
+    /// what happened.
     ///
     /// # Panics
+    ///
     /// Panics with the [`Failure`] of the lowest seed for which `test` returns an error, panics, or doesn't call [`Trial::run`].
     pub fn run(&self, test: impl Fn(&mut Trial) -> turmoil::Result + Sync) {
         if let Some(failure) = self.find(test) {
@@ -115,7 +142,7 @@ impl Search {
             .any(|it| self.kinds.contains(it))
         {
             let mut earlier = Trial::new(u64::MAX, &[]);
-            // Only its disks matter. A test that fails without faults does so again below.
+            // This run only produces the disks of another cluster. If the test fails without faults, it fails again below.
             let _ = catch_unwind(AssertUnwindSafe(|| test(&mut earlier)));
             foreign = earlier.disks();
         }
@@ -175,6 +202,7 @@ pub fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
         .unwrap_or("no message")
 }
 
+/// Returns the numbers of the faults that the environment selects, if it selects any.
 fn selected_faults() -> Option<Vec<usize>> {
     let list = std::env::var(FAULTS).ok()?;
     let numbers = list.split_terminator(',').map(str::parse);
@@ -182,7 +210,7 @@ fn selected_faults() -> Option<Vec<usize>> {
     Some(numbers.unwrap_or_else(|_| panic!("{FAULTS}={list}: not decimal numbers with commas")))
 }
 
-/// Leaves out one fault after the other, as long as the test still fails.
+/// Leaves out one fault after another, and keeps each smaller set with which the test still fails.
 fn shrink(mut failure: Failure, attempt: impl Fn(u64, Vec<usize>) -> Option<Failure>) -> Failure {
     loop {
         let before: Vec<usize> = failure.faults.iter().map(|it| it.number).collect();

@@ -1,4 +1,7 @@
-//! One run of a search: its world, its hosts and its faults.
+//! [`Trial`], one run of a search with one seed.
+//!
+//! The seed chooses the network's latency, the disks' speed, the clocks' errors and the faults. [`Trial::run`] then steps the simulation
+//! from one change of a fault to the next.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -6,25 +9,30 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright_faults::{FaultKind, NARROW_KBIT, Rng, SLOW_SYNC, Storm, minority, swarm};
+use ringwright_faults::{FaultGenerator, FaultKind, NARROW_KBIT, Rng, SLOW_SYNC, minority, swarm};
 use turmoil::{Builder, Sim};
 
 use super::fault::{EXCHANGES, Fault, OFF, SPARE};
 use crate::disk::Files;
-use crate::hosts::Hosts;
+use crate::hosts::SimHosts;
 
-/// The time before the first fault, the time in which faults begin, and the time after the last one has ended.
+/// The time before the first fault.
 const WARM_UP: Duration = Duration::from_secs(2);
-const STORM: Duration = Duration::from_secs(12);
-const CALM: Duration = Duration::from_secs(10);
+/// The period in which faults begin.
+const FAULT_PERIOD: Duration = Duration::from_secs(12);
+/// The time after the last fault has ended, in which the cluster has to recover.
+const RECOVERY_PERIOD: Duration = Duration::from_secs(10);
 
-/// One-way latencies and times of a sync in ms, of which each seed draws one; and the longest times of faults.
+/// The one-way latencies in milliseconds, of which each seed draws one.
 const LATENCIES: [u64; 8] = [1, 1, 1, 1, 2, 10, 40, 150];
+/// The times of a sync in milliseconds, of which each seed draws one.
 const SYNC_TIMES: [u64; 8] = [0, 1, 1, 1, 5, 20, 100, 600];
+/// The upper limits for a fault's length in milliseconds, of which each fault draws one.
 const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
 
 /// The bytes per second of a narrow link.
 const NARROW: u32 = NARROW_KBIT * 1000 / 8;
+/// How long a [resize](FaultKind::Resize) lasts.
 const RESIZE_TIME: Duration = Duration::from_secs(24);
 
 /// The hosts that the operator has listed as the cluster's members, for a program to read at its start.
@@ -39,33 +47,43 @@ impl Roster {
     }
 }
 
-/// One run of a test in a [`Search`](crate::Search): its world, its hosts and its faults.
+/// One run of a test in a [`Search`](crate::Search), with the hosts and faults of one seed.
 #[derive(Debug)]
 pub struct Trial {
+    /// The seed.
     seed: u64,
+    /// The least time that a packet takes from one host to another.
     pub(super) latency: Duration,
+    /// The time that a sync takes on a healthy disk.
     pub(super) sync_time: Duration,
-    /// The kinds of this seed, which leaves some out altogether (Groce and others, "Swarm Testing").
+    /// The kinds of fault for this seed. Each seed leaves some kinds out altogether (Groce and others, "Swarm Testing").
     kinds: Vec<FaultKind>,
     /// The numbers of the faults to apply; `None` for all.
     pub(super) only: Option<Vec<usize>>,
-    /// The disks of another installation, by host.
+    /// The disks of another cluster, by the name of their host.
     pub(super) foreign: BTreeMap<String, Files>,
+    /// The faults of this run, once [`Trial::run`] has drawn them.
     pub(super) faults: Vec<Fault>,
+    /// True once the test has called [`Trial::run`].
     pub(super) has_run: bool,
+    /// The names of a majority of the hosts that no fault touches; empty if this seed spares none.
     spared: Vec<String>,
-    hosts: Hosts,
+    /// The simulated machines.
+    hosts: SimHosts,
+    /// The names of the hosts, in the order in which they were added.
     names: Vec<String>,
+    /// The hosts that the operator currently lists as members.
     roster: Roster,
-    /// False until a fault boots a spare machine. turmoil starts each host once when it is added.
+    /// False until a fault boots a spare machine. It keeps the spare machines idle when turmoil starts each host after it was added.
     may_boot_spare: Rc<Cell<bool>>,
+    /// The source of the faults.
     rng: Rng,
 }
 
 impl Trial {
     pub(super) fn new(seed: u64, kinds: &[FaultKind]) -> Self {
         let mut rng = Rng::new(seed);
-        let hosts = Hosts::new(rng.bits());
+        let hosts = SimHosts::new(rng.bits());
         hosts.set_clock_error(*rng.pick(&[0, 100, 10_000]));
         let kinds = swarm(&mut rng, kinds, 5);
         if kinds.contains(&FaultKind::SecondProcess) {
@@ -101,7 +119,7 @@ impl Trial {
         self.latency
     }
 
-    /// Returns the time that a sync takes on a sound disk.
+    /// Returns the time that a sync takes on a healthy disk.
     #[must_use]
     pub fn sync_time(&self) -> Duration {
         self.sync_time
@@ -121,7 +139,8 @@ impl Trial {
         builder
     }
 
-    /// Adds a host that suffers faults, in place of [`Sim::host`]; see [`Hosts::add`]. Its syncs take up to 0.6 s, by the seed.
+    /// Adds a host that suffers faults; use this instead of [`Sim::host`]. See also [`SimHosts::add`]. Depending on the seed, its syncs
+    /// take up to 0.6 s.
     pub fn host<'a, F: Future<Output = turmoil::Result> + 'static>(
         &mut self,
         sim: &mut Sim<'a>,
@@ -150,35 +169,36 @@ impl Trial {
         self.roster.0.borrow_mut().push(name.to_owned());
     }
 
-    /// Returns the list of members, which a program needs only to be tried under [`FaultKind::Resize`].
+    /// Returns the list of members. A program only has to read it if it is tested with [`FaultKind::Resize`].
     #[must_use]
     pub fn roster(&self) -> Roster {
         self.roster.clone()
     }
 
-    /// Returns a majority of the hosts that no fault has touched, or none. Half of the seeds spare one, which should go on serving
-    /// all the time. Call this after [`Trial::run`].
+    /// Returns the names of a majority of the hosts that no fault has touched, or an empty list. Half of the seeds spare such a majority,
+    /// which should keep serving all the time. Call this after [`Trial::run`].
     #[must_use]
     pub fn spared(&self) -> &[String] {
         &self.spared
     }
 
-    /// Returns the faults that it has had. Call this after [`Trial::run`].
+    /// Returns the faults of this run. Call this after [`Trial::run`].
     #[must_use]
     pub fn faults(&self) -> &[Fault] {
         &self.faults
     }
 
-    /// Runs 2 s without faults, 12 s in which faults of up to 24 s begin, and 10 s after the last one; then until all of turmoil's
-    /// clients have ended.
+    /// Runs the simulation: 2 s without faults, 12 s in which faults of up to 24 s begin, and 10 s after the last fault has ended. It then
+    /// continues until all of turmoil's clients have ended.
     ///
     /// # Errors
+    ///
     /// Returns the first error of a host or a client.
     pub fn run(&mut self, sim: &mut Sim<'_>) -> turmoil::Result {
         let start = sim.elapsed() + WARM_UP;
         self.has_run = true;
         self.draw_faults(start);
-        // The end doesn't move when faults are left out.
+        // The end is computed from all faults, so that it doesn't move when shrinking leaves some out.
         let end = self.faults.iter().map(|it| it.time.end).max();
         let only = self.only.as_ref();
         self.faults
@@ -197,7 +217,7 @@ impl Trial {
             self.change_disks(at, &backups);
             self.change_links(sim, at);
         }
-        pass(sim, end.unwrap_or(start) + CALM)?;
+        pass(sim, end.unwrap_or(start) + RECOVERY_PERIOD)?;
         sim.run()
     }
 
@@ -207,6 +227,7 @@ impl Trial {
         self.names.iter().map(files).collect()
     }
 
+    /// Draws this seed's faults, which begin at `start` or later.
     fn draw_faults(&mut self, start: Duration) {
         let Self {
             rng, names, kinds, ..
@@ -216,25 +237,25 @@ impl Trial {
         }
         let hosts = u32::try_from(names.len()).expect("few hosts");
         let name = |host: u32| names[host as usize - 1].clone();
-        let mut storm = Storm {
-            // Nothing can be promised if a majority loses data.
+        let mut generator = FaultGenerator {
+            // No protocol can keep its data if a majority loses its disks.
             damaged_max: (names.len().max(3) - 1) / 2,
             exclusive: &[&[FaultKind::Resize], EXCHANGES],
-            ..Storm::new(
+            ..FaultGenerator::new(
                 hosts,
                 kinds,
-                start..start + STORM,
+                start..start + FAULT_PERIOD,
                 &LENGTHS.map(Duration::from_millis),
             )
         };
         if hosts > 2 && kinds.iter().any(|it| it.hits_one_host()) && rng.chance(500) {
-            storm.kinds.retain(|it| it.hits_one_host());
-            storm.victims = minority(rng, hosts);
-            let spared = (1..=hosts).filter(|it| !storm.victims.contains(it));
+            generator.kinds.retain(|it| it.hits_one_host());
+            generator.victims = minority(rng, hosts);
+            let spared = (1..=hosts).filter(|it| !generator.victims.contains(it));
             self.spared = spared.map(name).collect();
         }
         let count = rng.range(1, 8);
-        for (number, mut drawn) in storm.overlapping(rng, count).into_iter().enumerate() {
+        for (number, mut drawn) in generator.overlapping(rng, count).into_iter().enumerate() {
             if drawn.kind == FaultKind::Resize {
                 drawn.time.end = drawn.time.start + RESIZE_TIME;
             }
@@ -248,16 +269,18 @@ impl Trial {
         }
     }
 
+    /// Returns the faults that are active at this time.
     fn during(&self, at: Duration) -> impl Iterator<Item = &Fault> {
         self.faults.iter().filter(move |it| it.time.contains(&at))
     }
 
+    /// Returns true if the host `name` has a fault of one of these kinds at this time.
     fn has(&self, at: Duration, name: &str, kinds: &[FaultKind]) -> bool {
         self.during(at)
             .any(|it| it.hosts[0] == name && kinds.contains(&it.kind))
     }
 
-    /// Returns true if the faults that last at `at` keep the host at this place off.
+    /// Returns true if the faults that are active at `at` keep the host with the index `place` switched off.
     fn is_off(&self, at: Duration, place: usize) -> bool {
         let name = &self.names[place];
         self.has(at, name, OFF)
@@ -272,7 +295,8 @@ impl Trial {
             })
     }
 
-    /// Takes the step that is due in the fault that exchanges a machine or a disk. `old_disk` puts back the disk that it has taken out.
+    /// Takes the step that is due at `at` in a fault that exchanges a machine or a disk. `old_disk` holds the function that puts a removed
+    /// disk back.
     fn replace_machine(
         &self,
         sim: &mut Sim<'_>,
@@ -317,14 +341,14 @@ impl Trial {
         };
         sim.crash(name);
         change();
-        // If another fault has the host off, the host boots when that fault ends.
+        // If another fault keeps the host off, the host boots when that fault ends.
         let place = self.names.iter().position(|it| it == name);
         if place.is_some_and(|place| !self.is_off(just_before(at), place)) {
             sim.bounce(name);
         }
     }
 
-    /// Makes the hosts what the faults that last at `at` add up to.
+    /// Crashes, boots, pauses and resumes the hosts, as the faults that are active at `at` require.
     fn change_hosts(&self, sim: &mut Sim<'_>, at: Duration) {
         use FaultKind as K;
         let count = self.names.len();
@@ -352,6 +376,7 @@ impl Trial {
         }
     }
 
+    /// Damages or replaces disks for the faults that begin at `at`, and sets each disk's condition.
     fn change_disks(&self, at: Duration, backups: &BTreeMap<String, Files>) {
         use FaultKind as K;
         for name in &self.names {
@@ -378,6 +403,7 @@ impl Trial {
         }
     }
 
+    /// Cuts, holds and repairs the links whose state changes at `at`.
     fn change_links(&self, sim: &Sim<'_>, at: Duration) {
         use FaultKind as K;
         let is_cut = |at, from, to| {
@@ -407,7 +433,7 @@ fn just_before(at: Duration) -> Duration {
     at.saturating_sub(Duration::from_nanos(1))
 }
 
-/// Sets whether a link holds its packets, is cut from `one` to `other`, and is cut back.
+/// Sets whether the link between two hosts holds its packets, is cut from `one` to `other`, and is cut in the other direction.
 fn set_link(sim: &Sim<'_>, one: &str, other: &str, (is_held, there, back): (bool, bool, bool)) {
     sim.release(one, other);
     sim.repair(one, other);
@@ -423,6 +449,7 @@ fn set_link(sim: &Sim<'_>, one: &str, other: &str, (is_held, there, back): (bool
     }
 }
 
+/// Steps the simulation until the time `until`.
 fn pass(sim: &mut Sim<'_>, until: Duration) -> turmoil::Result {
     while sim.elapsed() < until {
         sim.step()?;

@@ -1,9 +1,10 @@
-//! The first part of each schedule: a minority is sick, and the calls of the healthy nodes must be as fast as ever.
+//! The first part of each schedule: a minority of the nodes is slow or faulty, and the calls on the healthy nodes must stay as fast as
+//! ever.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use ringwright_faults::{Storm, minority};
+use ringwright_faults::{FaultGenerator, minority};
 use ringwright_node::NodeId;
 use ringwright_node::coordination::replica::Replica;
 
@@ -14,7 +15,7 @@ const SICKNESSES: &[Kind] = &[
     Kind::Pause,
     Kind::Pause,
     Kind::Cut,
-    Kind::Deaf,
+    Kind::SendOnly,
     Kind::Unreliable,
     Kind::Delay,
     Kind::SlowDisk,
@@ -56,8 +57,8 @@ impl Run {
 
     /// Returns the longest time that a call may take in this world.
     fn call_time_max(&self) -> Duration {
-        // A command goes to the sequencer, the followers, and back. A read may wait for another barrier, and for a node's fences.
-        // A sync may wait for the sync before it, and for a snapshot.
+        // A command travels to the sequencer, to the followers, and back. A read may wait for another barrier, and for a node's fences. A
+        // disk sync may wait for the sync before it, and for a snapshot.
         (self.link.delay + self.link.jitter) * 8 + self.sync_time * 4 + SLACK
     }
 
@@ -67,10 +68,10 @@ impl Run {
         let count = u32::try_from(all.len()).expect("few nodes");
         let sick: BTreeSet<u32> = minority(&mut self.rng, count).into_iter().collect();
         for &node in &sick {
-            let storm = Storm {
+            let storm = FaultGenerator {
                 victims: vec![node],
-                limping: 500,
-                ..Storm::new(count, SICKNESSES, PERIOD * 2..PERIOD * 3, &[LENGTH])
+                intermittent_permille: 500,
+                ..FaultGenerator::new(count, SICKNESSES, PERIOD * 2..PERIOD * 3, &[LENGTH])
             };
             for mut fault in storm.overlapping(&mut self.rng, 1) {
                 // A sequencer with a milder fault isn't replaced, and may slow the calls a little.
@@ -79,7 +80,7 @@ impl Run {
                 } else {
                     DELAY_MAX
                 };
-                (fault.time.end, fault.delay, fault.share) = (LENGTH, delay, 100);
+                (fault.time.end, fault.delay, fault.permille) = (LENGTH, delay, 100);
                 self.faults.push(fault);
             }
         }
@@ -87,7 +88,7 @@ impl Run {
         let (mut edges, mut calls) = (self.edges(), VecDeque::new());
         // Calls are exempt until a sick sequencer has had its time to be replaced. So are calls that wait for the first term.
         let mut exempt_until = start + limit;
-        // Each sick node may cost that time once.
+        // The exemption is granted at most once for each sick node.
         let mut replaced = BTreeSet::new();
         while self.now() < start + LENGTH {
             let next = self.now() + PERIOD;

@@ -1,7 +1,7 @@
-//! Runs programs with a leader, shards and replicas on the fast engine, under faults that a seed draws.
+//! Runs applications with a leader, shards and replicas on the `Step` engine, under faults that a seed draws.
 //!
-//! The worlds and the times are those of the search in `ringwright-turmoil`. That search runs the production code, with its links, files
-//! and handles; this one runs the sans-IO node alone, and is many times as fast.
+//! The latencies, disk speeds and times are the same as in the search of `ringwright-turmoil`. That search runs the production code, with
+//! its links, files and handles. This search only runs the sans-IO node, and is many times as fast.
 
 mod limping;
 
@@ -10,24 +10,24 @@ use std::fmt::Write;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use ringwright_faults::{Fault, FaultKind as Kind, SLOW_SYNC, Storm, minority, swarm};
+use ringwright_faults::{Fault, FaultGenerator, FaultKind as Kind, SLOW_SYNC, minority, swarm};
 use ringwright_node::coordination::registry::{Command, Loss};
-use ringwright_node::coordination::replica::Trust;
+use ringwright_node::coordination::replica::LogCondition;
 use ringwright_node::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
 use ringwright_node::{Instant, NodeId};
 use ringwright_sims::coordination::{Disk, HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine, SHARDS};
 use ringwright_sims::schedule::link_under;
-use ringwright_sims::script::{Link, Store, Verb};
+use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{Rng, Settings, Step, World};
 
 /// The faults that may hit any machine.
-const MACHINES: &[Kind] = &[
+const MACHINE_FAULTS: &[Kind] = &[
     Kind::Crash,
     Kind::Blackout,
     Kind::Pause,
     Kind::Cut,
     Kind::CutFromOne,
-    Kind::Deaf,
+    Kind::SendOnly,
     Kind::ManyCuts,
     Kind::Unreliable,
     Kind::Delay,
@@ -37,15 +37,15 @@ const MACHINES: &[Kind] = &[
     Kind::DroppedHandles,
     Kind::Resize,
 ];
-/// The faults that leave the nodes and the network alone, so they must cost no lease.
-const BESIDE_THE_NODE: &[Kind] = &[
+/// The faults of disks and applications. They leave the nodes and the network alone, so they must not make any lease expire.
+const HARMLESS_TO_LEASES: &[Kind] = &[
     Kind::SlowDisk,
     Kind::FullDisk,
     Kind::Hang,
     Kind::DroppedHandles,
 ];
-/// The faults that only hit a minority of the machines.
-const DISKS: &[Kind] = &[
+/// The faults that lose or replace a disk. They only hit a minority of the machines.
+const DISK_FAULTS: &[Kind] = &[
     Kind::Wiped,
     Kind::OldDiskReturns,
     Kind::OldBackup,
@@ -60,24 +60,25 @@ const LATE: ReplicaId = ReplicaId(2);
 const LAST: ReplicaId = ReplicaId(3);
 
 /// The time in which faults begin.
-const STORM: Duration = Duration::from_secs(12);
+const FAULT_PERIOD: Duration = Duration::from_secs(12);
 /// The time that a run goes on after the last fault has ended.
-const CALM: Duration = Duration::from_secs(10);
+const RECOVERY_PERIOD: Duration = Duration::from_secs(10);
 /// One-way latencies in ms, of which each seed draws one.
 const LATENCIES: [u64; 8] = [1, 1, 1, 1, 2, 10, 40, 150];
 /// Times of a sync in ms, of which each seed draws one.
 const SYNC_TIMES: [u64; 8] = [0, 1, 1, 1, 5, 20, 100, 600];
 /// Upper limits for a fault's length in ms, of which each fault draws one.
 const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
-/// The longest time that a fault adds to the way of a datagram.
+/// The longest delay that a fault adds to a datagram.
 const DELAY_MAX: Duration = Duration::from_millis(200);
 /// The time between two commands of a program.
 const WORK_PERIOD: Duration = Duration::from_millis(300);
-/// The longest time until a cluster without faults serves. It allows for the longest lease, and for the slowest world.
+/// The longest time until a cluster without faults serves. It allows for the longest lease, and for the slowest network and disks.
 const RECOVERY_MAX: Duration = Duration::from_mins(3);
 
-/// A machine, and what the faults have made of it.
-struct Host {
+/// One machine of a run, with the timers of its application and the disks that faults swap in.
+struct TestHost {
+    /// The disk and the application.
     machine: Machine,
     /// True while its program runs.
     is_on: bool,
@@ -93,11 +94,11 @@ struct Host {
     backup: Disk,
     /// This machine's disk in a clone of the cluster. The disk is empty unless the run has a fault of [`Kind::Cloned`].
     cloned: Disk,
-    /// The disks that were taken out, and will return.
-    shelf: Vec<Disk>,
+    /// The disks that a fault has taken out, and that are put back when it ends.
+    removed_disks: Vec<Disk>,
 }
 
-/// What a run has done.
+/// Statistics of a run that passed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Passed {
     /// The terms that were won.
@@ -108,11 +109,16 @@ pub(super) struct Passed {
     pub(super) retirements: u64,
 }
 
+/// The state of one seed's run.
 struct Run {
+    /// The simulation engine, which runs the nodes and the network.
     world: Step,
+    /// The source of all choices.
     rng: Rng,
+    /// Checks what the applications observe.
     judge: Judge,
-    hosts: BTreeMap<u32, Host>,
+    /// The machines, by node id.
+    hosts: BTreeMap<u32, TestHost>,
     /// The list of peers that every program has.
     peers: BTreeSet<u32>,
     /// The properties of each path without faults.
@@ -121,11 +127,11 @@ struct Run {
     sync_time: Duration,
     /// All faults of the run.
     faults: Vec<Fault>,
-    /// The indices of the faults that last now.
+    /// The indices in `faults` of the faults that are active now.
     active: BTreeSet<usize>,
-    /// True in a fast network, as long as all faults were [beside the nodes](BESIDE_THE_NODE).
+    /// True while no lease may expire: the network is fast, and all faults so far were [beside the nodes](HARMLESS_TO_LEASES).
     must_keep_leases: bool,
-    /// A node that has lost a term without a reason.
+    /// The first node that lost a leadership or shard although no fault justified it, and the reported reason.
     deposed: Option<(u32, Loss)>,
 }
 
@@ -180,7 +186,7 @@ impl Run {
         let mut settings = Settings::new(count, rng.bits());
         settings.clock_error = *rng.pick(&[0, 100, 10_000]);
         let latency = Duration::from_millis(*rng.pick(&LATENCIES));
-        let host = |node| Host {
+        let host = |node| TestHost {
             machine: Machine::new(node, node),
             is_on: false,
             writing: None,
@@ -189,7 +195,7 @@ impl Run {
             opens_at: Duration::MAX,
             backup: Disk::default(),
             cloned: Disk::default(),
-            shelf: Vec::new(),
+            removed_disks: Vec::new(),
         };
         Self {
             world: Step::new(&settings),
@@ -214,10 +220,11 @@ impl Run {
         self.world.now().since(Instant::ZERO)
     }
 
-    fn host(&mut self, node: u32) -> &mut Host {
+    fn host(&mut self, node: u32) -> &mut TestHost {
         self.hosts.get_mut(&node).expect("the node exists")
     }
 
+    /// Returns true if a fault of this kind is active on this node.
     fn has(&self, node: u32, kind: Kind) -> bool {
         let mut active = self.active.iter().map(|at| &self.faults[*at]);
         active.any(|it| it.kind == kind && (it.host == node || kind == Kind::Blackout))
@@ -231,13 +238,14 @@ impl Run {
         self.until_served(&all, LEDGER)
     }
 
+    /// Runs the whole schedule: founding, a slow minority, the random faults, recovery, and finally a majority on its own.
     fn play(&mut self) -> Result<(), String> {
         self.start()?;
         self.limp()?;
         let (start, victims) = (self.now(), self.draw_faults());
         for host in self.hosts.values_mut() {
             host.backup = host.machine.disk.clone();
-            host.opens_at = start + self.rng.duration(STORM * 2);
+            host.opens_at = start + self.rng.duration(FAULT_PERIOD * 2);
         }
         if self.faults.iter().any(|it| it.kind == Kind::Cloned) {
             self.clone_cluster()?;
@@ -246,10 +254,10 @@ impl Run {
         self.must_keep_leases = self.link.delay <= Duration::from_millis(10);
         for (time, at) in self.edges() {
             self.pass_until(start + time)?;
-            self.must_keep_leases &= BESIDE_THE_NODE.contains(&self.faults[at].kind);
+            self.must_keep_leases &= HARMLESS_TO_LEASES.contains(&self.faults[at].kind);
             self.toggle(at);
         }
-        self.pass_until(self.now() + CALM)?;
+        self.pass_until(self.now() + RECOVERY_PERIOD)?;
         let all = self.peers.clone();
         self.until_served(&all, LEDGER)?;
         // A majority is enough for all that the programs do, even for a new replica.
@@ -270,14 +278,14 @@ impl Run {
         let faults = self.faults.iter().enumerate();
         faults
             .flat_map(|(at, it)| {
-                it.spells()
+                it.active_periods()
                     .into_iter()
                     .flat_map(move |time| [(time.start, at), (time.end, at)])
             })
             .collect()
     }
 
-    /// Starts copies of all disks in another world, and keeps these disks once they serve.
+    /// Starts copies of all disks in a second simulation, and keeps those disks once that clone of the cluster serves.
     fn clone_cluster(&mut self) -> Result<(), String> {
         let count = u32::try_from(self.hosts.len()).expect("few nodes");
         let mut clone = Self::new(self.rng.bits(), count);
@@ -286,7 +294,7 @@ impl Run {
         for (node, host) in &mut clone.hosts {
             clone.judge.on_end(*node);
             host.machine.disk.clone_from(&self.hosts[node].backup);
-            host.machine.disk.doubt(Trust::Copied);
+            host.machine.disk.doubt(LogCondition::Copied);
         }
         clone
             .start()
@@ -297,26 +305,26 @@ impl Run {
         Ok(())
     }
 
-    /// Draws the faults. Returns a minority of the nodes, which has all that lose data.
+    /// Draws the faults. Returns a minority of the nodes that includes every node that loses data.
     fn draw_faults(&mut self) -> BTreeSet<u32> {
         let (count, rng) = (
             u32::try_from(self.hosts.len()).expect("few nodes"),
             &mut self.rng,
         );
-        let mut kinds = swarm(rng, MACHINES, 4);
-        // While one of five nodes is removed, two are no minority; and one of two never is.
+        let mut kinds = swarm(rng, MACHINE_FAULTS, 4);
+        // While a resize has removed a node, the minority is smaller: one of four voters, and none of two.
         let damaged_max = count as usize / 2 - usize::from(kinds.contains(&Kind::Resize));
         if damaged_max > 0 && rng.chance(750) {
-            kinds.extend(swarm(rng, DISKS, 3));
+            kinds.extend(swarm(rng, DISK_FAULTS, 3));
         }
-        let storm = Storm {
+        let storm = FaultGenerator {
             delay_max: DELAY_MAX,
-            limping: 500,
+            intermittent_permille: 500,
             damaged_max,
-            ..Storm::new(
+            ..FaultGenerator::new(
                 count,
                 &kinds,
-                Duration::ZERO..STORM,
+                Duration::ZERO..FAULT_PERIOD,
                 &LENGTHS.map(Duration::from_millis),
             )
         };
@@ -342,28 +350,32 @@ impl Run {
             kind, host: node, ..
         } = self.faults[at];
         let count = self.hosts.len();
-        if DISKS.contains(&kind)
+        if DISK_FAULTS.contains(&kind)
             && (begins || matches!(kind, Kind::OldDiskReturns | Kind::Neighbour | Kind::Cloned))
         {
             self.switch_off(node);
-            let Host {
+            let TestHost {
                 machine,
                 backup,
                 cloned,
-                shelf,
+                removed_disks,
                 ..
             } = self.host(node);
             let disk = &mut machine.disk;
             match kind {
-                _ if !begins => *disk = shelf.pop().expect("the fault has taken a disk out"),
-                Kind::OldDiskReturns => shelf.push(std::mem::take(disk)),
-                Kind::Neighbour => shelf.push(std::mem::replace(disk, foreign_disk(count, node))),
-                Kind::Cloned => shelf.push(std::mem::replace(disk, cloned.clone())),
+                _ if !begins => {
+                    *disk = removed_disks.pop().expect("the fault has taken a disk out");
+                }
+                Kind::OldDiskReturns => removed_disks.push(std::mem::take(disk)),
+                Kind::Neighbour => {
+                    removed_disks.push(std::mem::replace(disk, foreign_disk(count, node)));
+                }
+                Kind::Cloned => removed_disks.push(std::mem::replace(disk, cloned.clone())),
                 Kind::OldBackup => {
                     disk.clone_from(backup);
-                    disk.doubt(Trust::Copied);
+                    disk.doubt(LogCondition::Copied);
                 }
-                Kind::FlippedBit => disk.doubt(Trust::Damaged),
+                Kind::FlippedBit => disk.doubt(LogCondition::Damaged),
                 _ => *disk = Disk::default(),
             }
         }
@@ -382,7 +394,7 @@ impl Run {
     }
 
     fn switch_off(&mut self, node: u32) {
-        self.world.apply(&Verb::Crash(NodeId(node)));
+        self.world.apply(&ScriptCommand::Crash(NodeId(node)));
         let host = self.hosts.get_mut(&node).expect("the node exists");
         host.machine.crash(&mut self.judge);
         (host.is_on, host.writing) = (false, None);
@@ -390,14 +402,14 @@ impl Run {
 
     fn boot(&mut self, node: u32) {
         // The ring's sequence is stored beside the logs, but any loss of it is harmless.
-        self.world.apply(&Verb::Start {
+        self.world.apply(&ScriptCommand::Start {
             node: NodeId(node),
             store: Store::Kept,
         });
         let (seed, now) = (self.rng.bits(), self.now());
         let host = self.hosts.get_mut(&node).expect("the node exists");
         if host.machine.disk.is_retired {
-            // An operator does what the node's message says.
+            // The disk is wiped, as the node's error message tells the operator to do.
             host.machine.disk = Disk::default();
         }
         host.machine.boot(&self.peers, seed);
@@ -408,6 +420,7 @@ impl Run {
             (true, now + self.rng.duration(WORK_PERIOD), now);
     }
 
+    /// Switches machines on and off, and pauses or resumes them, to match the active faults.
     fn update_hosts(&mut self) {
         for node in self.peers.clone() {
             let is_on = !self.has(node, Kind::Crash) && !self.has(node, Kind::Blackout);
@@ -418,14 +431,15 @@ impl Run {
             }
             let (id, is_paused) = (NodeId(node), self.has(node, Kind::Pause));
             self.world.apply(&if is_paused {
-                Verb::Pause(id)
+                ScriptCommand::Pause(id)
             } else {
-                Verb::Resume(id)
+                ScriptCommand::Resume(id)
             });
             self.take_outputs();
         }
     }
 
+    /// Sets the properties of all paths to match the active faults.
     fn update_links(&mut self) {
         for (&from, &to) in self
             .peers
@@ -435,7 +449,7 @@ impl Run {
             let active = self.active.iter().map(|at| &self.faults[*at]);
             let link = link_under(active, (from, to), self.link.clone());
             if from != to {
-                self.world.apply(&Verb::Link {
+                self.world.apply(&ScriptCommand::Link {
                     from: vec![NodeId(from)],
                     to: vec![NodeId(to)],
                     link,
@@ -453,7 +467,7 @@ impl Run {
                 let is_needless = match why {
                     Loss::Lapsed => self.must_keep_leases,
                     Loss::Hung => now < host.alive_at + HANG_TIMEOUT,
-                    Loss::LetGo | Loss::Taken => false,
+                    Loss::Released | Loss::Taken => false,
                 };
                 self.deposed = self.deposed.or(is_needless.then_some((id.0, why)));
             }
@@ -563,7 +577,7 @@ impl Run {
         let is_victim = |node| {
             self.faults
                 .iter()
-                .any(|it| it.host == node && DISKS.contains(&it.kind))
+                .any(|it| it.host == node && DISK_FAULTS.contains(&it.kind))
         };
         let mut retired = self
             .hosts
@@ -594,7 +608,8 @@ impl Run {
         }
     }
 
-    /// Returns true if a node is paused at some time. It notices no hang then, and its lease may outlast the pause.
+    /// Returns true if any fault of the run pauses this node. A paused node can't notice that its application hangs, and its lease may
+    /// outlast the pause.
     fn has_paused(&self, node: u32) -> bool {
         self.faults
             .iter()
@@ -618,7 +633,7 @@ impl Run {
                 .is_some_and(|it| it.is_current && it.registry.voters() == self.peers)
     }
 
-    /// Runs until each of these nodes has its votes, and has had another command of this replica acknowledged, and one leads.
+    /// Runs until each of these nodes is a voter and has had another command of this replica acknowledged, and some node leads.
     fn until_served(&mut self, nodes: &BTreeSet<u32>, replica: ReplicaId) -> Result<(), String> {
         let end = self.now() + RECOVERY_MAX;
         let writes: BTreeMap<_, _> = nodes

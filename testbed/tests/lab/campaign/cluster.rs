@@ -68,7 +68,7 @@ pub(super) struct Health {
     pub(super) ends: u32,
 }
 
-pub(super) struct Cluster {
+pub(super) struct CampaignCluster {
     pub(super) lab: Lab,
     pub(super) nodes: usize,
     pub(super) setup: Setup,
@@ -77,8 +77,8 @@ pub(super) struct Cluster {
     health: Vec<Mutex<Health>>,
 }
 
-impl Cluster {
-    /// Creates the hosts. [`Cluster::supervise`] starts their daemons.
+impl CampaignCluster {
+    /// Creates the hosts. [`CampaignCluster::supervise`] starts their daemons.
     pub(super) fn up(name: &str, nodes: usize, setup: Setup) -> Self {
         let kinds = if setup.pacemaker { "RC" } else { "R" }.repeat(nodes + 2);
         let (lab, now) = (
@@ -126,7 +126,7 @@ impl Cluster {
         1..=self.nodes
     }
 
-    pub(super) fn outsiders(&self) -> [usize; 2] {
+    pub(super) fn clients(&self) -> [usize; 2] {
         [self.nodes + 1, self.nodes + 2]
     }
 
@@ -135,7 +135,7 @@ impl Cluster {
         let all = ADDRESSES
             .map(|it| it.1.to_owned())
             .into_iter()
-            .chain(self.outsiders().map(address));
+            .chain(self.clients().map(address));
         all.map(|it| it.parse().unwrap()).collect()
     }
 

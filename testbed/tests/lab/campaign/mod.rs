@@ -11,7 +11,7 @@
 #![expect(clippy::disallowed_methods, reason = "real daemons run in real time")]
 
 mod cluster;
-mod verbs;
+mod commands;
 mod watch;
 
 use std::str::FromStr;
@@ -19,11 +19,11 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use ringwright_faults::{FaultKind, Rng, Storm};
+use ringwright_faults::{FaultGenerator, FaultKind, Rng};
 use ringwright_testbed::Lab;
 
-use self::cluster::{ADDRESSES, Cluster, Setup};
-use self::verbs::{KINDS, Lasting, WITHOUT_PACEMAKER, cause};
+use self::cluster::{ADDRESSES, CampaignCluster, Setup};
+use self::commands::{KINDS, Lasting, WITHOUT_PACEMAKER, cause};
 use self::watch::Watch;
 
 /// Returns the value of the variable `RINGWRIGHT_` and this name.
@@ -48,7 +48,7 @@ pub(crate) fn wait(limit: Duration, mut holds: impl FnMut() -> bool) -> bool {
 }
 
 /// Stops the threads beside the test, also after a panic.
-struct Running<'a>(&'a Cluster);
+struct Running<'a>(&'a CampaignCluster);
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
@@ -58,14 +58,14 @@ impl Drop for Running<'_> {
 
 fn campaign(name: &str, setup: Setup) {
     let seed = setting("SEED").unwrap_or_else(|| UNIX_EPOCH.elapsed().unwrap().as_secs());
-    let cluster = &Cluster::up(name, setting("NODES").unwrap_or(4), setup);
+    let cluster = &CampaignCluster::up(name, setting("NODES").unwrap_or(4), setup);
     println!("seed {seed}, {} nodes", cluster.nodes);
     let mut replays = Vec::new();
     thread::scope(|scope| {
         let _running = Running(cluster);
         scope.spawn(|| cluster.supervise());
         scope.spawn(|| cluster.watch.probe(&cluster.lab, &cluster.watched()));
-        scope.spawn(|| cluster.watch.outsiders(&cluster.lab, cluster.outsiders()));
+        scope.spawn(|| cluster.watch.clients(&cluster.lab, cluster.clients()));
         cluster.create_resources();
         assert_eq!(cluster.watch.take_failures(), [""; 0], "during the set-up");
         let (only, end) = (
@@ -92,7 +92,7 @@ fn campaign(name: &str, setup: Setup) {
 }
 
 /// Returns true if nothing has failed.
-fn round(cluster: &Cluster, number: u64, rng: &mut Rng) -> bool {
+fn round(cluster: &CampaignCluster, number: u64, rng: &mut Rng) -> bool {
     let further = if cluster.setup.pacemaker {
         &[]
     } else {
@@ -107,7 +107,7 @@ fn round(cluster: &Cluster, number: u64, rng: &mut Rng) -> bool {
         Duration::from_secs(count * 2),
         [1500, 6000, 6000].map(Duration::from_millis),
     );
-    let storm = Storm::new(nodes, &kinds, Duration::ZERO..time, &lengths);
+    let storm = FaultGenerator::new(nodes, &kinds, Duration::ZERO..time, &lengths);
     let (mut lines, mut lasting) = (Vec::new(), Vec::new());
     let end_due = |lasting: &mut Vec<Lasting<'_>>| {
         lasting

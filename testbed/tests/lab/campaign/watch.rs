@@ -201,7 +201,7 @@ impl Watch {
     }
 
     /// Sends datagrams in both directions between two machines outside the cluster. One that takes a second is lost.
-    pub(super) fn outsiders(&self, lab: &Lab, hosts: [usize; 2]) {
+    pub(super) fn clients(&self, lab: &Lab, hosts: [usize; 2]) {
         hurry();
         let sockets =
             hosts.map(|host| lab.within(host, || UdpSocket::bind((address(host), 7)).unwrap()));

@@ -13,8 +13,11 @@ use measure::{Ask, Failure, VALUE};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
+/// A connection to a store.
 enum Client {
+    /// To ringwright's example `map`, or a server with the same line protocol.
     Map(BufReader<TcpStream>),
+    /// To etcd over gRPC, with the URL of its service.
     Etcd(SendRequest<Body>, String),
 }
 
@@ -56,6 +59,7 @@ impl Ask for Client {
                 }
             }
             Self::Etcd(requests, url) => {
+                // The two protobuf fields and gRPC's length prefix are encoded by hand.
                 let mut message = vec![0x0a, u8::try_from(key.len())?];
                 message.extend(key.as_bytes());
                 if writes {
@@ -100,6 +104,7 @@ async fn connect(kind: &str, addresses: &[&str], count: usize) -> Result<Vec<Cli
     Ok(clients)
 }
 
+/// Starts a write every 10 ms, and prints the longest time in ms without an acknowledged one.
 async fn gap(kind: &str, address: &str, time: Duration) -> Result<(), Failure> {
     let (begin, mut running) = (Instant::now(), Vec::new());
     while begin.elapsed() < time {
@@ -110,7 +115,7 @@ async fn gap(kind: &str, address: &str, time: Duration) -> Result<(), Failure> {
         }));
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    // Writes may never resume.
+    // Count the time up to now as well, because writes may never resume.
     let mut answered = vec![Instant::now()];
     for client in running {
         answered.extend(client.await?);

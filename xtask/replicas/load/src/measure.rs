@@ -1,4 +1,6 @@
-//! The load that all stores get, over TCP or in their own process.
+//! Generates the load for `cargo xtask replicas`, and prints its rate and latency.
+//!
+//! Every store gets the same load from here, whether over TCP or in its own process. The programs include this file by its path.
 #![allow(dead_code, reason = "each program uses a part")]
 
 use std::error::Error;

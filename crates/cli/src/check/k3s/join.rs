@@ -1,4 +1,4 @@
-//! Checks the server to join: `server: https://ADDRESS:6443`.
+//! Checks a k3s server's option `server: https://ADDRESS:6443`, which names the existing server through which it joins the cluster.
 
 use std::iter::successors;
 use std::net::IpAddr;
@@ -8,17 +8,20 @@ use ringwright_config::Severity;
 use super::Report;
 use super::read::{Server, plain};
 
-/// The port on which servers listen.
+/// The port on which k3s servers listen by default.
 const PORT: &str = "6443";
 
 /// The parsed value of `server:`.
 struct Target {
+    /// The URL's scheme in lower case, if it has one.
     scheme: Option<String>,
+    /// The host's name, or its address in canonical form.
     host: String,
+    /// The port, if the URL has one.
     port: Option<String>,
 }
 
-/// Checks that a server can join the one that it names.
+/// Checks that `server` can join the cluster through the host that its option `server:` names.
 pub(super) fn check(server: &Server, servers: &[Server], floating: Option<&str>, report: Report) {
     let Some(target) = server.first("server").map(Target::parse) else {
         return;
@@ -41,10 +44,10 @@ pub(super) fn check(server: &Server, servers: &[Server], floating: Option<&str>,
     }
     let other = find(servers, host);
     if floating != Some(host)
-        && is_in_circle(server, servers)
+        && is_in_cycle(server, servers)
         && servers.iter().any(|other| other.is("cluster-init"))
     {
-        let text = "`server` leads in a circle, and never to the server with `cluster-init`; write that one's address";
+        let text = "`server` leads in a circle, and never to the server with `cluster-init`; write the address of that server";
         report(&server.name, Severity::Error, text.into());
     }
     let is_known = other.is_some() || floating == Some(host);
@@ -55,6 +58,7 @@ pub(super) fn check(server: &Server, servers: &[Server], floating: Option<&str>,
         .unwrap_or(server)
         .first("https-listen-port")
         .unwrap_or(PORT);
+    // An unknown host may be a load balancer, which can listen on any port.
     let severity = if is_known {
         Severity::Error
     } else {
@@ -65,6 +69,7 @@ pub(super) fn check(server: &Server, servers: &[Server], floating: Option<&str>,
     }
 }
 
+/// Returns the server that has `host` as one of its addresses, or as its name.
 fn find<'a>(servers: &'a [Server], host: &str) -> Option<&'a Server> {
     let names = [
         "node-ip",
@@ -77,8 +82,8 @@ fn find<'a>(servers: &'a [Server], host: &str) -> Option<&'a Server> {
         .find(|other| names.iter().any(|name| other.has(name, host)))
 }
 
-/// Returns true if a server joins one that, directly or through others, joins it.
-fn is_in_circle(server: &Server, servers: &[Server]) -> bool {
+/// Returns true if following the `server:` options from this server leads back to it.
+fn is_in_cycle(server: &Server, servers: &[Server]) -> bool {
     let next = |from: &&Server| {
         let url = from.first("server").filter(|_| !from.is("cluster-init"))?;
         find(servers, &Target::parse(url).host)
@@ -140,7 +145,7 @@ impl Target {
         }
     }
 
-    /// Returns the error in the scheme, or in the port, which has this `severity`.
+    /// Returns a finding if the URL doesn't use https, or names another port than `listens`. A wrong port is reported with `severity`.
     fn url_error(&self, listens: &str, severity: Severity) -> Option<(Severity, String)> {
         let host = if self.host.contains(':') {
             format!("[{}]", self.host)

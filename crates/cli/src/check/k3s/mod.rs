@@ -1,7 +1,10 @@
-//! Checks the options of all k3s servers together: errors that prevent a server from joining, without any message in its log.
+//! `ringwright check --k3s`: checks the options of all k3s servers together, for errors that keep a server from joining without any message
+//! in its log.
 //!
-//! Source: k3s v1.18 to v1.30. A server without `node-ip` advertises the address of its default route, which is the same on every
-//! `VirtualBox` guest (10.0.2.15); the next server then looks for its leader at its own address.
+//! The most common one: a server without `node-ip` advertises the address of its default route, which is the same on every `VirtualBox`
+//! guest (10.0.2.15). The next server then looks for its leader at its own address.
+//!
+//! Source: k3s v1.18 to v1.30.
 
 mod join;
 mod read;
@@ -25,14 +28,18 @@ const SERVERS_MIN: usize = 3;
 /// The address of the first interface of every `VirtualBox` guest.
 const NAT_ADDRESS: &str = "10.0.2.15";
 
+/// One problem in the options of a server.
 #[derive(Debug)]
 struct Finding {
+    /// The name of the server's file, or of several files.
     server: String,
+    /// How serious the problem is.
     severity: Severity,
+    /// The problem and its remedy.
     text: String,
 }
 
-/// Takes a server's name, a severity and a message.
+/// The callback with which a check reports a finding: the server's name, a severity and a message.
 type Report<'a> = &'a mut dyn FnMut(&str, Severity, String);
 
 /// Checks the files of all servers, and prints a line per finding. `floating` is the address in front of the servers.
@@ -67,6 +74,7 @@ fn show(out: &mut dyn Write, found: &[Finding], servers: usize) -> io::Result<()
     }
 }
 
+/// Runs all checks, and returns the findings with errors first.
 fn check(servers: &[Server], floating: Option<&str>) -> Vec<Finding> {
     let mut found = Vec::new();
     let mut report = |server: &str, severity, text: String| {
@@ -89,7 +97,7 @@ fn check(servers: &[Server], floating: Option<&str>) -> Vec<Finding> {
     found
 }
 
-/// Checks the address at which other servers reach this one.
+/// Checks the address at which other servers reach this one. `owners` records which server uses each address, to find duplicates.
 fn own_address<'a>(
     server: &'a Server,
     floating: Option<&str>,

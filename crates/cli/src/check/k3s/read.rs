@@ -17,13 +17,15 @@ const FILE_NAMES: [&str; 2] = ["config.yaml", "k3s.service"];
 /// The options of a server.
 #[derive(Debug, Default)]
 pub(super) struct Server {
+    /// The name of the server's file, by which findings refer to it.
     pub(super) name: String,
+    /// The values of each option, by its long name. Those that take precedence come first.
     values: BTreeMap<String, Vec<String>>,
-    /// The unit refers to a file with more options, which is not available.
+    /// True if the unit refers to an environment file that isn't available, so that the server may have more options.
     pub(super) has_more: bool,
 }
 
-/// Replaces directories by the files in them.
+/// Returns the given paths, with each directory replaced by the relevant files in it.
 fn found(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
     let mut files = Vec::new();
     for path in given {
@@ -36,7 +38,8 @@ fn found(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
     Ok(files)
 }
 
-/// Returns a server's own files. Without `config.yaml`, returns all `*.yaml` and `*.service`, and the servers' files one level below.
+/// Returns the files to read in a directory. If it has a `config.yaml`, it belongs to one server, and that server's files are returned.
+/// Otherwise returns all `*.yaml` and `*.service` in it, and the servers' files one level below.
 fn directory(path: &Path) -> Result<Vec<PathBuf>, Failure> {
     let name = path.display().to_string();
     let own = |directory: &Path| {
@@ -103,6 +106,7 @@ pub(super) fn servers(given: &[PathBuf]) -> Result<Vec<Server>, Failure> {
 }
 
 impl Server {
+    /// Reads one file, which is either a systemd unit or YAML.
     fn read(file: &File) -> Result<Self, Failure> {
         let refused = |why: &str| unusable(&file.name, why);
         let text = str::from_utf8(&file.bytes)
@@ -123,7 +127,8 @@ impl Server {
         Self::of_yaml(name, read.first()).ok_or_else(|| refused("not a k3s config.yaml"))
     }
 
-    /// Returns `None` if these can't be k3s options, which are words with plain values or lists.
+    /// Reads the options from a parsed `config.yaml`. Returns `None` for YAML of another kind: the options of k3s are single words with
+    /// plain values or lists.
     pub(super) fn of_yaml(name: String, read: Option<&Yaml>) -> Option<Self> {
         let mut server = Self {
             name,
@@ -150,6 +155,8 @@ impl Server {
         Some(server)
     }
 
+    /// Reads the options from a systemd unit: the command line of `ExecStart`, and `K3S_*` variables from the unit and its environment
+    /// file.
     fn of_unit(name: &str, text: &str, path: &Path) -> Result<Self, Failure> {
         let refused = |error| unusable(name, error);
         let mut server = Self {
@@ -225,6 +232,7 @@ impl Server {
         }
     }
 
+    /// Adds a value, or a comma-separated list of values, to an option.
     fn add(&mut self, key: &str, value: &str) {
         let key = full(key);
         if value.is_empty() {
@@ -250,18 +258,22 @@ impl Server {
         self.has_more |= other.has_more;
     }
 
+    /// Returns all values of an option.
     pub(super) fn all(&self, key: &str) -> &[String] {
         self.values.get(key).map_or(&[], Vec::as_slice)
     }
 
+    /// Returns the value of an option that takes precedence.
     pub(super) fn first(&self, key: &str) -> Option<&str> {
         self.all(key).first().map(String::as_str)
     }
 
+    /// Returns true if `value` is among the values of an option.
     pub(super) fn has(&self, key: &str, value: &str) -> bool {
         self.all(key).iter().any(|one| one == value)
     }
 
+    /// Returns true if a boolean option is on.
     pub(super) fn is(&self, key: &str) -> bool {
         self.first(key)
             .is_some_and(|value| value.eq_ignore_ascii_case("true") || value == "1")
@@ -289,6 +301,7 @@ pub(super) fn plain(text: &str) -> String {
         .map_or_else(|_| text.to_owned(), |address| address.to_string())
 }
 
+/// Returns a YAML scalar as text; `None` for anything else.
 fn word(value: &Yaml) -> Option<String> {
     match value {
         Yaml::String(text) | Yaml::Real(text) => Some(text.clone()),

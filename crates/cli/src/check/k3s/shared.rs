@@ -1,4 +1,4 @@
-//! Compares the options that must be equal on all servers.
+//! Checks the k3s options that must be equal on all servers, such as the token and the networks of pods and services.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,8 @@ use ringwright_config::Severity::{self, Error, Warning};
 use super::Report;
 use super::read::{Server, is_secret};
 
-/// Options and their default values. Options without a default are only compared between the servers that set them.
+/// The options to compare, each with its default and the severity of a difference. An option without a default is only compared between the
+/// servers that set it.
 const SHARED: [(&str, Option<&str>, Severity); 17] = [
     ("token", None, Error),
     ("agent-token", None, Error),

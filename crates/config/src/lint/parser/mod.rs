@@ -1,4 +1,6 @@
-//! Rules for parser diagnostics, one row per code.
+//! Lint rules that wrap the parser's diagnostics, one rule per diagnostic code.
+//!
+//! These rules have no check of their own. They give each code a summary, an explanation, a remedy, and sometimes an automatic fix.
 
 mod ignored;
 mod invalid;
@@ -31,7 +33,7 @@ const fn error_rule(
 }
 
 impl Rule {
-    /// Returns the same rule as an error: a single node does not start.
+    /// Raises the rule's severity to an error. This is for parser warnings that keep one particular node from starting.
     const fn into_error(self) -> Self {
         Self {
             severity: Severity::Error,
@@ -39,7 +41,7 @@ impl Rule {
         }
     }
 
-    /// Returns the same rule for corosync 3 only. Older versions behave differently.
+    /// Marks the rule as applying to corosync 3 only.
     const fn corosync_3_only(self) -> Self {
         Self {
             concerns: "corosync 3, which does not start with it",
@@ -49,7 +51,7 @@ impl Rule {
 }
 
 /// Creates a rule for a warning.
-const fn ignored(
+const fn warning_rule(
     name: &'static str,
     summary: &'static str,
     explanation: &'static str,

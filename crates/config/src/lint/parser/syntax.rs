@@ -1,4 +1,4 @@
-//! Syntax errors.
+//! The lint rules for the parser's syntax errors: lines and names that corosync cannot read at all.
 
 use super::error_rule;
 use crate::lint::fix;

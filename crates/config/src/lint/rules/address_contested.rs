@@ -1,8 +1,8 @@
-//! Addresses that host-only networks often assign to another machine.
+//! Lint rule `address-contested`: a node uses an address that the hypervisor or a DHCP server often has on a host-only network.
 
 use std::net::IpAddr;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "address-contested",
@@ -17,8 +17,8 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
-    for entry in cluster.addressed() {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
+    for entry in cluster.node_addresses() {
         let Ok(IpAddr::V4(address)) = entry.text.parse() else {
             continue;
         };
@@ -29,7 +29,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             _ => continue,
         };
         found
-            .at(
+            .add_at(
                 entry.file,
                 entry.span,
                 format!("{address} may have a second owner"),

@@ -1,4 +1,4 @@
-//! A node with different addresses in different files.
+//! Lint rule `address-differs`: the files of different nodes give one node id different addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use ringwright_totem::NodeId;
 
 use super::compare::FileValue;
-use super::{Check, Cluster, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 
 pub(super) const RULE: Rule = Rule {
     name: "address-differs",
@@ -23,7 +23,7 @@ pub(super) const RULE: Rule = Rule {
 /// Shown for a node without an address on a link.
 const NOTHING: &str = "nothing";
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let nodes = || cluster.configs().flat_map(|(_, config)| &config.nodes);
     let links: BTreeSet<u32> = nodes()
         .flat_map(|node| node.ring_addrs.keys().copied())
@@ -34,19 +34,19 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             ids.entry(address).or_default().insert(id);
         }
     }
-    // If another file has this address under another id, it is the ids that differ.
+    // If this address has another id in another file, the rule `nodeid-differs` reports the problem.
     let swapped = |entry: &FileValue| {
         ids.get(entry.value.as_str())
             .is_some_and(|ids| ids.len() > 1)
     };
     for link in links {
         let addresses = compare::values_by_node(cluster, |config, node| {
-            let place = config.place(&node.path(&format!("ring{link}_addr")));
+            let place = config.span_of(&node.path(&format!("ring{link}_addr")));
             let address = node.ring_addrs.get(&link).map_or(NOTHING, String::as_str);
             Some((node.id?, place, address.to_owned()))
         });
         for (id, values) in addresses {
-            // A name may resolve to the address in another file.
+            // Some files have a host name and others an address. The name may resolve to that address, so they can't be compared.
             let names = values
                 .iter()
                 .filter(|entry| entry.value.parse::<IpAddr>().is_err());

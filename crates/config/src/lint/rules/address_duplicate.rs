@@ -1,8 +1,8 @@
-//! Two nodes with the same address.
+//! Lint rule `address-duplicate`: two nodes in one nodelist have the same address.
 
 use std::collections::BTreeMap;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "address-duplicate",
@@ -16,9 +16,9 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let mut seen = BTreeMap::new();
-    for entry in cluster.addressed() {
+    for entry in cluster.node_addresses() {
         for address in cluster
             .addresses(entry.text)
             .into_iter()
@@ -32,7 +32,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                 } else {
                     format!("{one} and {two} have the same address {address}")
                 };
-                found.at(entry.file, entry.span, message).label_at(
+                found.add_at(entry.file, entry.span, message).label_at(
                     first.file,
                     first.span,
                     "first here",

@@ -1,8 +1,8 @@
-//! Addresses that are the same on every machine.
+//! Lint rule `address-everywhere`: a node uses an address that every machine has, so that it only reaches itself.
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "address-everywhere",
@@ -19,8 +19,8 @@ pub(super) const RULE: Rule = Rule {
 /// The address that `VirtualBox`'s NAT assigns to the first interface of each guest.
 const NAT: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
 
-fn check(cluster: &Cluster, found: &mut Findings) {
-    for entry in cluster.addressed() {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
+    for entry in cluster.node_addresses() {
         let others = cluster.files()[entry.file].config.nodes.len() > 1;
         if others && cluster.addresses(entry.text).contains(&NAT) {
             let label = entry.node.label();
@@ -29,7 +29,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             } else {
                 format!("{label} has ")
             };
-            found.at(
+            found.add_at(
                 entry.file,
                 entry.span,
                 format!("{whose}{NAT}: every machine behind VirtualBox's NAT has this address"),
@@ -39,26 +39,32 @@ fn check(cluster: &Cluster, found: &mut Findings) {
     same_own_address(cluster, found);
 }
 
-/// Finds files of several nodes that all use the same address as their own.
-fn same_own_address(cluster: &Cluster, found: &mut Findings) {
+/// Reports files of different nodes whose `bindnetaddr` is the same node's address.
+fn same_own_address(cluster: &ClusterConfigs, found: &mut Findings) {
     let mut own = cluster.configs().filter_map(|(file, config)| {
         let text = config.totem.interface.bindnetaddr.as_deref()?;
         let address: IpAddr = text.parse().ok()?;
-        // A network address may be the same everywhere.
+        // A network address in `bindnetaddr` is rightly the same in all files, so only node addresses count.
         let is_host = config
             .nodes
             .iter()
             .any(|node| node.address == Some(address));
-        is_host.then(|| (file, config.place("totem.interface.0.bindnetaddr"), address))
+        is_host.then(|| {
+            (
+                file,
+                config.span_of("totem.interface.0.bindnetaddr"),
+                address,
+            )
+        })
     });
     let Some((first_file, first_span, first)) = own.next() else {
         return;
     };
     for (file, span, address) in own {
         if address == first {
-            let other = cluster.name(first_file);
+            let other = cluster.file_name(first_file);
             found
-                .at(
+                .add_at(
                     file,
                     span,
                     format!("this file and {other} use the same own address {address}"),

@@ -1,8 +1,8 @@
-//! Link-local addresses.
+//! Lint rule `address-link-local`: a node has a link-local IPv6 address, whose interface corosync ignores. It is reported once per file.
 
 use std::net::IpAddr;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::address;
 
 pub(super) const RULE: Rule = Rule {
@@ -17,10 +17,10 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let mut reported = None;
-    for entry in cluster.addressed() {
-        let link_local = match address::read(entry.text) {
+    for entry in cluster.node_addresses() {
+        let link_local = match address::parse_numeric(entry.text) {
             Some(IpAddr::V6(address)) => address.is_unicast_link_local(),
             _ => false,
         };
@@ -29,7 +29,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                 "`{}` only works on interface number 2, whatever follows the `%`",
                 entry.text
             );
-            found.at(entry.file, entry.span, message);
+            found.add_at(entry.file, entry.span, message);
         }
     }
 }

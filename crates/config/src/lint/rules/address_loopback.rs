@@ -1,8 +1,9 @@
-//! Loopback addresses.
+//! Lint rule `address-loopback`: a node has a loopback address, at which no other node can reach it. If all addresses are on the loopback
+//! interface, the rule `loopback-only` applies instead.
 
 use std::net::IpAddr;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "address-loopback",
@@ -16,16 +17,16 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
-    let alone = |file: usize| Cluster::is_on_loopback(&cluster.files()[file].config);
-    for entry in cluster.addressed().filter(|entry| !alone(entry.file)) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
+    let alone = |file: usize| ClusterConfigs::is_on_loopback(&cluster.files()[file].config);
+    for entry in cluster.node_addresses().filter(|entry| !alone(entry.file)) {
         let loopback = entry
             .text
             .parse::<IpAddr>()
             .is_ok_and(|address| address.is_loopback());
         if loopback || entry.text == "localhost" {
             let (label, text) = (entry.node.label(), entry.text);
-            found.at(
+            found.add_at(
                 entry.file,
                 entry.span,
                 if label == text {

@@ -1,6 +1,6 @@
-//! The host's own entry has an address that the host does not have.
+//! Lint rule `address-not-here`: the nodelist entry of the local host has an address that none of its interfaces has.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "address-not-here",
@@ -16,7 +16,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let Some(host) = cluster.host() else { return };
     for (file, config) in cluster.configs() {
         let resolve = |name: &str| cluster.lookup(name).unwrap_or_default().to_vec();
@@ -29,9 +29,9 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                 chosen.filter(|address| !address.is_loopback() && !host.addresses.contains(address))
             {
                 found
-                    .at(
+                    .add_at(
                         file,
-                        config.place(&node.path(&format!("ring{link}_addr"))),
+                        config.span_of(&node.path(&format!("ring{link}_addr"))),
                         format!(
                             "{address} is on no interface of this machine ({})",
                             host.name

@@ -1,8 +1,8 @@
-//! Addresses that are parsed differently than they look.
+//! Lint rule `address-read`: an IPv4 address is parsed differently than it looks, for example as octal.
 
 use std::net::IpAddr;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::address;
 
 pub(super) const RULE: Rule = Rule {
@@ -17,12 +17,12 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
-    for entry in cluster.addressed() {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
+    for entry in cluster.node_addresses() {
         let plain = entry.text.parse::<IpAddr>().is_ok();
-        if let (false, Some(IpAddr::V4(address))) = (plain, address::read(entry.text)) {
+        if let (false, Some(IpAddr::V4(address))) = (plain, address::parse_numeric(entry.text)) {
             let message = format!("`{}` is read as {address}", entry.text);
-            found.at(entry.file, entry.span, message);
+            found.add_at(entry.file, entry.span, message);
         }
     }
 }

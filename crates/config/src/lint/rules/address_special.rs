@@ -1,8 +1,8 @@
-//! Addresses that cannot belong to a single machine.
+//! Lint rule `address-special`: a node has an address that cannot belong to a single machine, such as a multicast address.
 
 use std::net::IpAddr;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "address-special",
@@ -15,8 +15,8 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
-    for entry in cluster.addressed() {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
+    for entry in cluster.node_addresses() {
         let what = match entry.text.parse::<IpAddr>() {
             Ok(address) if address.is_unspecified() => "means any address",
             Ok(address) if address.is_multicast() => "is a multicast group",
@@ -26,7 +26,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             }
             _ => continue,
         };
-        found.at(
+        found.add_at(
             entry.file,
             entry.span,
             format!("{} {what}: no node can be reached there", entry.text),

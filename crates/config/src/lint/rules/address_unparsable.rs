@@ -1,8 +1,8 @@
-//! Malformed addresses.
+//! Lint rule `address-unparsable`: a `ringN_addr` is neither an IP address nor a valid host name.
 
 use std::net::IpAddr;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::address;
 
 pub(super) const RULE: Rule = Rule {
@@ -17,27 +17,27 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
-    for entry in cluster.addressed() {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
+    for entry in cluster.node_addresses() {
         let text = entry.text;
         if text.is_empty() || !is_unusable(cluster, text) {
             continue;
         }
         let message = format!("`{text}` is neither an address nor a possible name");
-        let finding = found.at(entry.file, entry.span, message);
+        let finding = found.add_at(entry.file, entry.span, message);
         if let Some(inside) = address_inside(text) {
             finding.help(format!("write only {inside}"));
         }
     }
 }
 
-/// Returns true if a text is neither an address nor a possible name. /etc/hosts may contain names such as `node.1`, which no name
-/// server knows.
-pub(super) fn is_unusable(cluster: &Cluster, text: &str) -> bool {
+/// Returns true if `text` is neither an address nor a possible host name. A name that did resolve is always accepted, because /etc/hosts
+/// may contain unusual names such as `node.1`.
+pub(super) fn is_unusable(cluster: &ClusterConfigs, text: &str) -> bool {
     let known = cluster.lookup(text).is_some_and(|found| !found.is_empty());
     let numbers = text.bytes().all(|b| b.is_ascii_digit() || b == b'.');
     let odd = |c: char| !c.is_alphanumeric() && !"-_.+".contains(c);
-    address::read(text).is_none()
+    address::parse_numeric(text).is_none()
         && !known
         && (numbers || text.contains(odd) || address_inside(text).is_some())
 }

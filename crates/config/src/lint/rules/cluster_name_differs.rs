@@ -1,6 +1,6 @@
-//! Nodes with different cluster names.
+//! Lint rule `cluster-name-differs`: the files of different nodes have different values of `cluster_name`.
 
-use super::{Check, Cluster, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 
 pub(super) const RULE: Rule = Rule {
     name: "cluster-name-differs",
@@ -14,7 +14,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let names = compare::configured(cluster, "totem.cluster_name");
     compare::report_difference(cluster, found, "`cluster_name`", names);
 }

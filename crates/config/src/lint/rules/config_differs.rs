@@ -1,8 +1,8 @@
-//! Other differences between files.
+//! Lint rule `config-differs`: the files of different nodes differ in a key that no more specific rule compares.
 
 use std::collections::BTreeSet;
 
-use super::{Check, Cluster, Findings, Rule, Severity, compare, timers_differ};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare, timers_differ};
 
 pub(super) const RULE: Rule = Rule {
     name: "config-differs",
@@ -25,7 +25,7 @@ const COMPARED_ELSEWHERE: &[&str] = &[
     "totem.key",
 ];
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let entries = cluster.configs().flat_map(|(_, config)| config.cmap.iter());
     let paths: BTreeSet<&str> = entries
         .map(|(path, _)| path)
@@ -36,6 +36,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         .map(|(_, config)| config.totem.config_version);
     let all_have_a_version = versions.all(|version| version != 0);
     for path in paths {
+        // The rule `config-version-differs` reports this case.
         if path == "totem.config_version" && all_have_a_version {
             continue;
         }

@@ -1,6 +1,6 @@
-//! Files with different configuration versions.
+//! Lint rule `config-version-differs`: a node's file has a lower `config_version` than another's, so that its corosync exits.
 
-use super::{Check, Cluster, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 
 pub(super) const RULE: Rule = Rule {
     name: "config-version-differs",
@@ -14,30 +14,30 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let mut versions = compare::values(cluster, |config| {
         let version = config.totem.config_version;
         let written = (version != 0).then(|| version.to_string());
-        Some((config.place("totem.config_version"), written?))
+        Some((config.span_of("totem.config_version"), written?))
     });
     let number = |entry: &compare::FileValue| entry.value.parse::<u64>().unwrap_or_default();
     versions.sort_by_key(number);
     let Some(newest) = versions.last().cloned() else {
         return;
     };
-    let newest_in = cluster.name(newest.file);
+    let newest_in = cluster.file_name(newest.file);
     for old in versions
         .iter()
         .filter(|entry| number(entry) < number(&newest))
     {
-        let (name, version) = (cluster.name(old.file), &old.value);
+        let (name, version) = (cluster.file_name(old.file), &old.value);
         let message = format!(
             "`config_version` is {version} in {name} and {} in {newest_in}: the node with the older file exits as soon as it \
             meets the others",
             newest.value
         );
         found
-            .at(old.file, old.span, message)
+            .add_at(old.file, old.span, message)
             .label(version.clone())
             .label_at(newest.file, newest.span, newest.value.clone())
             .help(format!(

@@ -1,6 +1,6 @@
-//! A consensus timeout too short to reach agreement.
+//! Lint rule `consensus-short`: the consensus timeout can expire before all nodes have noticed that the token is lost.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "consensus-short",
@@ -14,16 +14,16 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let timing = &config.totem.timing;
         let (token, consensus) = (timing.token().as_millis(), timing.consensus().as_millis());
         let needed = token * 6 / 5;
         if consensus < needed {
             found
-                .at(
+                .add_at(
                     file,
-                    config.place("totem.consensus"),
+                    config.span_of("totem.consensus"),
                     format!(
                         "`consensus` is {consensus} ms, 1.2 times the token timeout is {needed} ms"
                     ),

@@ -1,6 +1,6 @@
-//! Nodes with different encryption settings.
+//! Lint rule `crypto-differs`: the files of different nodes have different ciphers or hashes.
 
-use super::{Check, Cluster, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 
 pub(super) const RULE: Rule = Rule {
     name: "crypto-differs",
@@ -14,13 +14,13 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let crypto = compare::values(cluster, |config| {
         let value = match &config.totem.crypto {
             Some(crypto) => format!("{} with {}", crypto.cipher, crypto.hash),
             None => "none".into(),
         };
-        Some((config.crypto_place(), value))
+        Some((config.crypto_span(), value))
     });
     compare::report_difference(cluster, found, "the encryption", crypto);
 }

@@ -1,8 +1,8 @@
-//! Fast failure detection that the operator insists on.
+//! Lint rule `detection-fast`: the file forces fast failure detection, even while clients that fence a paused node are running.
 
 use ringwright_totem::ring::FailureDetection;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "detection-fast",
@@ -18,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let timing = &config.totem.timing;
         if timing.failure_detection() == FailureDetection::Fast {
@@ -26,7 +26,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             let message = format!(
                 "a host that pauses for more than {pause:.1} s is excluded, even if Pacemaker then fences it or services restart"
             );
-            found.at(file, config.place("totem.failure_detection"), message);
+            found.add_at(file, config.span_of("totem.failure_detection"), message);
         }
     }
 }

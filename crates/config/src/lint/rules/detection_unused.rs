@@ -1,8 +1,8 @@
-//! Settings of fast failure detection in a file that makes the ring patient.
+//! Lint rule `detection-unused`: the file tunes fast failure detection, but its other keys select corosync's timeouts (`patient`).
 
 use ringwright_totem::ring::keys::TIMING_KEYS;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "detection-unused",
@@ -16,9 +16,9 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
-        let Some(cause) = config.patience() else {
+        let Some(cause) = config.patient_cause() else {
             continue;
         };
         let names = TIMING_KEYS.iter().map(|key| key.name);
@@ -26,7 +26,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             let path = format!("totem.{name}");
             if config.cmap.get(&path).is_some() {
                 let message = format!("`{name}` has no effect, as the file {cause}");
-                found.at(file, config.place(&path), message);
+                found.add_at(file, config.span_of(&path), message);
             }
         }
     }

@@ -1,6 +1,6 @@
-//! A quorum device whose server runs on a member.
+//! Lint rule `device-on-member`: the server of the quorum device runs on a cluster member, so that both fail together.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::Node;
 
 pub(super) const RULE: Rule = Rule {
@@ -17,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
 
 const KEY: &str = "quorum.device.net.host";
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let Some(server) = config.cmap.text(KEY) else {
             continue;
@@ -30,13 +30,13 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                     .iter()
                     .any(|it| addresses.contains(it))
         };
-        let is_it = |node: &&Node| node.ring_addrs.values().chain(&node.name).any(is_server);
-        if let Some(node) = config.nodes.iter().find(is_it) {
+        let runs_server = |node: &&Node| node.ring_addrs.values().chain(&node.name).any(is_server);
+        if let Some(node) = config.nodes.iter().find(runs_server) {
             let message = format!(
                 "the quorum device is on {}: two votes fail with that host",
                 node.label()
             );
-            found.at(file, config.place(KEY), message);
+            found.add_at(file, config.span_of(KEY), message);
         }
     }
 }

@@ -1,7 +1,7 @@
-//! A quorum device that corosync-qdevice does not start.
+//! Lint rule `device-refused`: the settings of the quorum device are incomplete or invalid, so that corosync-qdevice does not start.
 
 use super::device_votes::ffsplit_error;
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::Config;
 
 pub(super) const RULE: Rule = Rule {
@@ -18,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
 
 const ALGORITHMS: &[&str] = &["ffsplit", "lms", "2nodelms"];
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         if config.quorum_options().device.is_none() || !config.uses_votequorum() {
             continue;
@@ -26,7 +26,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         if let Some((key, message, help)) = first_error(config) {
             let message =
                 format!("{message}: corosync-qdevice does not start, and its votes are missing");
-            found.at(file, config.place(key), message).help(help);
+            found.add_at(file, config.span_of(key), message).help(help);
         }
     }
 }

@@ -1,6 +1,6 @@
-//! A quorum device whose votes do not fit its algorithm.
+//! Lint rule `device-votes`: the votes of the quorum device do not fit its algorithm.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::Config;
 
 pub(super) const RULE: Rule = Rule {
@@ -19,7 +19,7 @@ pub(super) const RULE: Rule = Rule {
 const ALGORITHM: &str = "quorum.device.net.algorithm";
 const VOTES: &str = "quorum.device.votes";
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let Some(device) = config.quorum_options().device else {
             continue;
@@ -30,7 +30,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         if let Some((key, message, help)) = ffsplit_error(config) {
             let message =
                 format!("with `algorithm: ffsplit` {message}: corosync-qdevice does not start");
-            found.at(file, config.place(&key), message).help(help);
+            found.add_at(file, config.span_of(&key), message).help(help);
         }
         let needed = config.votes().saturating_sub(1);
         if config.cmap.text(ALGORITHM) == Some("lms")
@@ -44,9 +44,11 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             let message = format!(
                 "with `algorithm: lms` the quorum device needs {needed} votes and has {votes}: {effect}"
             );
-            found.at(file, config.place(VOTES), message).help(format!(
-                "remove `votes` from section `device`: the default is {needed}"
-            ));
+            found
+                .add_at(file, config.span_of(VOTES), message)
+                .help(format!(
+                    "remove `votes` from section `device`: the default is {needed}"
+                ));
         }
     }
 }

@@ -1,6 +1,6 @@
-//! An even number of votes without a tie breaker.
+//! Lint rule `even-votes`: the cluster has an even number of votes and no tie breaker, so that an even split stops both halves.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::LineKind;
 
 pub(super) const RULE: Rule = Rule {
@@ -15,33 +15,35 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let options = config.quorum_options();
         let votes = config.votes();
         // `two_node` in larger clusters is reported separately.
         let decided =
             options.auto_tie_breaker != 0 || options.device.is_some() || options.two_node != 0;
-        // A misnamed section for the device is reported by itself.
+        // A misnamed section such as `qdevice` shows that a device was intended. The rule `unknown-section` reports it.
         let names = cluster.files()[file]
             .document
             .lines()
             .iter()
             .filter_map(|line| match line.kind {
-                LineKind::Open { name, .. } => Some(cluster.files()[file].document.word(name)),
+                LineKind::Open { name, .. } => {
+                    Some(cluster.files()[file].document.displayed_text(name))
+                }
                 _ => None,
             });
         let decided = decided || names.into_iter().any(|name| name.ends_with("device"));
         if config.uses_votequorum() && votes > 0 && votes % 2 == 0 && !decided {
             let half = votes / 2;
             found
-                .at(
+                .add_at(
                     file,
-                    config.place("nodelist"),
+                    config.span_of("nodelist"),
                     format!("{votes} votes and no tie breaker: two halves of {half} both stop"),
                 )
                 .label(format!("a majority of {votes} is {}", half + 1))
-                .label_at(file, config.place("quorum"), "no tie breaker here");
+                .label_at(file, config.span_of("quorum"), "no tie breaker here");
         }
     }
 }

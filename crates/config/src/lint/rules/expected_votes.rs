@@ -1,6 +1,6 @@
-//! `expected_votes` that contradicts the nodelist.
+//! Lint rule `expected-votes`: `expected_votes` differs from the sum of the votes in the nodelist.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "expected-votes",
@@ -14,7 +14,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let options = config.quorum_options();
         let (listed, device) = (config.votes(), config.device_votes());
@@ -35,15 +35,15 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             _ => format!("the votes are {votes}: {listed} of the nodelist, {device} of the device"),
         };
         found
-            .at(
+            .add_at(
                 file,
-                config.place("quorum.expected_votes"),
+                config.span_of("quorum.expected_votes"),
                 format!("`expected_votes` is {expected}, {sum}"),
             )
             .label(format!("a majority of {expected} is {}", expected / 2 + 1))
             .label_at(
                 file,
-                config.place("nodelist"),
+                config.span_of("nodelist"),
                 format!("a majority of {votes} is {}", votes / 2 + 1),
             );
     }

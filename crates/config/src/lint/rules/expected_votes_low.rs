@@ -1,6 +1,6 @@
-//! `expected_votes` so low that two parts of a cluster are quorate.
+//! Lint rule `expected-votes-low`: `expected_votes` is so low that two partitions can be quorate at the same time.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "expected-votes-low",
@@ -14,7 +14,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         if !config.allows_two_quorate_parts() {
             continue;
@@ -23,9 +23,9 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         let expected = config.quorum_options().expected_votes;
         let needed = expected / 2 + 1;
         found
-            .at(
+            .add_at(
                 file,
-                config.place("quorum.expected_votes"),
+                config.span_of("quorum.expected_votes"),
                 format!("with `expected_votes: {expected}`, {needed} of {votes} votes are enough, on both sides of a split at once"),
             )
             .label(format!("a majority of {expected} is {needed}"));

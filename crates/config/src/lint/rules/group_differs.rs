@@ -1,6 +1,6 @@
-//! Nodes that multicast to different groups.
+//! Lint rule `group-differs`: with `transport: udp`, the files of different nodes select different multicast groups.
 
-use super::{Check, Cluster, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 use crate::Transport;
 
 pub(super) const RULE: Rule = Rule {
@@ -15,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let groups = compare::values(cluster, |config| {
         if cluster.transport(config) != Some(Transport::Udp) {
             return None;
@@ -28,7 +28,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         };
         let written = config.cmap.get(key).is_some();
         let key = if written { key } else { "totem.cluster_name" };
-        Some((config.place(key), group))
+        Some((config.span_of(key), group))
     });
     compare::report_difference(cluster, found, "the multicast group", groups);
 }

@@ -1,6 +1,6 @@
-//! A node without which the cluster stops.
+//! Lint rule `heavy-node`: one node has so many votes that the other nodes lose quorum when it fails.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "heavy-node",
@@ -14,7 +14,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let options = config.quorum_options();
         let votes = config.votes();
@@ -33,7 +33,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             let message = format!(
                 "without {label} the others have {rest} of {votes} votes: its loss stops the cluster"
             );
-            found.at(file, config.place(&node.path("quorum_votes")), message);
+            found.add_at(file, config.span_of(&node.path("quorum_votes")), message);
         }
     }
 }

@@ -1,6 +1,6 @@
-//! A corosync version that aborts when its interface goes away.
+//! Lint rule `interface-abort`: the given corosync version aborts when its network interface briefly loses its address.
 
-use super::{Check, Cluster, CorosyncVersion, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, CorosyncVersion, Findings, Rule, Severity};
 use crate::Transport;
 
 pub(super) const RULE: Rule = Rule {
@@ -17,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let Some(version) = cluster
         .version()
         .filter(|version| *version < CorosyncVersion::LOCAL_LOOP)
@@ -26,9 +26,9 @@ fn check(cluster: &Cluster, found: &mut Findings) {
     };
     for (file, config) in cluster.configs() {
         if config.known_transport() == Some(Transport::Udpu) {
-            found.at(
+            found.add_at(
                 file,
-                config.place("totem.transport"),
+                config.span_of("totem.transport"),
                 format!("corosync {version} aborts when its interface is gone for a second or two"),
             );
         }

@@ -1,6 +1,7 @@
-//! Behaviour of corosync 2 when its interface goes away.
+//! Lint rule `interface-loss`: a hint that old versions of corosync 2 abort when their interface loses its address. It applies if the
+//! version is unknown; otherwise the rule `interface-abort` does.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::Transport;
 
 pub(super) const RULE: Rule = Rule {
@@ -17,16 +18,16 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     if cluster.version().is_some() {
         return; // the version is known: see `interface-abort`
     }
     for (file, config) in cluster.configs() {
         // Files with knet links or several addresses are only for corosync 3.
         if config.known_transport() == Some(Transport::Udpu) {
-            found.at(
+            found.add_at(
                 file,
-                config.place("totem.transport"),
+                config.span_of("totem.transport"),
                 "corosync 2 before 2.4.5 aborts when its interface is gone for a second or two",
             );
         }

@@ -1,6 +1,6 @@
-//! Nodes with different keys.
+//! Lint rule `key-differs`: nodes have different encryption keys. Only hashes of the keys are compared and shown.
 
-use super::{Check, Cluster, CorosyncVersion, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, CorosyncVersion, Findings, Rule, Severity, compare};
 use crate::Transport;
 
 pub(super) const RULE: Rule = Rule {
@@ -16,7 +16,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let keys = cluster.configs().filter_map(|(file, config)| {
         // corosync 2 encrypts by default and has no knet.
         let unused = cluster.version().map_or_else(
@@ -29,7 +29,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         let hash = cluster.key(file)?;
         Some(compare::FileValue {
             file,
-            span: config.place("totem.transport"),
+            span: config.span_of("totem.transport"),
             value: format!("hash {:08x}", hash >> 32),
         })
     });

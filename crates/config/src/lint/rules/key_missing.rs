@@ -1,6 +1,6 @@
-//! Encryption on nodes without a key.
+//! Lint rule `key-missing`: encryption is enabled, but a node has no key file.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::KeySource;
 
 pub(super) const RULE: Rule = Rule {
@@ -15,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     if cluster.host().is_none() {
         return compare_with_others(cluster, found);
     }
@@ -25,13 +25,14 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             && cluster.key_file(file).is_none()
         {
             let message = format!("this machine has no key file {}", path.display());
-            found.at(file, config.crypto_place(), message);
+            found.add_at(file, config.crypto_span(), message);
         }
     }
 }
 
-/// Compares files that were collected with their keys, if at least two keys are there: a single one may be this machine's.
-fn compare_with_others(cluster: &Cluster, found: &mut Findings) {
+/// Reports the configuration files that have no key file next to them, although at least two others do. A single key file proves nothing,
+/// because it may be that of the machine on which the files were collected.
+fn compare_with_others(cluster: &ClusterConfigs, found: &mut Findings) {
     let need = cluster.configs().filter(|(_, config)| {
         let crypto = config.totem.crypto.as_ref();
         let in_file = crypto.is_some_and(|crypto| matches!(crypto.key, KeySource::File(_)));
@@ -47,6 +48,6 @@ fn compare_with_others(cluster: &Cluster, found: &mut Findings) {
             "there is no `authkey` next to this file, but there is next to {} others",
             have.len()
         );
-        found.at(file, config.crypto_place(), message);
+        found.add_at(file, config.crypto_span(), message);
     }
 }

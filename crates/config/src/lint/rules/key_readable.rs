@@ -1,6 +1,6 @@
-//! Key files that users other than their owner can read.
+//! Lint rule `key-readable`: users other than its owner can read or write the key file.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::KeySource;
 
 pub(super) const RULE: Rule = Rule {
@@ -15,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let crypto = config.totem.crypto.as_ref();
         let in_file = crypto.is_some_and(|crypto| matches!(crypto.key, KeySource::File(_)));
@@ -26,7 +26,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         {
             let message =
                 format!("the key file has mode {mode:04o}: users other than its owner have access");
-            found.at(file, config.crypto_place(), message);
+            found.add_at(file, config.crypto_span(), message);
         }
     }
 }

@@ -1,6 +1,6 @@
-//! Keys that are too short for corosync.
+//! Lint rule `key-short`: the encryption key has fewer than the 128 bytes that corosync requires.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::{Key, KeySource};
 
 pub(super) const RULE: Rule = Rule {
@@ -15,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let least = u64::from(*Key::BYTES.start());
     for (file, config) in cluster.configs() {
         let bytes = match config.totem.crypto.as_ref().map(|crypto| &crypto.key) {
@@ -24,9 +24,9 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             Some(KeySource::Text(Ok(_))) | None => None,
         };
         if let Some(bytes) = bytes.filter(|&bytes| bytes < least) {
-            // Do not point at `key`: its line would be shown.
+            // Don't point at the line with `key`, because the report would then show the secret.
             let message = format!("the key has {bytes} bytes and needs at least {least}");
-            found.at(file, config.crypto_place(), message);
+            found.add_at(file, config.crypto_span(), message);
         }
     }
 }

@@ -1,6 +1,6 @@
-//! Numbers that corosync accepts and libknet rejects.
+//! Lint rule `knet-value`: a number that corosync accepts is out of range for libknet.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::knet::PMTUD_INTERVAL_MAX_S;
 use crate::totem::LINK_MAX;
 use crate::{Config, Transport};
@@ -17,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let knet = |(_, config): &(usize, &Config)| config.known_transport() == Some(Transport::Knet);
     for (file, config) in cluster.configs().filter(knet) {
         let counts = (0..=LINK_MAX).map(|link| {
@@ -32,7 +32,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             if let Some(value) = config.cmap.u32(&path).filter(|&value| value > most) {
                 let key = path.rsplit('.').next().unwrap_or(&path);
                 let message = format!("knet accepts a `{key}` of at most {most}, found {value}");
-                found.at(file, config.place(&path), message);
+                found.add_at(file, config.span_of(&path), message);
             }
         }
     }

@@ -1,9 +1,9 @@
-//! A link whose ends are in different networks.
+//! Lint rule `link-networks`: the nodes' addresses on one link seem to be in different networks.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::Node;
 use crate::address::network;
 
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         // The nodes of each link, by network.
         let mut links: BTreeMap<u32, BTreeMap<u64, Vec<&Node>>> = BTreeMap::new();
@@ -43,14 +43,16 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                 continue;
             };
             let mut others = links.iter().filter(|(other, _)| *other != link);
+            // The file has no netmasks, so different /24 prefixes alone prove nothing. Report them only if the first octets differ too, or
+            // if another link suggests that the networks are /24.
             let is_far = networks.keys().any(|other| other >> 16 != odd >> 16);
             if is_far || others.any(|(_, other)| other.len() == 1 || other.contains_key(odd)) {
-                let place = config.place(&nodes[0].path(&format!("ring{link}_addr")));
+                let place = config.span_of(&nodes[0].path(&format!("ring{link}_addr")));
                 let message = format!(
                     "link {link} of {} is in another network: it needs a route",
                     nodes[0].label()
                 );
-                found.at(file, place, message);
+                found.add_at(file, place, message);
             }
         }
     }

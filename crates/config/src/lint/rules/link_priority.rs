@@ -1,8 +1,8 @@
-//! Priorities that select no link.
+//! Lint rule `link-priority`: `knet_link_priority` is set, but has no influence on which link is used.
 
 use std::collections::BTreeSet;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::{Config, Link, LinkMode};
 
 pub(super) const RULE: Rule = Rule {
@@ -17,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let links = config.links();
         let written = |link: &&Link| link.priority != 1;
@@ -28,7 +28,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         let path = format!("totem.interface.{number}.knet_link_priority");
         if let Some(reason) = reason_without_effect(config, &links) {
             let message = format!("the priority of link {number} has no effect: {reason}");
-            found.at(file, config.place(&path), message);
+            found.add_at(file, config.span_of(&path), message);
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Links on the same network, which fail together.
+//! Lint rule `links-one-network`: two links of a node are in the same network, so that they fail together.
 
 use std::net::IpAddr;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::address::network;
 use crate::{Config, Node};
 
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let shared = |node| Some((node, shared(cluster, node)?));
         let nodes: Vec<_> = config.nodes.iter().filter_map(shared).collect();
@@ -42,17 +42,17 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         let message =
             format!("links {one} and {two} of {whose} {what}: one broken cable interrupts both");
         let place = |config: &Config, node: &Node, link: u32| {
-            config.place(&node.path(&format!("ring{link}_addr")))
+            config.span_of(&node.path(&format!("ring{link}_addr")))
         };
         found
-            .at(file, place(config, first, *two), message)
+            .add_at(file, place(config, first, *two), message)
             .label(format!("link {two}"))
             .label_at(file, place(config, first, *one), format!("link {one}"));
     }
 }
 
 /// Returns the first two links of a node that share a network, and whether they have the same address.
-fn shared(cluster: &Cluster, node: &Node) -> Option<(u32, u32, bool)> {
+fn shared(cluster: &ClusterConfigs, node: &Node) -> Option<(u32, u32, bool)> {
     let links = node.ring_addrs.iter().filter_map(|(&link, text)| {
         let address = cluster.addresses(text).first().copied()?;
         Some((link, address))

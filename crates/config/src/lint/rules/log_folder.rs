@@ -1,6 +1,6 @@
-//! A log file in a directory that does not exist.
+//! Lint rule `log-folder`: the directory of the log file does not exist on the local host.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "log-folder",
@@ -14,7 +14,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let Some(host) = cluster.host() else { return };
     for (file, config) in cluster.configs() {
         let path = config
@@ -25,9 +25,9 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         let dir = path.and_then(|path| Some(path.rsplit_once('/')?.0));
         if let Some(dir) = dir.filter(|dir| host.missing_dirs.iter().any(|missing| missing == dir))
         {
-            found.at(
+            found.add_at(
                 file,
-                config.place("logging.logfile"),
+                config.span_of("logging.logfile"),
                 format!("this machine has no directory {dir}"),
             );
         }

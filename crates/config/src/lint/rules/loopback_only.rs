@@ -1,6 +1,6 @@
-//! A cluster of a single machine.
+//! Lint rule `loopback-only`: all addresses are on the loopback interface, so that no other machine can join.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "loopback-only",
@@ -14,12 +14,12 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
-        if Cluster::is_on_loopback(config) {
-            found.at(
+        if ClusterConfigs::is_on_loopback(config) {
+            found.add_at(
                 file,
-                config.place("nodelist"),
+                config.span_of("nodelist"),
                 "all addresses are on the loopback interface: the cluster only has this machine",
             );
         }

@@ -1,4 +1,7 @@
-//! Rules for whole clusters, one file each.
+//! The lint rules that examine a whole cluster, one per file.
+//!
+//! Each file has a constant `RULE` with the texts for the user, and a function `check` that produces the findings. A rule only runs if it
+//! is listed in [`ALL`].
 
 mod address_contested;
 mod address_differs;
@@ -65,7 +68,7 @@ mod unresolved_address;
 
 pub use device_refused::device_starts;
 
-use super::cluster::Cluster;
+use super::cluster::ClusterConfigs;
 use super::compare;
 use super::fix::{self, Edit};
 use super::rule::{Check, Finding, Findings, Rule};

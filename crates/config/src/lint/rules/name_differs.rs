@@ -1,6 +1,6 @@
-//! A node with different names in different files.
+//! Lint rule `name-differs`: the files of different nodes give one address different node names.
 
-use super::{Check, Cluster, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 
 pub(super) const RULE: Rule = Rule {
     name: "name-differs",
@@ -14,12 +14,12 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let names = compare::values_by_node(cluster, |config, node| {
         let name = node.name.as_deref().unwrap_or("none");
         Some((
             node.first_addr()?,
-            config.place(&node.path("name")),
+            config.span_of(&node.path("name")),
             name.to_owned(),
         ))
     });

@@ -1,8 +1,8 @@
-//! Two nodes with the same name.
+//! Lint rule `name-duplicate`: two nodes in one nodelist have the same name, ignoring case.
 
 use std::collections::BTreeMap;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::{Node, address};
 
 pub(super) const RULE: Rule = Rule {
@@ -18,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let mut first: BTreeMap<String, (&Node, String)> = BTreeMap::new();
         for node in &config.nodes {
@@ -27,14 +27,14 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                     .entry(name.to_lowercase())
                     .or_insert_with(|| (node, key.clone()));
                 if other.position != node.position {
-                    let line = config.place(&other.path(there)).line;
+                    let line = config.span_of(&other.path(there)).line;
                     let message = format!(
                         "two nodes are called {name}, here and in line {line}: names must be unique, as Pacemaker identifies \
                         nodes by them"
                     );
                     found
-                        .at(file, config.place(&node.path(&key)), message)
-                        .label_at(file, config.place(&other.path(there)), "the first");
+                        .add_at(file, config.span_of(&node.path(&key)), message)
+                        .label_at(file, config.span_of(&other.path(there)), "the first");
                     break;
                 }
             }
@@ -46,7 +46,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
 fn names(node: &Node) -> impl Iterator<Item = (String, &str)> {
     let name = node.name.as_deref().map(|name| ("name".to_owned(), name));
     let addresses = node.ring_addrs.iter().filter_map(|(link, text)| {
-        let is_name = !text.is_empty() && address::read(text).is_none();
+        let is_name = !text.is_empty() && address::parse_numeric(text).is_none();
         is_name.then(|| (format!("ring{link}_addr"), text.as_str()))
     });
     name.into_iter().chain(addresses)

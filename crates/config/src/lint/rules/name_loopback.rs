@@ -1,6 +1,6 @@
-//! Names that resolve to the loopback interface.
+//! Lint rule `name-loopback`: a host name in the nodelist resolves to a loopback address on this machine.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "name-loopback",
@@ -14,15 +14,15 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for entry in cluster
-        .addressed()
+        .node_addresses()
         .filter(|entry| entry.text != "localhost")
         .filter(|entry| cluster.files()[entry.file].config.nodes.len() > 1)
     {
         let looked_up = cluster.lookup(entry.text).unwrap_or_default();
         if let Some(address) = looked_up.iter().find(|address| address.is_loopback()) {
-            found.at(
+            found.add_at(
                 entry.file,
                 entry.span,
                 format!(

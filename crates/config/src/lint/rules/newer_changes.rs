@@ -1,6 +1,6 @@
-//! Settings that versions after 3.1.7 treat differently.
+//! Lint rule `newer-changes`: the file relies on a default that changed in the corosync releases after 3.1.10.
 
-use super::{Check, Cluster, CorosyncVersion, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, CorosyncVersion, Findings, Rule, Severity};
 use crate::Transport;
 
 pub(super) const RULE: Rule = Rule {
@@ -15,10 +15,10 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     if cluster
         .version()
-        .is_none_or(|version| version < CorosyncVersion::ENCRYPTED)
+        .is_none_or(|version| version < CorosyncVersion::ENCRYPTION_REQUIRED)
     {
         return;
     }
@@ -27,7 +27,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         let silent = keys.iter().all(|key| config.cmap.get(key).is_none());
         if config.known_transport() == Some(Transport::Knet) && silent {
             let message = "no `crypto_cipher` and `crypto_hash`: knet encrypts with aes256 and sha256, and needs a key file";
-            found.at(file, config.place("totem.transport"), message);
+            found.add_at(file, config.span_of("totem.transport"), message);
         }
     }
 }

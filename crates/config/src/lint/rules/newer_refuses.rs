@@ -1,6 +1,6 @@
-//! Settings with which versions after 3.1.7 do not start.
+//! Lint rule `newer-refuses`: the file has a setting that corosync 3.1.7 accepts, but the given later version rejects.
 
-use super::{Check, Cluster, CorosyncVersion, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, CorosyncVersion, Findings, Rule, Severity};
 use crate::{Cipher, Config, Document, LineKind, LinkProtocol, Span, Transport};
 
 pub(super) const RULE: Rule = Rule {
@@ -16,24 +16,25 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let Some(version) = cluster.version() else {
         return;
     };
     for (file, config) in cluster.configs() {
-        if version >= CorosyncVersion::PING_FLOOR {
+        if version >= CorosyncVersion::PING_TIMEOUT_LIMITED {
             short_timeouts(file, config, found);
         }
-        if version >= CorosyncVersion::ENCRYPTED {
+        if version >= CorosyncVersion::ENCRYPTION_REQUIRED {
             transport(file, config, found);
             check_disabled_encryption(file, config, found);
             for span in sections(&cluster.files()[file].document) {
-                found.at(file, span, "only keys are allowed here, not sections");
+                found.add_at(file, span, "only keys are allowed here, not sections");
             }
         }
     }
 }
 
+/// Reports each link whose ping timeout is below libknet's minimum.
 fn short_timeouts(file: usize, config: &Config, found: &mut Findings) {
     for link in config.links() {
         if link.ping_timeout < CorosyncVersion::PING_TIMEOUT_MIN {
@@ -41,7 +42,7 @@ fn short_timeouts(file: usize, config: &Config, found: &mut Findings) {
             let (place, help) = match config.cmap.get(&timeout) {
                 Some(entry) => (entry.span, "write `knet_ping_timeout: 200` or more"),
                 None => (
-                    config.place("totem.token"),
+                    config.span_of("totem.token"),
                     "raise `token`, from which the timeout follows: 400 is enough with the default `knet_pong_count`",
                 ),
             };
@@ -50,22 +51,23 @@ fn short_timeouts(file: usize, config: &Config, found: &mut Findings) {
                 link.number,
                 link.ping_timeout.as_millis()
             );
-            found.at(file, place, message).help(help);
+            found.add_at(file, place, message).help(help);
         }
     }
 }
 
+/// Reports the use of udp, udpu and SCTP, which have been removed.
 fn transport(file: usize, config: &Config, found: &mut Findings) {
     if let Some(transport @ (Transport::Udpu | Transport::Udp)) = config.known_transport() {
         let message = format!("`transport: {transport}` is no longer supported");
         found
-            .at(file, config.place("totem.transport"), message)
+            .add_at(file, config.span_of("totem.transport"), message)
             .help("use `transport: knet` with `crypto_cipher: aes256` and `crypto_hash: sha256`");
     }
     for link in config.links() {
         if link.protocol == LinkProtocol::Sctp {
             let path = format!("totem.interface.{}.knet_transport", link.number);
-            let found = found.at(file, config.place(&path), "SCTP is no longer supported");
+            let found = found.add_at(file, config.span_of(&path), "SCTP is no longer supported");
             found.help("remove `knet_transport`");
         }
     }
@@ -89,7 +91,7 @@ fn check_disabled_encryption(file: usize, config: &Config, found: &mut Findings)
         let message =
             format!("knet no longer sends unencrypted traffic: `{key}: {word}` is rejected");
         found
-            .at(file, config.place(path), message)
+            .add_at(file, config.span_of(path), message)
             .help("use `crypto_cipher: aes256` and `crypto_hash: sha256`");
     }
 }

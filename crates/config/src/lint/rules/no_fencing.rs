@@ -1,6 +1,6 @@
-//! No mention of fencing.
+//! Lint rule `no-fencing`: the file sets `two_node`, which is only safe with fencing, and no comment says that fencing is set up.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::{Document, LineKind};
 
 pub(super) const RULE: Rule = Rule {
@@ -19,18 +19,19 @@ pub(super) const RULE: Rule = Rule {
 
 const WORDS: &[&str] = &["fencing", "fence", "stonith"];
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
-        // With a majority, the file gives no reason to doubt that fencing is set up.
+        // Without `two_node`, only one partition can be quorate, so the file gives no reason to ask about fencing.
         if config.has_two_node() && !mentions(&cluster.files()[file].document) {
             let message = "with `two_node`, only fencing keeps both sides of a split from acting";
             found
-                .at(file, config.place("quorum.two_node"), message)
+                .add_at(file, config.span_of("quorum.two_node"), message)
                 .label("both sides stay quorate");
         }
     }
 }
 
+/// Returns true if a comment in the file mentions fencing.
 fn mentions(document: &Document) -> bool {
     let comments = document
         .lines()

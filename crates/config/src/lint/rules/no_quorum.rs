@@ -1,6 +1,6 @@
-//! Several nodes without votequorum.
+//! Lint rule `no-quorum`: a cluster of several nodes has no quorum provider, so that every partition is quorate.
 
-use super::{Check, Cluster, Edit, Finding, Findings, Rule, Severity, fix};
+use super::{Check, ClusterConfigs, Edit, Finding, Findings, Rule, Severity, fix};
 use crate::{LineKind, Parsed};
 
 pub(super) const RULE: Rule = Rule {
@@ -15,16 +15,16 @@ pub(super) const RULE: Rule = Rule {
     fix: Some(edits),
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let nodes = config.nodes.len();
         let provider = "quorum.provider";
         let missing = config.cmap.get(provider).is_none() && !config.cmap.may_be_unparsed(provider);
         if nodes > 1 && missing {
             let section = config.cmap.section("quorum");
-            found.at(
+            found.add_at(
                 file,
-                section.unwrap_or_else(|| config.place("nodelist")),
+                section.unwrap_or_else(|| config.span_of("nodelist")),
                 format!("no quorum provider: each of the {nodes} nodes is quorate by itself, and both sides of a split go on"),
             );
         }

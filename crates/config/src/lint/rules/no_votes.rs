@@ -1,6 +1,6 @@
-//! Nodes that can never reach a majority.
+//! Lint rule `no-votes`: even all nodes together have too few votes for quorum.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "no-votes",
@@ -14,7 +14,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let options = config.quorum_options();
         let (votes, expected) = (config.votes(), u64::from(options.expected_votes));
@@ -25,9 +25,9 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             continue;
         }
         if votes == 0 {
-            let place = config.place(&first.path("quorum_votes"));
+            let place = config.span_of(&first.path("quorum_votes"));
             found
-                .at(
+                .add_at(
                     file,
                     place,
                     "no node has a vote: the cluster is never quorate",
@@ -39,7 +39,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                 "all nodes together have {votes} of {expected} expected votes: the cluster is never quorate"
             );
             found
-                .at(file, config.place("quorum.expected_votes"), message)
+                .add_at(file, config.span_of("quorum.expected_votes"), message)
                 .label(format!("a majority of {expected} is {}", expected / 2 + 1))
                 .help("remove `expected_votes`: the votes follow from the nodelist");
         }

@@ -1,6 +1,6 @@
-//! A node with different ids in different files.
+//! Lint rule `nodeid-differs`: the files of different nodes give one address different node ids.
 
-use super::{Check, Cluster, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 
 pub(super) const RULE: Rule = Rule {
     name: "nodeid-differs",
@@ -13,9 +13,9 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let ids = compare::values_by_node(cluster, |config, node| {
-        let place = config.place(&node.path("nodeid"));
+        let place = config.span_of(&node.path("nodeid"));
         Some((node.first_addr()?, place, node.id?.to_string()))
     });
     for (address, ids) in ids {

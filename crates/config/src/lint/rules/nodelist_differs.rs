@@ -1,10 +1,10 @@
-//! A node that is missing in some files.
+//! Lint rule `nodelist-differs`: a node is listed in some files, but missing from others.
 
 use std::collections::BTreeSet;
 
 use ringwright_totem::NodeId;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::{Config, Node};
 
 pub(super) const RULE: Rule = Rule {
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let mut all: Vec<(usize, &Config, &Node)> = Vec::new();
     let mut known = KnownNodes::default();
     for (file, config) in cluster.configs() {
@@ -39,12 +39,12 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                 continue;
             }
             let label = node.label();
-            let listed = theirs.place(&format!("nodelist.node.{}", node.position));
-            let (this, that) = (cluster.name(file), cluster.name(*other));
+            let listed = theirs.span_of(&format!("nodelist.node.{}", node.position));
+            let (this, that) = (cluster.file_name(file), cluster.file_name(*other));
             found
-                .at(
+                .add_at(
                     file,
-                    config.place("nodelist"),
+                    config.span_of("nodelist"),
                     format!("{this} does not list {label}, {that} does"),
                 )
                 .label(format!(
@@ -59,8 +59,11 @@ fn check(cluster: &Cluster, found: &mut Findings) {
 /// The nodes of a nodelist. Two entries are the same node if they share a name, id or address; other rules compare the rest.
 #[derive(Default)]
 struct KnownNodes<'a> {
+    /// The names of the nodes.
     names: BTreeSet<&'a str>,
+    /// The ids of the nodes.
     ids: BTreeSet<NodeId>,
+    /// The addresses of the nodes on all links, as written.
     addresses: BTreeSet<&'a str>,
 }
 

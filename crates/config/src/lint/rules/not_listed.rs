@@ -1,6 +1,6 @@
-//! A machine that is missing in its own nodelist.
+//! Lint rule `not-listed`: the local host is missing from the nodelist, so that its daemon does not start.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "not-listed",
@@ -13,7 +13,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let Some(host) = cluster.host() else {
         return;
     };
@@ -31,7 +31,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         };
         let message = format!("this machine ({}) is not in the nodelist", host.name);
         found
-            .at(file, config.place("nodelist"), message)
+            .add_at(file, config.span_of("nodelist"), message)
             .label(label);
     }
 }

@@ -1,6 +1,6 @@
-//! Ping timers with which links flap or fail too late.
+//! Lint rule `ping-timers`: knet's ping timers make a healthy link flap, or detect a broken link only after the token is lost.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::{Config, Link, Span};
 
 pub(super) const RULE: Rule = Rule {
@@ -17,10 +17,10 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-/// The time from one look at all links to the next.
+/// The interval at which libknet checks its links, in milliseconds. A ping interval is effectively rounded up to a multiple of it.
 const TICK_MS: u128 = 200;
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let links = config.links();
         let token = config.totem.timing.token().as_millis();
@@ -33,7 +33,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                 let message = format!(
                     "link {number} goes down between two pings: they are sent every {period} ms, and the timeout is {timeout} ms"
                 );
-                let finding = found.at(file, place, message);
+                let finding = found.add_at(file, place, message);
                 if !is_set {
                     finding.help("raise `token`, from which both timers follow: 500 is enough");
                 }
@@ -42,19 +42,20 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                     "link {number} is declared down after {timeout} ms, and the token is lost after {token} ms: the ring breaks \
                     although another link works"
                 );
-                found.at(file, place, message);
+                found.add_at(file, place, message);
             }
         }
     }
 }
 
-/// Returns the location of the key from which the timers follow, and whether it is the link's own.
+/// Returns the location of the key that determines a link's ping timers. The flag is true if that key is in the link's own section, and
+/// false if the timers are derived from `token`.
 fn place(config: &Config, link: &Link) -> (Span, bool) {
     let keys = ["knet_ping_timeout", "knet_ping_interval", "knet_pong_count"];
     let paths = keys.map(|key| format!("totem.interface.{}.{key}", link.number));
     let own = paths.iter().find_map(|path| config.cmap.get(path));
     match own {
         Some(entry) => (entry.span, true),
-        None => (config.place("totem.token"), false),
+        None => (config.span_of("totem.token"), false),
     }
 }

@@ -1,8 +1,8 @@
-//! Nodes that listen on different ports.
+//! Lint rule `port-differs`: the files of different nodes give one link different UDP ports.
 
 use std::collections::BTreeSet;
 
-use super::{Check, Cluster, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 use crate::Node;
 
 pub(super) const RULE: Rule = Rule {
@@ -17,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let nodes = cluster.configs().flat_map(|(_, config)| &config.nodes);
     let links: BTreeSet<u32> = nodes
         .flat_map(|node| node.ring_addrs.keys())
@@ -29,7 +29,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         let ports = compare::values(cluster, |config| {
             let here = |node: &Node| node.ring_addrs.contains_key(&link);
             let used = link == 0 || config.nodes.iter().any(here);
-            used.then(|| (config.place(&path), config.port(link).to_string()))
+            used.then(|| (config.span_of(&path), config.port(link).to_string()))
         });
         let what = match link {
             0 => "`mcastport`".to_owned(),

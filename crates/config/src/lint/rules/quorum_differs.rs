@@ -1,8 +1,8 @@
-//! Nodes with different quorum options or votes.
+//! Lint rule `quorum-differs`: the files of different nodes have different quorum options or votes.
 
 use std::collections::BTreeSet;
 
-use super::{Check, Cluster, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 
 pub(super) const RULE: Rule = Rule {
     name: "quorum-differs",
@@ -16,7 +16,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let configs = || cluster.configs().map(|(_, config)| config);
     let paths: BTreeSet<&str> = configs()
         .flat_map(|config| config.cmap.iter().map(|(path, _)| path))
@@ -32,7 +32,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         );
     }
     let votes = compare::values_by_node(cluster, |config, node| {
-        let place = config.place(&node.path("quorum_votes"));
+        let place = config.span_of(&node.path("quorum_votes"));
         Some((node.first_addr()?, place, node.votes.to_string()))
     });
     for (address, votes) in votes {

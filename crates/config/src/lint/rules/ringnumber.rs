@@ -1,6 +1,6 @@
-//! The old name of `linknumber`.
+//! Lint rule `ringnumber`: an `interface` section uses corosync 2's `ringnumber`, which corosync 3 ignores in favour of `linknumber`.
 
-use super::{Check, Cluster, CorosyncVersion, Edit, Finding, Findings, Rule, Severity, fix};
+use super::{Check, ClusterConfigs, CorosyncVersion, Edit, Finding, Findings, Rule, Severity, fix};
 use crate::{Config, Document, LineKind, Parsed, Span, Transport};
 
 pub(super) const RULE: Rule = Rule {
@@ -16,7 +16,7 @@ pub(super) const RULE: Rule = Rule {
     fix: Some(edits),
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     if cluster
         .version()
         .is_some_and(|version| version < CorosyncVersion::KNET)
@@ -59,7 +59,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         } else {
             "write `linknumber: 0`".into()
         };
-        let finding = found.at(file, last.key, message);
+        let finding = found.add_at(file, last.key, message);
         finding.help(help);
         for number in earlier {
             finding.label_at(file, number.key, "this one too");
@@ -67,13 +67,18 @@ fn check(cluster: &Cluster, found: &mut Findings) {
     }
 }
 
-struct Number {
+/// A `ringnumber` key in the file.
+struct RingNumber {
+    /// The index of its line.
     line: usize,
+    /// The location of the key.
     key: Span,
+    /// Its value.
     ring: u32,
 }
 
-fn numbers(document: &Document) -> Vec<Number> {
+/// Returns the `ringnumber` keys of all `interface` sections that have no `linknumber`.
+fn numbers(document: &Document) -> Vec<RingNumber> {
     let lines = document.lines().iter().enumerate();
     let numbers = lines.filter_map(|(line, it)| {
         let LineKind::Pair { key, value } = it.kind else {
@@ -82,12 +87,12 @@ fn numbers(document: &Document) -> Vec<Number> {
         let ours = document.bytes(key) == b"ringnumber"
             && fix::path(document, line)? == "totem.interface.ringnumber";
         let ring = document.text(value).parse().ok()?;
-        (ours && !has_linknumber(document, it.section)).then_some(Number { line, key, ring })
+        (ours && !has_linknumber(document, it.section)).then_some(RingNumber { line, key, ring })
     });
     numbers.collect()
 }
 
-/// Returns true if the section also has the new name, so that corosync 3 reads that and corosync 2 the old one.
+/// Returns true if the section also has a `linknumber`. Such a section works with both corosync 2 and 3.
 fn has_linknumber(document: &Document, section: Option<usize>) -> bool {
     let mut beside = document.lines().iter().filter(|it| it.section == section);
     beside.any(

@@ -1,8 +1,8 @@
-//! A tie breaker that is not in the nodelist.
+//! Lint rule `tie-breaker-node`: the node that is named as the tie breaker is not in the nodelist.
 
 use ringwright_totem::NodeId;
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "tie-breaker-node",
@@ -22,7 +22,7 @@ const KEYS: &[&str] = &[
     "quorum.device.net.tie_breaker",
 ];
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster
         .configs()
         .filter(|(_, config)| config.uses_votequorum())
@@ -43,7 +43,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                 }
                 None => continue,
             };
-            found.at(file, config.place(key), message);
+            found.add_at(file, config.span_of(key), message);
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Nodes with different timers.
+//! Lint rule `timers-differ`: the files of different nodes have different timeouts or other ring parameters.
 
 use ringwright_totem::ring::keys::{TIMING_KEYS, TimingKey};
 
-use super::{Check, Cluster, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 
 pub(super) const RULE: Rule = Rule {
     name: "timers-differ",
@@ -16,13 +16,13 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-/// Returns true if a path is one of these keys.
+/// Returns true if `path` is one of the timing keys that this rule compares.
 pub(super) fn is_timer(path: &str) -> bool {
     let key = path.strip_prefix("totem.");
     key.is_some_and(|key| TIMING_KEYS.iter().any(|known| known.name == key))
 }
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for TimingKey {
         name,
         default,
@@ -35,7 +35,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             let value = config.cmap.get(&path).map(|entry| entry.value.to_string());
             let value = value.filter(|value| *zero_is_valid || value != "0");
             Some((
-                config.place(&path),
+                config.span_of(&path),
                 value.unwrap_or_else(|| default.to_string()),
             ))
         });

@@ -1,6 +1,6 @@
-//! A token timeout shorter than ordinary pauses.
+//! Lint rule `token-short`: the token timeout is so short that an ordinary pause of a host breaks the ring.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::Transport;
 
 pub(super) const RULE: Rule = Rule {
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
 /// corosync 3's default for two nodes.
 const TOKEN_MIN_MS: u128 = 3000;
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let written = config
             .totem
@@ -34,7 +34,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         if token < TOKEN_MIN_MS {
             let mut message =
                 format!("a pause of {token} ms makes the other nodes form a new ring");
-            // By default the ping timeout is half of it, and must be at least 200 ms.
+            // By default, the ping timeout is half the token timeout, and corosync 3.1.8 requires it to be at least 200 ms.
             if token < 400 && cluster.transport(config) == Some(Transport::Knet) {
                 message += ", and corosync 3.1.8 does not start with less than 400 ms";
             }
@@ -43,7 +43,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                 nodes => format!("{token} ms with {nodes} nodes"),
             };
             found
-                .at(file, config.place("totem.token"), message)
+                .add_at(file, config.span_of("totem.token"), message)
                 .label(label);
         }
     }

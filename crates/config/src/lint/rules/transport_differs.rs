@@ -1,8 +1,8 @@
-//! Nodes with different transports.
+//! Lint rule `transport-differs`: the files of different nodes select different transports, which can't talk to each other.
 
 use std::collections::BTreeSet;
 
-use super::{Check, Cluster, Findings, Rule, Severity, compare};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 
 pub(super) const RULE: Rule = Rule {
     name: "transport-differs",
@@ -15,10 +15,10 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let transports = compare::values(cluster, |config| {
         let transport = config.known_transport()?;
-        Some((config.place("totem.transport"), transport.to_string()))
+        Some((config.span_of("totem.transport"), transport.to_string()))
     });
     compare::report_difference(cluster, found, "`transport`", transports);
     let links = cluster.configs().flat_map(|(_, config)| config.links());
@@ -29,7 +29,7 @@ fn check(cluster: &Cluster, found: &mut Findings) {
                 .links()
                 .into_iter()
                 .find(|link| link.number == number)?;
-            Some((config.place(&path), link.protocol.to_string()))
+            Some((config.span_of(&path), link.protocol.to_string()))
         });
         let what = format!("`knet_transport` of link {number}");
         compare::report_difference(cluster, found, &what, protocols);

@@ -1,6 +1,6 @@
-//! `two_node` with more than two nodes.
+//! Lint rule `two-node`: `two_node` is set in a cluster of more than two nodes, so that several partitions can be quorate.
 
-use super::{Check, Cluster, Findings, Rule, Severity, fix};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity, fix};
 
 pub(super) const RULE: Rule = Rule {
     name: "two-node",
@@ -16,7 +16,7 @@ pub(super) const RULE: Rule = Rule {
     fix: Some(fix::remove_key),
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let nodes = config.nodes.len();
         // A single node always has a majority, so this changes nothing for it.
@@ -24,15 +24,15 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             continue;
         }
         found
-            .at(
+            .add_at(
                 file,
-                config.place("quorum.two_node"),
+                config.span_of("quorum.two_node"),
                 format!("`two_node` with {nodes} nodes: any one or two of them are quorate"),
             )
             .label("one vote is enough for every part of at most two nodes")
             .label_at(
                 file,
-                config.place("nodelist"),
+                config.span_of("nodelist"),
                 format!("{nodes} nodes listed here"),
             );
     }

@@ -1,6 +1,6 @@
-//! `two_node` without `wait_for_all`.
+//! Lint rule `two-node-start`: `two_node` is combined with `wait_for_all: 0`, so that two nodes that start apart are both quorate.
 
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "two-node-start",
@@ -14,18 +14,18 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let options = config.quorum_options();
         if config.uses_votequorum() && config.has_two_node() && options.wait_for_all == Some(0) {
             found
-                .at(
+                .add_at(
                     file,
-                    config.place("quorum.wait_for_all"),
+                    config.span_of("quorum.wait_for_all"),
                     "`two_node` without `wait_for_all`: two nodes that start apart are both quorate",
                 )
                 .label("a node that starts alone does not wait")
-                .label_at(file, config.place("quorum.two_node"), "one vote is enough");
+                .label_at(file, config.span_of("quorum.two_node"), "one vote is enough");
         }
     }
 }

@@ -1,6 +1,6 @@
-//! Transports that are no longer the default.
+//! Lint rule `udpu`: the file uses udpu or udp, which have neither redundant links nor encryption.
 
-use super::{Check, Cluster, CorosyncVersion, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, CorosyncVersion, Findings, Rule, Severity};
 use crate::Transport;
 
 pub(super) const RULE: Rule = Rule {
@@ -16,7 +16,7 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     if cluster
         .version()
         .is_some_and(|version| version < CorosyncVersion::KNET)
@@ -25,9 +25,9 @@ fn check(cluster: &Cluster, found: &mut Findings) {
     }
     for (file, config) in cluster.configs() {
         if let Some(transport @ (Transport::Udpu | Transport::Udp)) = config.known_transport() {
-            found.at(
+            found.add_at(
                 file,
-                config.place("totem.transport"),
+                config.span_of("totem.transport"),
                 format!("`transport: {transport}` has a single link and no encryption"),
             );
         }

@@ -1,6 +1,6 @@
-//! Traffic that anyone on the network can read and forge.
+//! Lint rule `unencrypted`: the cluster's traffic is neither encrypted nor authenticated.
 
-use super::{Check, Cluster, CorosyncVersion, Edit, Finding, Findings, Rule, Severity, fix};
+use super::{Check, ClusterConfigs, CorosyncVersion, Edit, Finding, Findings, Rule, Severity, fix};
 use crate::{Config, Key, KeySource, LineKind, Parsed, Transport};
 
 pub(super) const RULE: Rule = Rule {
@@ -19,17 +19,17 @@ pub(super) const RULE: Rule = Rule {
 /// The remedy for knet without a key: with encryption, corosync would not start.
 const WITHOUT_KEY: &str = "create a key with `ringwright keygen` and copy it to all nodes; then write `crypto_cipher: aes256` and \
     `crypto_hash: sha256` into all files and reload them together";
-/// The remedy for knet with a key, by which `--fix` recognizes that there is one.
+/// The remedy for knet if a usable key exists. [`edits`] only enables encryption for findings with this help text.
 const WITH_KEY: &str = "write `crypto_cipher: aes256` and `crypto_hash: sha256` into all files and reload them together; \
     `--fix` writes them";
 
-fn check(cluster: &Cluster, found: &mut Findings) {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     let by_default = cluster
         .version()
         .is_some_and(|version| version < CorosyncVersion::KNET);
     let always = cluster
         .version()
-        .is_some_and(|version| version >= CorosyncVersion::ENCRYPTED);
+        .is_some_and(|version| version >= CorosyncVersion::ENCRYPTION_REQUIRED);
     let plain = |config: &Config| {
         let known = !config.cmap.may_be_unparsed("totem.crypto_cipher");
         known && config.totem.crypto.is_none() && (!by_default || is_encryption_disabled(config))
@@ -48,11 +48,11 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             _ => continue,
         };
         let finding = if by_default || !is_misread(config) {
-            found.at(file, config.place("totem.transport"), message)
+            found.add_at(file, config.span_of("totem.transport"), message)
         } else {
-            let place = config.place("totem.secauth");
+            let place = config.span_of("totem.secauth");
             found
-                .at(file, place, message)
+                .add_at(file, place, message)
                 .label("not `on`, so it is off")
         };
         if transport == Some(Transport::Knet) {

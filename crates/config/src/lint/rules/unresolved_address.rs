@@ -1,7 +1,7 @@
-//! Names that cannot be resolved.
+//! Lint rule `unresolved-address`: a host name in the nodelist doesn't resolve to a usable address on this machine.
 
 use super::address_unparsable::is_unusable;
-use super::{Check, Cluster, Findings, Rule, Severity};
+use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 
 pub(super) const RULE: Rule = Rule {
     name: "unresolved-address",
@@ -15,14 +15,14 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-fn check(cluster: &Cluster, found: &mut Findings) {
-    for entry in cluster.addressed() {
+fn check(cluster: &ClusterConfigs, found: &mut Findings) {
+    for entry in cluster.node_addresses() {
         let Some(addresses) = cluster.lookup(entry.text) else {
             continue;
         };
         let ip_version = cluster.files()[entry.file].config.totem.ip_version;
         if ip_version.choose(addresses).is_none() && !is_unusable(cluster, entry.text) {
-            found.at(
+            found.add_at(
                 entry.file,
                 entry.span,
                 format!(

@@ -1,4 +1,7 @@
-//! The quorum device: its vote for one side of a split, and why its vote may be missing.
+//! Rules about the quorum device (corosync-qdevice and its server, corosync-qnetd).
+//!
+//! They report that the device voted for one side of a split, or why its vote is missing. The evidence is the output of
+//! `corosync-quorumtool`, and the logs of corosync and corosync-qdevice.
 
 use std::collections::BTreeSet;
 
@@ -7,24 +10,26 @@ use super::process::is_last_running;
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::{Case, Outage, TOGETHER, losses};
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::{Entry, Place};
 
 /// The daemon repeats its error within this many seconds while the server is unreachable.
 const RETRY_MAX: f64 = 120.0;
 
+/// The cause if the device is lost while the cluster still has quorum.
 const LOST: &str = "The quorum device is lost: the next lost node takes the quorum.";
+/// The cause if the device was lost, and the quorum after it.
 const LOST_FIRST: &str = "No quorum: the quorum device was lost before the node was.";
 
 /// Returns whether the device votes for a host, according to quorumtool.
-fn shown_vote(host: &Host) -> Option<(bool, Place)> {
+fn shown_vote(host: &HostEvidence) -> Option<(bool, Place)> {
     let (place, quorum) = host.last_quorum()?;
     let (votes, _) = quorum.device.filter(|(_, most)| *most > 0)?;
     Some((votes > 0, *place))
 }
 
 /// Returns whether the device voted for a host that had lost at least half of its ring, according to its log.
-fn logged_vote(host: &Host) -> Option<(bool, Place)> {
+fn logged_vote(host: &HostEvidence) -> Option<(bool, Place)> {
     let loss = losses(host).pop()?;
     let asked = host.log.iter().rposition(|entry| {
         entry.event == LogEvent::WaitsForDevice && entry.place <= loss.entry.place
@@ -41,12 +46,13 @@ fn logged_vote(host: &Host) -> Option<(bool, Place)> {
     (is_quorate && loss.members.len() <= loss.left.len()).then_some((true, ready.place))
 }
 
-fn vote(host: &Host) -> Option<(bool, Place)> {
+/// Returns whether the device votes for a host, preferring the tool's output to the log.
+fn vote(host: &HostEvidence) -> Option<(bool, Place)> {
     shown_vote(host).or_else(|| logged_vote(host))
 }
 
-/// Returns the first host that has the device's vote, or that lacks it.
-fn with_vote(case: &Case, has_vote: bool) -> Option<(&Host, Place)> {
+/// Returns the first host that has the device's vote if `has_vote` is true, or else the first that lacks it.
+fn with_vote(case: &Case, has_vote: bool) -> Option<(&HostEvidence, Place)> {
     case.hosts.iter().find_map(|host| {
         let (_, place) = vote(host).filter(|(vote, _)| *vote == has_vote)?;
         Some((host, place))
@@ -54,7 +60,7 @@ fn with_vote(case: &Case, has_vote: bool) -> Option<(&Host, Place)> {
 }
 
 /// Returns the last error of a host's device daemon, unless the host has the vote by now.
-fn last_error(host: &Host) -> Option<&Entry> {
+fn last_error(host: &HostEvidence) -> Option<&Entry> {
     let is_error = |event: &LogEvent| {
         matches!(
             event,
@@ -72,12 +78,12 @@ fn last_error(host: &Host) -> Option<&Entry> {
     (!is_over).then_some(last)
 }
 
-/// Returns the outage, unless the nodes were stopped.
+/// Returns the outage, unless the missing nodes were stopped cleanly.
 fn split(case: &Case) -> Option<&Outage> {
     case.outage.as_ref().filter(|outage| !outage.orderly)
 }
 
-/// Two halves lost each other, and the device did its work.
+/// Two halves of the cluster lost each other, and the device gave quorum to one of them, as it should.
 pub(crate) fn voted(case: &Case) -> Option<Answer> {
     let outage = split(case).filter(|outage| outage.is_mutual && !is_last_running(case, outage))?;
     let (winner, place) = with_vote(case, true)?;
@@ -126,7 +132,7 @@ pub(crate) fn fails(case: &Case) -> Option<Answer> {
     })?;
     let name = case.host_name(host);
     Some(Answer {
-        // The daemon doesn't log that it works again.
+        // The daemon doesn't log when it works again, so only the tool's output proves that the error persists.
         confidence: if shown_vote(host).is_some() {
             Confidence::Certain
         } else {
@@ -155,7 +161,7 @@ pub(crate) fn no_vote(case: &Case) -> Option<Answer> {
 }
 
 /// The device's daemon doesn't reach its server.
-fn unreachable(case: &Case, host: &Host, entry: &Entry) -> Answer {
+fn unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Answer {
     let name = case.host_name(host);
     let why = format!(
         "{name} doesn't reach the device's server ({}).",
@@ -169,6 +175,7 @@ fn unreachable(case: &Case, host: &Host, entry: &Entry) -> Answer {
             .filter(|before| (-RETRY_MAX..=seconds).contains(before))
             .count()
     };
+    // If the errors began together with the split, the host lost its whole network, and the device isn't at fault.
     if is_within(TOGETHER) > 0 && is_within(TOGETHER) == is_within(RETRY_MAX) {
         return Answer {
             confidence: Confidence::Likely,

@@ -1,4 +1,7 @@
-//! Links that are exchanged in the corosync.conf of one node.
+//! Rules for a corosync.conf in which the addresses of two links are swapped, compared with the other nodes' files.
+//!
+//! knet only connects links with the same number, so such a node reaches nobody although its interfaces work. The rules compare the
+//! networks of the addresses that each daemon logs at its start.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -7,14 +10,14 @@ use super::network::{never_heard, never_there};
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::Place;
 
 const CHECK: &str = "grep -E 'nodeid|ring._addr' /etc/corosync/corosync.conf  # on all";
 const REMEDY: &str = "Copy the right file to all nodes, then restart corosync where it changed.";
 const MORE: &str = "knet connects link 0 to link 0 only. The interfaces themselves may be up.";
 
-/// The network of an address. Most are as long as these: /24, and /64 with IPv6.
+/// Returns the network prefix of an address. Logs don't show its length, so this assumes the usual /24, or /64 for IPv6.
 fn network(address: &str) -> Option<Vec<u8>> {
     Some(match address.parse().ok()? {
         IpAddr::V4(address) => address.octets()[..3].to_vec(),
@@ -22,8 +25,8 @@ fn network(address: &str) -> Option<Vec<u8>> {
     })
 }
 
-/// The network of each link's own address.
-fn networks(host: &Host) -> BTreeMap<u8, (Vec<u8>, Place)> {
+/// Returns, by link number, the network of the host's own address and the line that shows it.
+fn networks(host: &HostEvidence) -> BTreeMap<u8, (Vec<u8>, Place)> {
     let own = host.log.iter().filter_map(|entry| match &entry.event {
         LogEvent::OwnAddress { link, address, .. } => {
             Some((*link, (network(address)?, entry.place)))
@@ -34,7 +37,7 @@ fn networks(host: &Host) -> BTreeMap<u8, (Vec<u8>, Place)> {
 }
 
 /// Returns two links that have each other's networks on these hosts.
-fn exchanged(one: &Host, other: &Host) -> Option<(u8, u8, Place)> {
+fn exchanged(one: &HostEvidence, other: &HostEvidence) -> Option<(u8, u8, Place)> {
     let (one, other) = (networks(one), networks(other));
     let network = |of: &BTreeMap<u8, (Vec<u8>, Place)>, link: u8| {
         of.get(&link).map(|(network, _)| network.clone())
@@ -57,7 +60,7 @@ pub(crate) fn links(case: &Case) -> Option<Answer> {
     }
     let hosts = || case.hosts.iter().filter(|host| networks(host).len() > 1);
     let (host, others, (link, another, place)) = hosts().find_map(|host| {
-        let others: Vec<&Host> = hosts()
+        let others: Vec<&HostEvidence> = hosts()
             .filter(|other| !std::ptr::eq(*other, host))
             .collect();
         let found = exchanged(host, others.first()?)?;
@@ -65,7 +68,7 @@ pub(crate) fn links(case: &Case) -> Option<Answer> {
         is_odd.then_some((host, others, found))
     })?;
     let name = case.host_name(host);
-    // Of two hosts, either may be the odd one.
+    // With only two hosts, either may have the wrong file.
     let name = match others[..] {
         [other] => format!("{name} or {}", case.host_name(other)),
         _ => name,
@@ -83,8 +86,9 @@ pub(crate) fn links(case: &Case) -> Option<Answer> {
     })
 }
 
-/// Returns the rejected senders that use the port of one link in the network of another, by these two links.
-fn crossing<'a>(case: &Case, host: &'a Host) -> BTreeMap<(u8, u8), (&'a str, Place)> {
+/// Returns the rejected senders that use the port of one link but an address in the network of another link. The key is the link of the
+/// port, followed by the link of the network.
+fn crossing<'a>(case: &Case, host: &'a HostEvidence) -> BTreeMap<(u8, u8), (&'a str, Place)> {
     let networks = networks(host);
     let (mut ports, mut found) = (BTreeMap::new(), BTreeMap::new());
     for entry in &host.log {
@@ -107,7 +111,7 @@ fn crossing<'a>(case: &Case, host: &'a Host) -> BTreeMap<(u8, u8), (&'a str, Pla
     found
 }
 
-/// A node sends each of two links into the network of the other.
+/// A host rejects packets because their sender has swapped the networks of two links.
 pub(crate) fn rejected(case: &Case) -> Option<Answer> {
     let (host, (link, another), (sender, place)) = case.hosts.iter().find_map(|host| {
         let all = crossing(case, host);
@@ -116,7 +120,7 @@ pub(crate) fn rejected(case: &Case) -> Option<Answer> {
             .filter(|((one, other), _)| all.contains_key(&(*other, *one)));
         both.next().map(|(links, first)| (host, *links, *first))
     })?;
-    // A host that is in a ring with others has the usual order.
+    // A host that is in a ring with others has the right order, so the sender must be at fault.
     let has_company = |event: &LogEvent| matches!(event, LogEvent::Members(all) if all.len() > 1);
     let sender = case
         .node_of(sender)
@@ -140,7 +144,7 @@ pub(crate) fn rejected(case: &Case) -> Option<Answer> {
 }
 
 /// Returns the host that has links in several networks, if no other log has any to compare them with.
-fn only_host(case: &Case) -> Option<&Host> {
+fn only_host(case: &Case) -> Option<&HostEvidence> {
     let mut hosts = case.hosts.iter().filter(|host| !networks(host).is_empty());
     let host = hosts.next().filter(|_| hosts.next().is_none())?;
     let all: BTreeSet<Vec<u8>> = networks(host).into_values().map(|(own, _)| own).collect();

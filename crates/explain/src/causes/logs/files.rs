@@ -1,4 +1,6 @@
-//! Configuration files and keys that differ between the nodes.
+//! Rules for corosync.conf files that differ between the nodes: outdated versions, other nodelists or votes, and refused reloads.
+//!
+//! If the user gave the files, the rules compare them directly. Otherwise they infer the difference from logs and `corosync-quorumtool`.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +10,7 @@ use super::split::{both_quorate, quorate_side};
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::Place;
 
 const CONF: &str = "/etc/corosync/corosync.conf";
@@ -58,7 +60,7 @@ pub(crate) fn outdated(case: &Case) -> Option<Answer> {
     })
 }
 
-/// A node that joins and leaves at once has exited by itself.
+/// Infers an outdated file from the other nodes' logs: a node that joins and cleanly leaves within a second has exited by itself.
 fn outdated_as_others_see_it(case: &Case) -> Option<Answer> {
     let outage = case.outage.as_ref().filter(|outage| outage.orderly)?;
     let node = *outage
@@ -91,8 +93,8 @@ fn outdated_as_others_see_it(case: &Case) -> Option<Answer> {
     })
 }
 
-/// The last `Expected votes` of two hosts that differ: the host with fewer, and the one with more.
-fn different_votes(case: &Case) -> Option<(&Host, &Host, Place)> {
+/// Returns the hosts whose tools show the lowest and the highest `Expected votes`, if these differ, and the line with the highest.
+fn different_votes(case: &Case) -> Option<(&HostEvidence, &HostEvidence, Place)> {
     let shown = case
         .hosts
         .iter()
@@ -106,12 +108,12 @@ fn different_votes(case: &Case) -> Option<(&Host, &Host, Place)> {
     let (many, (place, _)) = shown
         .iter()
         .max_by_key(|(_, (_, quorum))| quorum.expected)?;
-    let expected = |host: &Host| host.last_quorum().map(|(_, quorum)| quorum.expected);
+    let expected = |host: &HostEvidence| host.last_quorum().map(|(_, quorum)| quorum.expected);
     (expected(few) != expected(many)).then_some((*few, *many, *place))
 }
 
 /// Returns true if a host's tools show another one as a member.
-fn is_member(host: &Host, other: &Host) -> bool {
+fn is_member(host: &HostEvidence, other: &HostEvidence) -> bool {
     let quorum = host.last_quorum().map(|(_, quorum)| quorum);
     quorum
         .zip(other.id)
@@ -132,7 +134,8 @@ pub(crate) fn other_votes(case: &Case) -> Option<Answer> {
     if !case.lacks_nodelist() && !is_member(few, many) {
         return None;
     }
-    let expected = |host: &Host| host.last_quorum().map_or(0, |(_, quorum)| quorum.expected);
+    let expected =
+        |host: &HostEvidence| host.last_quorum().map_or(0, |(_, quorum)| quorum.expected);
     let (one, other) = (case.host_name(few), case.host_name(many));
     Some(Answer {
         confidence: Confidence::Certain,
@@ -153,7 +156,7 @@ pub(crate) fn other_votes(case: &Case) -> Option<Answer> {
     })
 }
 
-/// The last reload before the trouble.
+/// Returns the last reload of the configuration shortly before the incident.
 fn reload(case: &Case) -> Option<Place> {
     let entries = case
         .hosts
@@ -173,8 +176,10 @@ fn listed(file: &Config) -> BTreeSet<u32> {
 
 /// Nodes that only some files list.
 struct Difference {
+    /// Their ids.
     nodes: BTreeSet<u32>,
-    /// The newest file lacks or has all of them; `None` if the versions don't tell which file is newest.
+    /// True if the newest file lacks all these nodes, false if it lists them all. `None` if it lists some, or if the versions don't tell
+    /// which file is newest.
     is_removal: Option<bool>,
 }
 
@@ -293,6 +298,7 @@ pub(crate) fn removed(case: &Case) -> Option<Answer> {
         .hosts
         .iter()
         .any(|host| host.has_event(|event| matches!(event, LogEvent::ReloadRefused(_))));
+    // A refused reload changed nothing, so it is no evidence of a removal.
     if votes.is_none() && refused {
         return None;
     }
@@ -320,7 +326,7 @@ pub(crate) fn removed(case: &Case) -> Option<Answer> {
 }
 
 /// Returns true if a node has quorum together with other nodes, which therefore list it.
-fn has_quorum_with_others(host: &Host) -> bool {
+fn has_quorum_with_others(host: &HostEvidence) -> bool {
     quorate_side(host).is_some_and(|side| side.members.len() > 1)
 }
 
@@ -345,7 +351,7 @@ pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
     if let Some(difference) = difference(&case.files) {
         return (difference.is_removal != Some(true)).then(|| missing_in_file(case, &difference));
     }
-    // Equal files exclude it, unless they were changed meanwhile.
+    // If several files were given, they agree at this point, which rules this cause out. After a reload, `removed` applies instead.
     if reload(case).is_some()
         || case.lacks_nodelist()
         || case.files.len() > 1
@@ -385,15 +391,17 @@ pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
         }
         return Some(answer(&name, Confidence::Likely, why));
     }
-    let starts = |host: &&Host| host.has_event(|event| *event == LogEvent::Starts);
-    let started: Vec<&Host> = case
+    // Without the tools' output, compare the nodes that each daemon named at its start.
+    let starts = |host: &&HostEvidence| host.has_event(|event| *event == LogEvent::Starts);
+    let started: Vec<&HostEvidence> = case
         .hosts
         .iter()
         .filter(starts)
         .filter(|host| named(host).len() > 1)
         .collect();
     let (host, other) = started.iter().find_map(|host| {
-        let is_missing = |other: &&&Host| host.id.is_some_and(|id| !named(other).contains(&id));
+        let is_missing =
+            |other: &&&HostEvidence| host.id.is_some_and(|id| !named(other).contains(&id));
         let other = started.iter().find(is_missing)?;
         (named(host).len() > 2).then_some((host, other))
     })?;
@@ -450,7 +458,7 @@ pub(crate) fn reload_refused(case: &Case) -> Option<Answer> {
 }
 
 /// Returns the nodes that a host lists: at its start, knet names each of them.
-fn named(host: &Host) -> BTreeSet<u32> {
+fn named(host: &HostEvidence) -> BTreeSet<u32> {
     let all = host
         .log
         .iter()

@@ -1,35 +1,42 @@
-//! Links that go down and soon up again.
+//! Rules for a link that went down and came back while the ring kept working over another link.
+//!
+//! corosync logs this only at the level `info`, so users tend to miss it until the other link fails too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::clues::is_unsteady;
 use super::links::{AT_ONCE, are_at_once};
-use super::seen::{stops, time};
+use super::view::{stops, time};
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::{Entry, Place};
 
 /// A link that goes down and up this often within [`UNSTABLE_MAX`] seconds is unstable.
 const UNSTABLE_MIN: usize = 2;
+/// The time window for [`UNSTABLE_MIN`], in seconds.
 const UNSTABLE_MAX: f64 = 600.0;
 
-/// Seconds from which a single failure of a link is reported.
+/// A single failure of a link is reported if it lasted at least this many seconds.
 const LONG_MIN: f64 = 5.0;
 
 /// A link went down and came up again.
 struct Flap<'a> {
+    /// The peer at the other end of the link.
     node: u32,
+    /// The link's number.
     link: u8,
+    /// The log entry that says that the link went down.
     down: &'a Entry,
+    /// How long the link was down; 0 if the log has no times.
     seconds: f64,
-    /// The token was lost meanwhile.
+    /// True if the token was lost while the link was down.
     is_token_lost: bool,
 }
 
-/// Returns all links of a host that came back.
-fn flaps(host: &Host) -> Vec<Flap<'_>> {
+/// Returns each time that a link of this host went down and came back without a change of the ring.
+fn flaps(host: &HostEvidence) -> Vec<Flap<'_>> {
     let mut down: BTreeMap<(u32, u8), (&Entry, bool)> = BTreeMap::new();
     let mut flaps = Vec::new();
     for entry in &host.log {
@@ -79,6 +86,7 @@ pub(crate) fn link_was_down(case: &Case) -> Option<Answer> {
         .iter()
         .flat_map(|host| flaps(host).into_iter().map(move |it| (host, it)));
     let stops = stops(case);
+    // Links also go down when a node is stopped, which is no fault.
     let all = all.filter(|(_, it)| stops.iter().all(|(_, at)| (time(it.down) - at).abs() > 3.0));
     let all: Vec<_> = all
         .filter(|(_, it)| !it.is_token_lost && it.seconds >= LONG_MIN)
@@ -86,7 +94,7 @@ pub(crate) fn link_was_down(case: &Case) -> Option<Answer> {
     let (host, flap) = all
         .last()
         .filter(|_| case.outage.as_ref().is_none_or(|it| it.orderly))?;
-    let ends = |(host, it): &(&Host, Flap<'_>)| (case.host_name(host), case.name(it.node));
+    let ends = |(host, it): &(&HostEvidence, Flap<'_>)| (case.host_name(host), case.name(it.node));
     let (own, peer) = (case.host_name(host), case.name(flap.node));
     let is_hub = |name: &String| {
         all.iter()
@@ -120,7 +128,7 @@ pub(crate) fn unstable_link(case: &Case) -> Option<Answer> {
     if case.outage.is_some() || is_unsteady(case) || are_at_once(case) {
         return None;
     }
-    // A link has two ends; the faulty one belongs to most of the broken links.
+    // A link has two ends. The faulty end is the node that occurs in most of the broken links.
     let mut ends: BTreeMap<(u8, u32), usize> = BTreeMap::new();
     let mut unstable: Option<(u8, Place)> = None;
     let mut observers = BTreeSet::new();

@@ -1,4 +1,6 @@
-//! The state of the links between nodes.
+//! Helpers for the rules that deal with the network: the state and ports of the links between nodes, and commands to test them.
+//!
+//! The information is merged from logs, the output of `corosync-cfgtool`, and the corosync.conf files.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +9,10 @@ use ringwright_config::Config;
 use crate::answer::Answer;
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::{Entry, Place};
 
-/// Links that go down within this many seconds do so at once.
+/// Links that go down within this many seconds of each other count as failing at the same time.
 pub(crate) const AT_ONCE: f64 = 1.0;
 
 /// The port of link 0, unless `mcastport` changes it.
@@ -28,7 +30,7 @@ fn address(case: &Case, node: u32) -> Option<String> {
     case.address_of(node).map(str::to_owned).or_else(name)
 }
 
-/// Returns the command that tests the path to a node. Without its address or host name, a tool shows the missing nodes.
+/// Returns a command that tests the path to a node. If neither its address nor its host name is known, the command lists the links.
 pub(crate) fn ping(case: &Case, node: u32) -> String {
     address(case, node).map_or_else(
         || "corosync-cfgtool -n".to_owned(),
@@ -83,10 +85,10 @@ pub(crate) fn name_ports(case: &Case, answers: &mut [Answer]) {
     }
 }
 
-/// The state of each link, true if it works, by reporting node, peer and link.
+/// Maps (reporting node, peer, link number) to whether the link works, and the line that shows it.
 pub(crate) type Works = BTreeMap<(u32, u32, u8), (bool, Place)>;
 
-/// Returns the state of all links. What a tool shows is newer than a log.
+/// Returns the last known state of all links. A tool's output is taken to be newer than a log.
 pub(crate) fn links(case: &Case) -> Works {
     let mut works = BTreeMap::new();
     for host in &case.hosts {
@@ -113,9 +115,9 @@ pub(crate) fn links(case: &Case) -> Works {
     works
 }
 
-/// Returns true if several links to a node always go down at once: they have no fault themselves, but what they share has.
+/// Returns true if links to a node only ever go down together. The fault is then in something that they share, not in one link.
 pub(crate) fn are_at_once(case: &Case) -> bool {
-    let of_host = |host: &Host| {
+    let of_host = |host: &HostEvidence| {
         let down: Vec<(u32, u8, &Entry)> = host
             .log
             .iter()

@@ -1,4 +1,9 @@
-//! The causes that logs and the output of tools can show. Each rule looks for one.
+//! Rules that look for causes in logs and in the output of tools.
+//!
+//! A rule is a function that takes the parsed evidence, a `Case`, and returns an answer if it finds its cause. Its doc comment describes
+//! that cause. The catalogue in the parent module lists and runs the rules.
+//!
+//! Faults of a running ring leave ambiguous traces, so `weigh` scores them instead, using `suspects` and `clues`.
 
 mod clues;
 pub(super) mod device;
@@ -13,8 +18,8 @@ pub(super) mod path;
 pub(super) mod process;
 pub(super) mod quorum;
 pub(super) mod resources;
-mod seen;
 pub(super) mod split;
 mod suspects;
 pub(super) mod twin;
+mod view;
 pub(super) mod weigh;

@@ -1,4 +1,6 @@
-//! Nodes that lost the network.
+//! Rules for network faults that affect whole nodes or links: isolated nodes, partitions, and a redundant link that is down.
+//!
+//! A broken path between just two nodes is the subject of the module `path`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -187,7 +189,7 @@ fn has_other_link(case: &Case, works: &Works, link: u8) -> bool {
     link > 0 || works.keys().any(|(.., other)| *other != link) || case.has_links()
 }
 
-/// corosync 2.x names its own interface, not a node.
+/// Returns the host and ring number if corosync 2.x marked an interface as faulty. That version names its own interface, not a peer.
 fn faulty_interface(case: &Case) -> Option<(Option<String>, u8, Place)> {
     case.hosts.iter().find_map(|host| {
         let last = host
@@ -202,7 +204,8 @@ fn faulty_interface(case: &Case) -> Option<(Option<String>, u8, Place)> {
     })
 }
 
-/// Finds the node at which the broken links end, if all are of one network; no name if they have no common end.
+/// If all broken links have the same number, returns the node at which they all end, that number, and a line that shows it. The name is
+/// `None` if the links have no common end.
 fn broken_link(case: &Case) -> Option<(Option<String>, u8, Place)> {
     let works = links(case);
     let down: Vec<_> = works.iter().filter(|(_, (works, _))| !works).collect();
@@ -237,7 +240,7 @@ fn broken_link(case: &Case) -> Option<(Option<String>, u8, Place)> {
         *ends.entry(*by).or_default() += 1;
         *ends.entry(*node).or_default() += 1;
     }
-    // Seen from one host only, it is the other end.
+    // If there is a tie, as with a single log, suspect the end that didn't report the failure.
     let by: BTreeSet<u32> = down.iter().map(|((by, ..), _)| *by).collect();
     let most = ends.values().max()?;
     let outlier: Vec<u32> = ends

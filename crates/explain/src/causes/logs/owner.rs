@@ -1,4 +1,6 @@
-//! Addresses that lead to the wrong machine, or to a firewall that answers in its place.
+//! Rules for a node's address that leads to the wrong place: to another machine, or to the loopback interface.
+//!
+//! The first is found by comparing `ip neigh` on one host with `ip link` on another, the second in the daemon's log.
 
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::Case;

@@ -1,4 +1,6 @@
-//! Packets that are dropped because the keys or files of the nodes differ.
+//! Rules for packets that arrive but are dropped, because the nodes differ in key, cipher, transport, version, addresses or ports.
+//!
+//! Both sides log such packets, so most of the work is to find out which node is the one that differs from the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -7,10 +9,10 @@ use super::links::is_port;
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::Place;
 
-/// A node with another key drops all packets of the others; a few may also be dropped while a key is changed.
+/// The number of dropped packets from which they count as a fault. A few may also be dropped while a key is being changed.
 const DROPPED_MIN: usize = 3;
 
 /// The first port that Linux gives to a socket that asks for none.
@@ -19,21 +21,27 @@ const EPHEMERAL_MIN: u16 = 32768;
 /// The setting that differs on a node whose packets can't be read.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Difference {
+    /// The shared key in `authkey`.
     Key,
-    /// The packets of one side don't tell which.
+    /// Either the key or `crypto_hash`; the log of one side alone doesn't tell which.
     KeyOrHash,
+    /// `crypto_hash`.
     Hash,
+    /// `crypto_cipher`.
     Cipher,
     /// One side encrypts, the other doesn't.
     Encryption,
+    /// `transport`: knet on one side, udp or udpu on the other.
     Transport,
 }
 
 /// The packets that a host drops.
 struct Dropped<'a> {
-    host: &'a Host,
+    /// The host that drops them.
+    host: &'a HostEvidence,
     /// Their senders' addresses, each with the length of its shortest packet.
     senders: BTreeMap<&'a str, Option<u32>>,
+    /// The first line about a dropped packet.
     first: Place,
 }
 
@@ -42,7 +50,7 @@ fn dropped<'a>(
     case: &'a Case,
     read: impl Fn(&'a LogEvent) -> Option<(Option<&'a str>, Option<u32>)>,
 ) -> Vec<Dropped<'a>> {
-    let of_host = |host: &'a Host| {
+    let of_host = |host: &'a HostEvidence| {
         let mut found = Dropped {
             host,
             senders: BTreeMap::new(),
@@ -93,8 +101,8 @@ fn count_nodes<'a>(case: &Case, addresses: impl Iterator<Item = &'a str> + Clone
     networks.into_values().max().unwrap_or(0)
 }
 
-/// Returns the name of the node that differs from the others, and whether its own log shows it: it drops the packets of several, and
-/// the others drop only its.
+/// Returns the name of the node that differs from the others, and whether its own log shows that. Such a node drops the packets of several
+/// nodes, while the others only drop packets from it.
 fn outlier(case: &Case, all: &[Dropped<'_>]) -> (Option<String>, bool) {
     let drops_several =
         |dropped: &&Dropped<'_>| count_nodes(case, dropped.senders.keys().copied()) > 1;
@@ -105,7 +113,7 @@ fn outlier(case: &Case, all: &[Dropped<'_>]) -> (Option<String>, bool) {
         .iter()
         .flat_map(|dropped| dropped.senders.keys().copied())
         .collect();
-    let accused = senders.first().filter(|_| {
+    let suspected = senders.first().filter(|_| {
         (case.nodes.len() > 2 || all.len() > 1) && count_nodes(case, senders.iter().copied()) == 1
     });
     let name = |address: &&str| {
@@ -114,7 +122,7 @@ fn outlier(case: &Case, all: &[Dropped<'_>]) -> (Option<String>, bool) {
     };
     let outage = case.outage.as_ref().filter(|outage| !outage.is_mutual);
     let outside = || Some(case.list(outage?.outside.iter().copied()));
-    (accused.map(name).or_else(outside), false)
+    (suspected.map(name).or_else(outside), false)
 }
 
 /// A node runs a version of corosync whose packets this one can't read.
@@ -185,8 +193,7 @@ pub(crate) fn unreadable(case: &Case) -> Option<Answer> {
         _ => "corosync.conf",
     };
     Some(Answer {
-        // Address translation changes ports, too.
-        // Without a sender, they may come from another cluster or version.
+        // Not certain: address translation changes ports too, and packets without a known sender may be from another cluster or version.
         confidence: if difference == Difference::Transport && !names_transport(&all) || !has_senders || outlier.is_none() && (all.len() == 1 || case.nodes.len() != 2) { Confidence::Likely } else { Confidence::Certain },
         cause: cause(difference, outlier.as_deref(), is_in_log),
         check: match difference {
@@ -202,7 +209,7 @@ pub(crate) fn unreadable(case: &Case) -> Option<Answer> {
         why: format!("{why} ({place})."),
         more: match difference {
             Difference::Key | Difference::KeyOrHash => {
-                "Another `crypto_hash` gives the same messages. Each side blames the other; the node that blames all others \
+                "Another `crypto_hash` gives the same messages. Each side rejects the other; the node that rejects all others \
                  is the one that differs. The key file has mode 0400."
             }
             _ => "Each side drops what the other one sends, and goes on alone.",
@@ -211,14 +218,16 @@ pub(crate) fn unreadable(case: &Case) -> Option<Answer> {
     })
 }
 
+/// Returns true if a log says explicitly that a packet is of another transport.
 fn names_transport(all: &[Dropped<'_>]) -> bool {
     let is_it = |event: &LogEvent| matches!(event, LogEvent::OtherTransport(_));
     all.iter().any(|dropped| dropped.host.has_event(is_it))
 }
 
+/// Infers from the dropped packets which setting differs.
 fn difference(case: &Case, all: &[Dropped<'_>]) -> Difference {
     // Only packets from both sides show whether their digests have one length.
-    let is_sender = |host: &Host| {
+    let is_sender = |host: &HostEvidence| {
         let mut senders = all.iter().flat_map(|dropped| dropped.senders.keys());
         senders.any(|address| host.id.is_some() && case.node_of(address) == host.id)
     };
@@ -252,6 +261,7 @@ fn difference(case: &Case, all: &[Dropped<'_>]) -> Difference {
     }
 }
 
+/// Returns the answer's cause. `outlier` is the node that differs, if known; `is_in_log` is true if its own log shows that.
 fn cause(difference: Difference, outlier: Option<&str>, is_in_log: bool) -> String {
     let what = match difference {
         Difference::Key => "key",
@@ -301,7 +311,7 @@ pub(crate) fn other_sender(case: &Case) -> Option<Answer> {
         |name| format!("getent hosts {name}"),
     );
     let outlier = outlier.unwrap_or_else(|| "a node".to_owned());
-    let ids: Vec<&Host> = case
+    let ids: Vec<&HostEvidence> = case
         .hosts
         .iter()
         .filter(|host| host.id.is_some_and(|id| same_id(case, id)))
@@ -358,13 +368,14 @@ fn wrongly_resolved(case: &Case, all: &[Dropped<'_>], why: &str) -> Option<Answe
     })
 }
 
+/// Returns true if several hosts have this node id.
 fn same_id(case: &Case, id: u32) -> bool {
     case.hosts.iter().filter(|host| host.id == Some(id)).count() > 1
 }
 
 /// A node uses another port.
 pub(crate) fn other_port(case: &Case) -> Option<Answer> {
-    let mut ports: BTreeMap<u16, Vec<(&Host, Place)>> = BTreeMap::new();
+    let mut ports: BTreeMap<u16, Vec<(&HostEvidence, Place)>> = BTreeMap::new();
     for host in &case.hosts {
         let own = host.entries(|event| matches!(event, LogEvent::OwnAddress { link: 0, .. }));
         let last = own.last()?;

@@ -1,4 +1,6 @@
-//! Broken paths between two nodes that other nodes still hear.
+//! Rules for a broken path between two nodes, both of which still reach the other nodes.
+//!
+//! corosync can't settle on a membership in such a network, so the typical sign is that the same nodes form one ring after another.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,13 +9,13 @@ use super::links::{Works, links, ping};
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::{Entry, Place};
 
-/// Successive rings of the same nodes that show that an outside node is heard.
+/// This many successive rings with the same members show that the members hear a node that can't join them.
 const SAME_RINGS_MIN: usize = 3;
 
-/// Successive messages about a missing token, without a new ring, that show the same.
+/// This many successive messages about a missing token, without a new ring, also show a node that is heard but can't join.
 const SILENCES_MIN: usize = 6;
 
 /// A node doesn't hear another one, but the rest hears both: the same nodes form ring after ring.
@@ -69,7 +71,7 @@ pub(crate) fn no_path(case: &Case) -> Option<Answer> {
     };
     // Random loss can do that, too; then links go down and up, or the log has no links.
     let is_clear =
-        has_ends && !outside.is_empty() && !case.is_cut && !case.hosts.iter().any(came_back);
+        has_ends && !outside.is_empty() && !case.is_truncated && !case.hosts.iter().any(came_back);
     Some(Answer {
         confidence: if is_clear {
             Confidence::Certain
@@ -91,7 +93,7 @@ pub(crate) fn no_path(case: &Case) -> Option<Answer> {
 }
 
 /// Returns true if a link went down and up again.
-fn came_back(host: &Host) -> bool {
+fn came_back(host: &HostEvidence) -> bool {
     let mut down = BTreeSet::new();
     host.log.iter().any(|entry| match entry.event {
         LogEvent::Link {
@@ -113,7 +115,7 @@ fn came_back(host: &Host) -> bool {
 
 /// Returns the ends of a link that is down. Only nodes without a path log it.
 fn broken_link(case: &Case) -> Option<(String, String)> {
-    let has_links = |host: &Host| {
+    let has_links = |host: &HostEvidence| {
         host.has_event(|event| matches!(event, LogEvent::Link { .. }))
             || host.links.iter().any(|(_, links)| links.is_knet)
     };
@@ -131,7 +133,7 @@ fn broken_link(case: &Case) -> Option<(String, String)> {
         })
 }
 
-/// Returns true if a third node has no link to this one either: then it isn't the path between two nodes that is broken.
+/// Returns true if a node other than `by` has no working link to `node` either. The fault is then not just in the path between the two.
 fn is_lost_elsewhere(works: &Works, by: u32, node: u32) -> bool {
     let mut others: BTreeMap<u32, bool> = BTreeMap::new();
     for ((other, ..), (works, _)) in works
@@ -144,13 +146,14 @@ fn is_lost_elsewhere(works: &Works, by: u32, node: u32) -> bool {
 }
 
 /// Returns the first of several rings in a row of the same nodes, and these nodes.
-fn same_rings(host: &Host, is_knet: bool) -> Option<(&Entry, &BTreeSet<u32>)> {
+fn same_rings(host: &HostEvidence, is_knet: bool) -> Option<(&Entry, &BTreeSet<u32>)> {
     let rings: Vec<&Entry> = host
         .entries(|event| matches!(event, LogEvent::Ring { .. }))
         .collect();
     // A node that left may have returned at once.
     let is_same = |entry: &&Entry| matches!(&entry.event, LogEvent::Ring { joined, left, .. } if joined == left);
-    // Without links, one is enough if it comes well after a loss: the log ends with such rings, or the token was late in between.
+    // Without knet there are no messages about links. One repeated ring is then enough if it comes well after a loss, and if either the log
+    // ends with such rings or the token was late in between.
     let mut twos = rings.windows(2).enumerate().filter(|_| !is_knet);
     let last = twos.find_map(|(index, two)| {
         let is_loss = matches!(&two[0].event, LogEvent::Ring { joined, left, .. } if joined.is_empty() && !left.is_empty());
@@ -176,7 +179,7 @@ fn same_rings(host: &Host, is_knet: bool) -> Option<(&Entry, &BTreeSet<u32>)> {
 }
 
 /// Returns where a host stops receiving the token, without being alone: it hears other nodes, but not all of them hear it.
-fn lasting_silence(host: &Host) -> Option<&Entry> {
+fn lasting_silence(host: &HostEvidence) -> Option<&Entry> {
     let is_about = |event: &LogEvent| {
         matches!(
             event,
@@ -203,7 +206,7 @@ fn lasting_silence(host: &Host) -> Option<&Entry> {
         .filter(|_| grows && last.len() >= SILENCES_MIN)
 }
 
-/// Describes which node doesn't hear the one outside.
+/// Returns the cause and the check for a `node` that is outside the ring, naming the node that doesn't hear it if the logs show that.
 fn unheard(case: &Case, node: u32) -> (String, String) {
     let name = case.name(node);
     // The token goes from each node to the one with the next id. The first node to miss it has not heard the one before it.
@@ -217,18 +220,20 @@ fn unheard(case: &Case, node: u32) -> (String, String) {
         case.host(*node)
             .is_some_and(|host| host.has_event(|event| *event == LogEvent::TokenLost))
     };
-    let ends = next.filter(|it| missed(it)).map(|deaf| (*deaf, node));
+    let ends = next
+        .filter(|it| missed(it))
+        .map(|receiver| (*receiver, node));
     match ends.or_else(|| {
         Some((
             node,
             *before.filter(|_| missed(&node) && next.is_some_and(|it| case.host(*it).is_some()))?,
         ))
     }) {
-        Some((deaf, name)) => {
-            let (deaf, name) = (case.name(deaf), case.name(name));
+        Some((receiver, name)) => {
+            let (receiver, name) = (case.name(receiver), case.name(name));
             (
-                format!("{deaf} does not hear {name}; the others hear both."),
-                format!("tcpdump -ni any udp port 5405  # on {deaf}: is {name} missing?"),
+                format!("{receiver} does not hear {name}; the others hear both."),
+                format!("tcpdump -ni any udp port 5405  # on {receiver}: is {name} missing?"),
             )
         }
         None => (
@@ -266,7 +271,7 @@ fn apart(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
     let works = links(case);
     let ids: BTreeSet<u32> = case.hosts.iter().filter_map(|host| host.id).collect();
     let of = |by: u32| works.iter().filter(move |((from, ..), _)| *from == by);
-    // An output may be cut off.
+    // An output may be truncated, so a link only counts as down if it is listed.
     let names = |by: u32, other: u32| of(by).any(|((_, node, _), _)| *node == other);
     let hears =
         |by: u32, other: u32| of(by).any(|((_, node, _), (works, _))| *node == other && *works);
@@ -319,7 +324,7 @@ fn unlinked_member(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
     })
 }
 
-/// A host lost several nodes, and only the links to one of them are down: the others hear that one.
+/// A host lost several nodes, but only its links to one of them are down: the others followed that node into another ring.
 fn half_linked(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
     let works = links(case);
     case.hosts.iter().find_map(|host| {

@@ -1,14 +1,16 @@
-//! Daemons that were stopped, died, were paused or never started.
+//! Rules about the daemon's process: it was stopped, died, exited with an error, refuses to start, or doesn't run.
+//!
+//! The evidence is the daemon's own log, the messages of systemd and the kernel, and tools that fail to connect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::{Case, Outage, losses};
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::{Entry, NO_SPACE, Place, RUNS_ALREADY};
 
-/// Columns of an answer beside the name of a part.
+/// The columns available for the text of one part of an answer, beside its label.
 const TEXT_MAX: usize = 73;
 
 /// Start of the text about a process that died from a signal, whatever sent it.
@@ -18,7 +20,7 @@ const BY_SIGNAL: &str = "its process was";
 const REASON_MAX: f64 = 10.0;
 
 /// Returns the last message about whether the daemon runs.
-fn last_of_process(host: &Host) -> Option<&Entry> {
+fn last_of_process(host: &HostEvidence) -> Option<&Entry> {
     let is_about = |event: &LogEvent| {
         matches!(
             event,
@@ -87,8 +89,8 @@ fn stopped_hosts(case: &Case) -> Vec<Stop> {
     stopped.collect()
 }
 
-/// Returns the hosts whose logs only show that corosync ended by itself, as it does after a stop request. With an outdated file it also
-/// does that, but says so before.
+/// Returns the hosts whose logs show a normal exit of corosync but no stop request. An exit because of an outdated file looks the same, but
+/// is preceded by a message, so it is left out.
 fn ended_hosts(case: &Case) -> Vec<Stop> {
     let ended = case.hosts.iter().filter_map(|host| {
         let last = last_of_process(host).filter(|last| last.event == LogEvent::Ended(None))?;
@@ -98,7 +100,7 @@ fn ended_hosts(case: &Case) -> Vec<Stop> {
     ended.collect()
 }
 
-/// Returns the nodes without a log that left the others in order, and have not returned.
+/// Returns the nodes without a log that left the ring cleanly, according to the others, and have not returned.
 fn departed(case: &Case) -> Vec<Stop> {
     let mut gone: BTreeMap<u32, Place> = BTreeMap::new();
     for host in &case.hosts {
@@ -130,7 +132,7 @@ fn departed(case: &Case) -> Vec<Stop> {
 
 /// Returns whether the hosts that still run have quorum; `None` if their logs don't show it.
 fn have_quorum(case: &Case) -> Option<bool> {
-    let of_host = |host: &Host| {
+    let of_host = |host: &HostEvidence| {
         if let Some((_, quorum)) = host.last_quorum().filter(|(_, quorum)| quorum.needed > 0) {
             return Some(Some(quorum.quorate));
         }
@@ -154,12 +156,12 @@ fn have_quorum(case: &Case) -> Option<bool> {
     if running.contains(&Some(false)) {
         Some(false)
     } else {
-        // A stopped node alone says nothing about the others, which are probably well.
+        // If only the stopped node's log was given, assume that the others are healthy.
         (running.is_empty() || running.contains(&Some(true))).then_some(true)
     }
 }
 
-/// Returns true if other nodes lost each other after this one had been stopped.
+/// Returns true if the `stopped` node was already gone when other nodes lost each other, so that its stop doesn't explain the outage.
 fn is_unrelated(case: &Case, stopped: u32) -> bool {
     let outage = case
         .outage
@@ -177,7 +179,7 @@ pub(crate) fn stopped(case: &Case) -> Option<Answer> {
     }
     let is_ended = !is_in_log && !stopped.is_empty();
     let is_orderly = case.outage.as_ref().is_some_and(|outage| outage.orderly);
-    // A host without an id may be one of these.
+    // A stopped host whose id is unknown may be one of the departed nodes, and would be listed twice.
     let has_ids = stopped.iter().all(|(id, ..)| id.is_some());
     if has_ids && (is_in_log || is_orderly) {
         stopped.extend(departed(case));
@@ -293,7 +295,7 @@ pub(crate) fn does_not_start(case: &Case) -> Option<Answer> {
         let (LogEvent::Error(text) | LogEvent::Message(text)) = &error.event else {
             return None;
         };
-        // The other one runs.
+        // A refused second start is no fault, because the first daemon still runs.
         (!text.contains(RUNS_ALREADY)).then_some((host, error, text))
     });
     let refused: Vec<_> = refused.collect();
@@ -304,7 +306,7 @@ pub(crate) fn does_not_start(case: &Case) -> Option<Answer> {
         .collect();
     let names = names.join(", ");
     let one = case.host_name(host);
-    // corosync 3 only finds its own address there.
+    // corosync 3 finds its own address only in the nodelist.
     let needs_nodelist =
         case.lacks_nodelist() && text.contains("No valid name found for local host");
     let known = REFUSALS
@@ -324,7 +326,7 @@ pub(crate) fn does_not_start(case: &Case) -> Option<Answer> {
             |(_, check, remedy)| (*check, *remedy),
         )
     };
-    // The name becomes part of a command to paste.
+    // The name becomes part of a command that the user will paste, so allow no shell syntax in it.
     let is_name = |name: &&str| {
         name.chars()
             .all(|c| c.is_alphanumeric() || ".-_:".contains(c))
@@ -348,7 +350,8 @@ pub(crate) fn does_not_start(case: &Case) -> Option<Answer> {
     })
 }
 
-/// Returns the part of a message with the known words, and the whole message, if that doesn't fit a line beside a place of this length.
+/// Fits a message into the line of an answer, beside a citation of `place` columns. Returns the text for that line and the details. If the
+/// message is too long, the line gets only the part that contains `words`, and the details get all of it.
 fn shortened<'a>(text: &'a str, words: Option<&str>, place: usize) -> (&'a str, String) {
     let is_long = text.len() + place + " ().".len() > TEXT_MAX;
     let part = words.and_then(|words| text.split(": ").find(|part| part.contains(words)));
@@ -405,7 +408,7 @@ pub(crate) fn no_space(case: &Case) -> Option<Answer> {
         check: format!("df -h /dev/shm /var/lib/corosync  # on {name}"),
         remedy: "Free space there. Restart corosync only if its tools still fail.".to_owned(),
         why: format!("There was no space to write ({}).", case.cite(entry.place)),
-        more: "Without room in /dev/shm, neither Pacemaker nor the tools can reach corosync."
+        more: "Without space in /dev/shm, neither Pacemaker nor the tools can reach corosync."
             .to_owned(),
     })
 }

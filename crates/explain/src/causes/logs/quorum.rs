@@ -1,4 +1,6 @@
-//! Missing votes, and votes that are counted wrongly.
+//! Rules for a missing quorum: votes that are absent or expected wrongly, and nodes that wait for each other after a cold start.
+//!
+//! Most of the evidence is the output of `corosync-quorumtool`. The opposite fault, quorum on both sides, is in the module `split`.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +9,7 @@ use super::links::ping;
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::Place;
 
 /// More votes are expected than the nodelist has.
@@ -17,7 +19,7 @@ pub(crate) fn excess_votes(case: &Case) -> Option<Answer> {
         .iter()
         .map(|file| file.nodes.iter().map(|node| node.votes).sum::<u32>())
         .max()?;
-    let mut shown = case.hosts.iter().filter_map(Host::last_quorum);
+    let mut shown = case.hosts.iter().filter_map(HostEvidence::last_quorum);
     let (place, quorum) = shown.find(|(_, quorum)| !quorum.quorate && quorum.expected > listed)?;
     if case.has_device || listed == 0 {
         return None;
@@ -60,7 +62,7 @@ pub(crate) fn missing_votes(case: &Case) -> Option<Answer> {
     if case.outage.is_some() || case.has_device {
         return None;
     }
-    let mut shown = case.hosts.iter().filter_map(Host::last_quorum);
+    let mut shown = case.hosts.iter().filter_map(HostEvidence::last_quorum);
     let (place, quorum) = shown.find(|(_, quorum)| {
         quorum.quorate
             && quorum.device.is_none()
@@ -107,7 +109,7 @@ pub(crate) fn idle_device(case: &Case) -> Option<Answer> {
 
 /// `two_node` was written into the file after corosync had read it.
 pub(crate) fn idle_two_node(case: &Case) -> Option<Answer> {
-    let mut shown = case.hosts.iter().filter_map(Host::last_quorum);
+    let mut shown = case.hosts.iter().filter_map(HostEvidence::last_quorum);
     let (place, _) = shown.find(|(_, quorum)| quorum.lacks("2Node") && quorum.expected == 2)?;
     if !case.has_two_node {
         return None;
@@ -122,15 +124,20 @@ pub(crate) fn idle_two_node(case: &Case) -> Option<Answer> {
     })
 }
 
-/// A host that waits for all nodes.
+/// A host that has no quorum because of `wait_for_all`.
 struct Waiting<'a> {
-    host: &'a Host,
+    /// The host.
+    host: &'a HostEvidence,
+    /// The line that shows that it waits.
     place: Place,
+    /// The votes that are present.
     votes: u32,
+    /// The votes that it waits for.
     expected: u32,
 }
 
-fn waiting<'a>(case: &Case, host: &'a Host) -> Option<Waiting<'a>> {
+/// Returns the host's state if it is still waiting for all nodes, according to its tools or else its log.
+fn waiting<'a>(case: &Case, host: &'a HostEvidence) -> Option<Waiting<'a>> {
     let blocked = host.last_quorum().filter(|(_, quorum)| {
         !quorum.quorate
             && quorum.has("WaitForAll")
@@ -162,7 +169,7 @@ fn waiting<'a>(case: &Case, host: &'a Host) -> Option<Waiting<'a>> {
     })
 }
 
-/// Nodes wait for each other after a cold start.
+/// After a cold start, two groups of nodes both run and wait for each other. `present` holds the members of the first host's ring.
 fn wait_apart(case: &Case, all: &[Waiting<'_>], present: &BTreeSet<u32>) -> Option<Answer> {
     let one = all.first().filter(|_| !present.is_empty())?;
     let (other, members) = all.iter().find_map(|other| {
@@ -175,7 +182,7 @@ fn wait_apart(case: &Case, all: &[Waiting<'_>], present: &BTreeSet<u32>) -> Opti
     let (a, b) = (case.host_name(one.host), case.host_name(other.host));
     let shown = |waiting: &Waiting<'_>| waiting.host.last_quorum().is_some();
     Some(Answer {
-        // The log of a killed process looks the same.
+        // The log of a killed process looks the same, so only the tools' output proves that both still run.
         confidence: if shown(one) && shown(other) { Confidence::Certain } else { Confidence::Likely },
         cause: format!("{a} and {b} both run, but can't reach each other."),
         check: format!("{}; nft list ruleset  # on {a}, then the reverse", ping(case, *members.first()?)),
@@ -227,7 +234,7 @@ pub(crate) fn too_few_votes(case: &Case) -> Option<Answer> {
     if excess_votes(case).or_else(|| removed(case)).is_some() {
         return None;
     }
-    let shown = || case.hosts.iter().filter_map(Host::last_quorum);
+    let shown = || case.hosts.iter().filter_map(HostEvidence::last_quorum);
     let (place, quorum) = shown().max_by_key(|(_, quorum)| quorum.total)?;
     // An output that was cut off may be that of a side with quorum.
     if shown().any(|(_, quorum)| quorum.quorate || quorum.needed == 0)
@@ -273,7 +280,7 @@ pub(crate) fn too_few_votes(case: &Case) -> Option<Answer> {
     })
 }
 
-/// More than two sides run, often each node by itself.
+/// Returns the answer for more than two separate rings; often each node is by itself.
 fn all_apart(case: &Case, sides: &BTreeSet<Vec<u32>>, place: Place) -> Answer {
     let sides: Vec<String> = sides
         .iter()
@@ -291,9 +298,9 @@ fn all_apart(case: &Case, sides: &BTreeSet<Vec<u32>>, place: Place) -> Answer {
     }
 }
 
-/// Returns the rings that tools show.
+/// Returns the members of each distinct ring that the tools show.
 pub(crate) fn sides(case: &Case) -> BTreeSet<Vec<u32>> {
-    let shown = case.hosts.iter().filter_map(Host::last_quorum);
+    let shown = case.hosts.iter().filter_map(HostEvidence::last_quorum);
     shown
         .filter_map(|(_, quorum)| Some(quorum.all()?.keys().copied().collect()))
         .collect()

@@ -1,4 +1,6 @@
-//! Faults of nodes and resources that `crm_mon` and `pcs status` show.
+//! Rules for what Pacemaker's status shows: missing fence devices, unfenced or offline nodes, failing agents, and maintenance mode.
+//!
+//! The evidence is the output of `crm_mon` or `pcs status`.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +10,7 @@ use crate::logs::case::Case;
 use crate::logs::input::Place;
 use crate::logs::tools::Resources;
 
-/// Returns the last output of each host that `is` accepts.
+/// Looks at the last status output of each host, and returns the first for which `is` holds.
 fn shown(case: &Case, is: impl Fn(&Resources) -> bool) -> Option<(Place, &Resources)> {
     let mut last = case.hosts.iter().filter_map(|host| host.resources.last());
     let (place, resources) = last.find(|(_, resources)| is(resources))?;
@@ -20,7 +22,7 @@ fn list(names: &BTreeSet<String>) -> String {
     names.join(", ")
 }
 
-/// Chooses the form for one or for several.
+/// Returns the singular text `one` if there is exactly one name, and otherwise the plural text `several`.
 fn form<'a>(names: &BTreeSet<String>, one: &'a str, several: &'a str) -> &'a str {
     if names.len() == 1 { one } else { several }
 }
@@ -58,6 +60,7 @@ pub(crate) fn no_coordinator(case: &Case) -> Option<Answer> {
 /// A lost node wasn't fenced.
 pub(crate) fn unfenced(case: &Case) -> Option<Answer> {
     let split = || both_quorate(case).or_else(|| quorate_alone(case));
+    // In a split brain the "lost" node still runs, so advising to confirm it as off would be dangerous.
     if two_node(case)
         .or_else(|| two_clusters(case))
         .or_else(split)

@@ -1,4 +1,6 @@
-//! Splits after which both sides have quorum.
+//! Rules for a split brain: both sides of a split have quorum, or could have it.
+//!
+//! The usual causes are `two_node` in a larger cluster, and too low a number of expected votes.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +8,7 @@ use super::links::ping;
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::{Entry, Place};
 use crate::logs::time::Moment;
 use crate::logs::tools::{Quorum, Resources};
@@ -23,7 +25,11 @@ fn remedy(case: &Case) -> String {
 
 /// `two_node` makes one vote enough in a cluster of more than two nodes.
 pub(crate) fn two_node(case: &Case) -> Option<Answer> {
-    let shown: Vec<_> = case.hosts.iter().filter_map(Host::last_quorum).collect();
+    let shown: Vec<_> = case
+        .hosts
+        .iter()
+        .filter_map(HostEvidence::last_quorum)
+        .collect();
     let flagged = shown
         .iter()
         .find(|(_, quorum)| quorum.has("2Node") && quorum.expected > 2);
@@ -90,7 +96,7 @@ pub(crate) fn quorate_alone(case: &Case) -> Option<Answer> {
         return None;
     }
     // A quorum device may have given it its vote, and a truncated line may be the one that is missing.
-    if case.has_device || case.is_cut {
+    if case.has_device || case.is_truncated {
         return None;
     }
     let (host, place, is_regained) = case.hosts.iter().find_map(|host| {
@@ -144,7 +150,7 @@ pub(crate) fn quorate_alone(case: &Case) -> Option<Answer> {
 }
 
 /// Returns where a log shows quorum, if its host has been alone since its start.
-fn quorate_from_start(host: &Host) -> Option<Place> {
+fn quorate_from_start(host: &HostEvidence) -> Option<Place> {
     let start = host
         .log
         .iter()
@@ -228,18 +234,21 @@ pub(crate) fn too_few_expected(case: &Case) -> Option<Answer> {
 
 /// A part of the cluster that has quorum.
 pub(crate) struct Side {
+    /// The ids of its nodes.
     pub(crate) members: BTreeSet<u32>,
     /// Present and expected votes, if a tool shows them.
     votes: Option<(u32, u32)>,
     /// When the tool ran.
     at: Option<Moment>,
+    /// The line that shows the quorum.
     place: Place,
 }
 
-/// Outputs further apart, in seconds, may be from successive restarts.
+/// Outputs that are more than this many seconds apart may be from successive restarts, so they don't prove a split brain.
 const SAME_TIME: f64 = 300.0;
 
 impl Side {
+    /// Returns true if the two sides existed at about the same time and have no node in common.
     fn is_apart(&self, other: &Self) -> bool {
         let times = self.at.zip(other.at);
         let is_together = times.is_none_or(|(one, other)| one.since(other).abs() <= SAME_TIME);
@@ -248,7 +257,7 @@ impl Side {
 }
 
 /// Returns what a running host shows last, if it has quorum.
-pub(crate) fn quorate_side(host: &Host) -> Option<Side> {
+pub(crate) fn quorate_side(host: &HostEvidence) -> Option<Side> {
     if let Some((place, quorum)) = host.last_quorum() {
         let members = quorum.all()?.keys().copied().collect();
         let votes = Some((quorum.total, quorum.expected));

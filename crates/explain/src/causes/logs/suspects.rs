@@ -1,6 +1,7 @@
-//! The causes of trouble in a running ring, each with what speaks for and against it.
+//! The candidate causes of problems in a running ring, each with weights for the clues that speak for and against it.
 //!
-//! The weights were chosen on the recordings of `cargo xtask unseen`: 1 is a hint, 3 is clear, and 6 or more nearly decides.
+//! The module `weigh` adds up the weights, and reports the best candidates. The weights were tuned on the recordings of
+//! `cargo xtask unseen`: 1 is a hint, 3 is a clear sign, and 6 or more is almost decisive.
 
 use super::clues::{
     ALL_ALONE, ALL_LINKS, ALL_PAUSED, ANOTHER_ASKS, ASKS, CAME_BACK, Clue, DELAYED, FLAPS, GAVE_UP,
@@ -10,19 +11,21 @@ use super::clues::{
     UNHEARD, UNPLUGGED,
 };
 
-/// Whom a cause accuses.
+/// Whether a cause is attributed to a particular node.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Whom {
-    /// A node, which needs a clue of its own.
+pub(super) enum Attribution {
+    /// To one node, and only if there is a clue about that node.
     Node,
-    /// The same, or else some node.
+    /// To one node if there is a clue about it, and otherwise to an unnamed node.
     NodeOrAny,
+    /// To no single node.
     Nobody,
 }
 
 /// What is added to the text of a cause.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Detail {
+    /// Nothing is added.
     Nothing,
     /// The length of a pause.
     Pause,
@@ -30,31 +33,39 @@ pub(super) enum Detail {
     Absence,
 }
 
+/// A candidate cause, with its texts and its weights.
 pub(super) struct Suspect {
-    /// `NODE` stands for the accused, `ADDRESS` for its address, `BOTH` for the last two nodes, and `MTU` for the transport's key.
+    /// The cause's text. In all three texts, `NODE` is replaced by the suspected node, `ADDRESS` by its address, `BOTH` by the two nodes
+    /// involved, `MTU_KEY` by the transport's option for the MTU, and `DETAIL` as `detail` says.
     pub(super) cause: &'static str,
-    /// A command whose result is different for every cause below this one in [`SUSPECTS`].
+    /// A command that tells this cause from every cause that comes later in [`SUSPECTS`].
     pub(super) check: &'static str,
+    /// What to do about the cause.
     pub(super) remedy: &'static str,
-    pub(super) whom: Whom,
+    /// Whether the cause names a node.
+    pub(super) attribution: Attribution,
+    /// What replaces `DETAIL` in the text.
     pub(super) detail: Detail,
-    /// Its weight without any clue.
+    /// The cause's weight before any clue is counted.
     pub(super) base: i32,
-    /// It is only considered with one of these; without any, with a clue about the node.
+    /// The cause is only considered if one of these clues is found. If the list is empty, any clue about the node is enough.
     pub(super) needs: &'static [Clue],
-    /// No other cause explains this.
+    /// A clue that no other cause explains.
     pub(super) proof: Option<Clue>,
+    /// The clues for the cause (positive weights) and against it (negative weights).
     pub(super) clues: &'static [(Clue, i32)],
 }
 
-/// What points to a node, whatever its fault.
-pub(super) const WHO: &[(Clue, i32)] = &[(HUB, 3), (UNHEARD, 2), (OUTSIDE, 3), (OTHERS_BROKEN, -4)];
+/// The clues that point to a node whatever its fault is, with their weights.
+pub(super) const NODE_CLUES: &[(Clue, i32)] =
+    &[(HUB, 3), (UNHEARD, 2), (OUTSIDE, 3), (OTHERS_BROKEN, -4)];
 
-const USUAL: Suspect = Suspect {
+/// Defaults for the entries of [`SUSPECTS`].
+const DEFAULTS: Suspect = Suspect {
     cause: "",
     check: "",
     remedy: "",
-    whom: Whom::Node,
+    attribution: Attribution::Node,
     detail: Detail::Nothing,
     base: 0,
     needs: &[],
@@ -62,7 +73,7 @@ const USUAL: Suspect = Suspect {
     clues: &[],
 };
 
-/// Of two with the same weight, the later one is more common.
+/// All candidate causes. If two have the same weight, the later one wins, because it is more common.
 #[rustfmt::skip]
 pub(super) const SUSPECTS: &[Suspect] = &[
     Suspect {
@@ -72,16 +83,16 @@ pub(super) const SUSPECTS: &[Suspect] = &[
         needs: &[UNPLUGGED],
         proof: Some(UNPLUGGED),
         clues: &[(UNPLUGGED, 10), (RESTARTS, -4)],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "BOTH were paused at once.",
         check: "vmstat 1 5  # on each: `st` is time that their own host took",
         remedy: "Look at what they share: a hypervisor, its storage, a backup.",
-        whom: Whom::Nobody,
+        attribution: Attribution::Nobody,
         needs: &[ALL_PAUSED],
         clues: &[(ALL_PAUSED, 22)],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "NODE crashed or was fenced, and has started again.",
@@ -89,7 +100,7 @@ pub(super) const SUSPECTS: &[Suspect] = &[
         remedy: "See `journalctl -b -1` or `coredumpctl`; Pacemaker's log shows fencing.",
         needs: &[RESTARTS],
         clues: &[(RESTARTS, 8), (RUNS_ALONE, -4), (FLAPS, -2), (REFUSED, -1)],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "A firewall rejects packets to NODE, or another machine has its address.",
@@ -98,7 +109,7 @@ pub(super) const SUSPECTS: &[Suspect] = &[
         base: -1,
         needs: &[REFUSED],
         clues: &[(REFUSED, 3), (RUNS_ALONE, 4), (SILENT, -5), (RESTARTS, -5), (NO_DAEMON, -6), (PAUSED, -8), (FLAPS, -8), (ALL_ALONE, -8)],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "corosync died on NODE.",
@@ -110,7 +121,7 @@ pub(super) const SUSPECTS: &[Suspect] = &[
             (SILENT, 5), (REFUSED, 4), (NO_DAEMON, 6), (RESTARTS, 2),
             (RUNS_ALONE, -8), (NOTICES, -6), (LATE, -6), (PAUSED, -6), (FLAPS, -4), (UNANSWERED, -5), (UNAWARE, -6),
         ],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "NODE went off, or has crashed.",
@@ -121,34 +132,34 @@ pub(super) const SUSPECTS: &[Suspect] = &[
             (RUNS_ALONE, -8), (NOTICES, -6), (LATE, -6), (PAUSED, -6), (REFUSED, -2), (NO_DAEMON, -2), (FLAPS, -4), (UNANSWERED, -5),
             (UNAWARE, -6), (RESTARTS, -9),
         ],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "Long packets to NODE get lost, and short ones pass.",
         check: "ping -M do -s 1472 ADDRESS  # no answer; with -s 1000 there is",
         remedy: "Repair the MTU of the VPN or tunnel, or set `MTU_KEY: 1100` everywhere.",
-        whom: Whom::NodeOrAny,
+        attribution: Attribution::NodeOrAny,
         needs: &[UNANSWERED, REPEATED, GAVE_UP, KNET_SUSPECTS, HANGS],
         clues: &[
             (UNANSWERED, 6), (REPEATED, 2), (GAVE_UP, 7), (KNET_SUSPECTS, 5), (HANGS, 6), (ASKS, 4),
             (ANOTHER_ASKS, -12), (FLAPS, -6), (HEARTBEATS_LOST, -6), (LATE_TOKENS, -3), (DELAYED, -8),
         ],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "Messages to NODE arrive late, and none is lost.",
         check: "ping -c 20 -s 1400 ADDRESS  # slower than with -s 100?",
         remedy: "Find the scanner, filter or queue that holds packets back.",
-        whom: Whom::NodeOrAny,
+        attribution: Attribution::NodeOrAny,
         needs: &[DELAYED],
         clues: &[(DELAYED, 10), (ASKS, 3), (FLAPS, -6), (LATE_TOKENS, -3)],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "NODE gets too little processor time.",
         check: "vmstat 1 5; grep thrott /sys/fs/cgroup/*/coro*/cpu.stat  # on NODE",
         remedy: "Lift its limit or relieve its host, and keep `sched_rr` on.",
-        whom: Whom::NodeOrAny,
+        attribution: Attribution::NodeOrAny,
         base: -1,
         needs: &[PAUSED, FLAPS, LATE_TOKEN, LATE_TOKENS, REQUESTS, ONE_SIDED],
         proof: Some(PAUSED_OFTEN),
@@ -156,7 +167,7 @@ pub(super) const SUSPECTS: &[Suspect] = &[
             (PAUSED_OFTEN, 7), (PAUSED, 5), (LATE, 3), (FLAPS, 3), (ALL_LINKS, 3), (ONE_SIDED, 3), (LATE_TOKENS, 1), (LATE_TOKEN, 2), (REQUESTS, 1),
             (NOTICES, -2), (SILENT, -4), (RESTARTS, -6),
         ],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "NODE was pausedDETAIL.",
@@ -169,37 +180,37 @@ pub(super) const SUSPECTS: &[Suspect] = &[
             (PAUSED, 7), (PAUSED_ONCE, 2), (LATE, 3), (UNAWARE, 1), (CAME_BACK, 2), (SILENT, 2), (ALL_LINKS, 2),
             (PAUSED_OFTEN, -2), (NOTICES, -4), (FLAPS, -2), (RESTARTS, -8), (NO_DAEMON, -8), (UNANSWERED, -5),
         ],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "The network of NODE loses packets randomly.",
         check: "ping -c 200 -i 0.05 ADDRESS  # from another node: some are lost",
         remedy: "Repair the cable, port or overloaded network.",
-        whom: Whom::NodeOrAny,
+        attribution: Attribution::NodeOrAny,
         needs: &[FLAPS, LATE_TOKEN, LATE_TOKENS, REQUESTS, HEARTBEATS_LOST, GAVE_UP],
         clues: &[
             (FLAPS, 6), (HEARTBEATS_LOST, 4), (LATE_TOKENS, 3), (REQUESTS, 3), (ASKS, 2), (LATE_TOKEN, 1), (GAVE_UP, 4),
             (PAUSED, -6), (LATE, -4), (ALL_LINKS, -5), (ONE_SIDED, -4), (SILENT, -5), (RESTARTS, -5), (UNANSWERED, -1),
         ],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "All nodes lost one another at once: what they share has failed.",
         check: "corosync-quorumtool -s  # on another node: is it alone, too?",
         remedy: "Repair the switch, VLAN or firewall rule that all of them use.",
-        whom: Whom::Nobody,
+        attribution: Attribution::Nobody,
         needs: &[LONELY],
         clues: &[(ALL_ALONE, 10), (LONELY, 5), (REST_TOGETHER, -12), (FLAPS, -8), (UNANSWERED, -8)],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "BOTH lost each other: the network between them has failed.",
         check: "ip -br link; nft list ruleset  # on both",
         remedy: "Repair cable, switch or firewall (5405/udp). Add a quorum device.",
-        whom: Whom::Nobody,
+        attribution: Attribution::Nobody,
         needs: &[TWO_LEFT],
         clues: &[(TWO_LEFT, 7), (FLAPS, -4), (UNANSWERED, -4)],
-        ..USUAL
+        ..DEFAULTS
     },
     Suspect {
         cause: "NODE was cut off from the networkDETAIL.",
@@ -212,6 +223,6 @@ pub(super) const SUSPECTS: &[Suspect] = &[
             (SILENT, -5), (RESTARTS, -5), (PAUSED, -6), (LATE, -1), (FLAPS, -4), (REFUSED, -2), (NO_DAEMON, -6), (UNANSWERED, -5),
             (GAVE_UP, -5), (TWO_LEFT, -4), (ALL_ALONE, -8),
         ],
-        ..USUAL
+        ..DEFAULTS
     },
 ];

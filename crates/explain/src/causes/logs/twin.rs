@@ -1,14 +1,16 @@
-//! Two machines that run as one node, such as a virtual machine and its clone. The others talk to the one that sent ARP last.
+//! Rules for two machines that run as the same node, such as a virtual machine and its clone.
+//!
+//! The other nodes talk to whichever of the two sent ARP last, so the node seems to drop out and return, or to be in two rings at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::{Case, TOGETHER};
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::{Entry, Place};
 
-/// A single change of machines looks like a very quick restart.
+/// The number of switches between the two machines that is needed as evidence. A single one looks like a very quick restart.
 const CHANGES_MIN: usize = 2;
 
 fn answer(case: &Case, node: u32, confidence: Confidence, why: String) -> Answer {
@@ -26,7 +28,7 @@ fn answer(case: &Case, node: u32, confidence: Confidence, why: String) -> Answer
     }
 }
 
-/// A node is in two rings with one sequence number. One daemon can't be: each of its rings has a higher number than the last.
+/// A node is in two rings with the same sequence number. That is impossible for one daemon, whose ring numbers always increase.
 pub(crate) fn in_two_rings(case: &Case) -> Option<Answer> {
     let mut seen: BTreeMap<(u32, &str), (&str, &Entry)> = BTreeMap::new();
     for host in &case.hosts {
@@ -41,7 +43,7 @@ pub(crate) fn in_two_rings(case: &Case) -> Option<Answer> {
                 let Some((other, first)) = seen.insert((node, number), (id, entry)) else {
                     continue;
                 };
-                // The numbers start again if a node loses its files.
+                // The numbers start again if a node loses its files, so the two rings must also be close in time.
                 let times = entry.at.zip(first.at);
                 let is_together =
                     times.is_some_and(|(at, first)| at.since(first).abs() <= TOGETHER);
@@ -65,7 +67,7 @@ pub(crate) fn replaced(case: &Case) -> Option<Answer> {
         let (node, place) = replaced_in(host)?;
         // The machine that is left out loses its links meanwhile.
         let is_down = |event: &LogEvent| matches!(event, LogEvent::Link { up: false, .. });
-        let fits = |own: &Host| own.log.is_empty() || own.has_event(is_down);
+        let fits = |own: &HostEvidence| own.log.is_empty() || own.has_event(is_down);
         case.host(node).is_none_or(fits).then_some((node, place))
     })?;
     let why = format!(
@@ -75,7 +77,8 @@ pub(crate) fn replaced(case: &Case) -> Option<Answer> {
     Some(answer(case, node, Confidence::Likely, why))
 }
 
-fn replaced_in(host: &Host) -> Option<(u32, Place)> {
+/// Returns a node that, in this host's log, repeatedly left the ring while its link stayed up, and the last line that shows it.
+fn replaced_in(host: &HostEvidence) -> Option<(u32, Place)> {
     // How often each node was lost since its link came up.
     let mut losses: BTreeMap<u32, usize> = BTreeMap::new();
     let mut last = None;

@@ -1,4 +1,7 @@
-//! Weighs the clues for each suspect and node, and names the best two.
+//! Finds the most likely causes of problems in a running ring by weighing clues.
+//!
+//! For every pair of a candidate cause (from `suspects`) and a node, it adds up the weights of the clues that the logs show, and reports
+//! the best two. It also relates the messages of other programs, such as the kernel, to the start of the problem.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,8 +11,8 @@ use super::links::target;
 use super::network::never_heard;
 use super::process::{is_last_running, not_running};
 use super::quorum::sides;
-use super::seen::{Seen, time};
-use super::suspects::{Detail, SUSPECTS, Suspect, WHO, Whom};
+use super::suspects::{Attribution, Detail, NODE_CLUES, SUSPECTS, Suspect};
+use super::view::{IncidentView, time};
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
@@ -17,25 +20,29 @@ use crate::logs::input::Place;
 use crate::logs::known::Role;
 use crate::logs::notes::Note;
 
-/// The lead over every other cause that a proof needs to be certain.
+/// An answer is certain if its proof was found, and its weight exceeds that of every other cause by at least this much.
 const LEAD_MIN: i32 = 3;
 
-/// The weight from which an answer with a lead is likely.
+/// An answer is likely if it has at least this weight, and a lead over the other causes.
 const LIKELY_MIN: i32 = 4;
 
-/// A line of another program may explain trouble that begins within this many seconds after it, or this many before.
+/// Another program's log line may explain a problem that begins up to `.0` seconds after the line, or up to `.1` seconds before it.
 const NOTE_SPAN: (f64, f64) = (60.0, 15.0);
 
-/// Stands for some node.
+/// The node id that stands for "some node" in a hypothesis.
 const ANY: u32 = 0;
 
-/// A suspect and a node, with the clues that were found.
+/// The assumption that a candidate cause applies to a particular node, with the clues for and against it.
 struct Hypothesis {
     /// The index in [`SUSPECTS`].
     index: usize,
+    /// The suspected node, or [`ANY`].
     node: u32,
+    /// The cause's base weight plus the weights of all clues found.
     weight: i32,
+    /// The clues that were found: weight, text, and the line that shows it.
     found: Vec<(i32, &'static str, Place)>,
+    /// True if a clue was found that no other cause explains.
     is_proven: bool,
 }
 
@@ -46,40 +53,42 @@ impl Hypothesis {
 }
 
 /// Returns the hypotheses with any support, the best first.
-fn hypotheses(seen: &Seen<'_>) -> Vec<Hypothesis> {
+fn hypotheses(view: &IncidentView<'_>) -> Vec<Hypothesis> {
+    // Many causes share clues, so each clue is evaluated once per node.
     let mut known: BTreeMap<(&str, u32), Option<Place>> = BTreeMap::new();
     let mut all = Vec::new();
-    for node in seen.nodes().into_iter().chain([ANY]) {
+    for node in view.nodes().into_iter().chain([ANY]) {
         let mut find = |clue: &Clue| {
-            let asked = if clue.is_personal { node } else { ANY };
-            let is_about_nobody = clue.is_personal && node == ANY;
+            let asked = if clue.is_about_node { node } else { ANY };
+            let lacks_node = clue.is_about_node && node == ANY;
             *known
                 .entry((clue.says, asked))
-                .or_insert_with(|| (!is_about_nobody).then(|| (clue.find)(seen, node))?)
+                .or_insert_with(|| (!lacks_node).then(|| (clue.find)(view, node))?)
         };
         for (index, suspect) in SUSPECTS.iter().enumerate() {
-            let fits = suspect.whom
+            let fits = suspect.attribution
                 != if node == ANY {
-                    Whom::Node
+                    Attribution::Node
                 } else {
-                    Whom::Nobody
+                    Attribution::Nobody
                 };
             if !fits
                 || !suspect.needs.is_empty() && !suspect.needs.iter().any(|it| find(it).is_some())
             {
                 continue;
             }
-            let clues = suspect.clues.iter().chain(WHO);
+            let clues = suspect.clues.iter().chain(NODE_CLUES);
             let found: Vec<_> = clues
                 .filter_map(|(clue, weight)| Some((clue, *weight, find(clue)?)))
                 .collect();
             let points_to_it = |(clue, weight, _): &(&Clue, i32, Place)| {
-                clue.is_personal
+                clue.is_about_node
                     && (*weight > 3
-                        || WHO.iter().any(|(who, _)| who.says == clue.says)
+                        || NODE_CLUES.iter().any(|(who, _)| who.says == clue.says)
                         || clue.says == clues::ASKS.says)
                     && *weight > 0
             };
+            // A node is only named if some clue points to it in particular.
             if node != ANY && !found.iter().any(points_to_it) {
                 continue;
             }
@@ -100,9 +109,10 @@ fn hypotheses(seen: &Seen<'_>) -> Vec<Hypothesis> {
     all
 }
 
-/// Returns false if other rules know better: tools alone show the outage, or nothing but a link has changed.
-fn has_trouble(seen: &Seen<'_>) -> bool {
-    let case = seen.case;
+/// Returns true if the ring had a problem that is worth weighing. That isn't so if another rule explains an outage that only the tools
+/// show, or if nothing but a link has changed.
+fn has_trouble(view: &IncidentView<'_>) -> bool {
+    let case = view.case;
     if let Some(outage) = case
         .outage
         .as_ref()
@@ -112,7 +122,7 @@ fn has_trouble(seen: &Seen<'_>) -> bool {
         let is_alive = outage
             .outside
             .iter()
-            .any(|node| (clues::RUNS_ALONE.find)(seen, *node).is_some());
+            .any(|node| (clues::RUNS_ALONE.find)(view, *node).is_some());
         return !is_known
             && (is_alive || never_heard(case).or_else(|| not_running(case)).is_none());
     }
@@ -123,26 +133,27 @@ fn has_trouble(seen: &Seen<'_>) -> bool {
                 LogEvent::Link { .. } | LogEvent::Ring { .. } | LogEvent::Unplugged
             )
     };
-    seen.logs
+    view.logs
         .iter()
         .any(|log| !log.losses.is_empty() || log.find(is_sign).is_some())
-        || seen.logs.iter().any(|log| {
-            (clues::RESTARTS.find)(seen, log.id)
-                .or_else(|| (clues::NO_DAEMON.find)(seen, log.id))
+        || view.logs.iter().any(|log| {
+            (clues::RESTARTS.find)(view, log.id)
+                .or_else(|| (clues::NO_DAEMON.find)(view, log.id))
                 .is_some()
         })
-        || seen.downs.iter().any(|it| {
+        || view.downs.iter().any(|it| {
             it.up.is_none()
-                && seen
+                && view
                     .log(it.by)
                     .is_some_and(|log| log.find(|it| matches!(it, LogEvent::NoLinks(_))).is_some())
         })
 }
 
-fn detail(seen: &Seen<'_>, it: &Hypothesis) -> String {
+/// Returns the text that replaces `DETAIL` in the cause of a hypothesis.
+fn detail(view: &IncidentView<'_>, it: &Hypothesis) -> String {
     match it.suspect().detail {
         Detail::Nothing => String::new(),
-        Detail::Pause => match clues::pauses(seen, it.node)
+        Detail::Pause => match clues::pauses(view, it.node)
             .iter()
             .map(|it| it.1)
             .max_by(f64::total_cmp)
@@ -151,13 +162,13 @@ fn detail(seen: &Seen<'_>, it: &Hypothesis) -> String {
             _ => ", or it hung".into(),
         },
         Detail::Absence => {
-            let links: BTreeSet<u8> = seen
+            let links: BTreeSet<u8> = view
                 .downs
                 .iter()
                 .filter(|down| down.ends_at(it.node))
                 .map(|it| it.link)
                 .collect();
-            let drops = seen.others(it.node).map(|log| {
+            let drops = view.others(it.node).map(|log| {
                 let losses = losses(log.host);
                 losses
                     .iter()
@@ -173,9 +184,10 @@ fn detail(seen: &Seen<'_>, it: &Hypothesis) -> String {
     }
 }
 
-fn fill(seen: &Seen<'_>, it: &Hypothesis, text: &str) -> String {
-    let case = seen.case;
-    let both = match &clues::paused_together(seen)[..] {
+/// Replaces the placeholders in one of a cause's texts.
+fn fill(view: &IncidentView<'_>, it: &Hypothesis, text: &str) -> String {
+    let case = view.case;
+    let both = match &clues::paused_together(view)[..] {
         all if all.len() > 1 && all.len() == case.nodes.len() => "All nodes".into(),
         all if all.len() > 1 => case.list(all.iter().map(|it| it.0)),
         _ => case.list(
@@ -188,9 +200,9 @@ fn fill(seen: &Seen<'_>, it: &Hypothesis, text: &str) -> String {
     let name = if it.node == ANY {
         "some node".into()
     } else {
-        seen.name(it.node)
+        view.name(it.node)
     };
-    let text = text.replace("DETAIL", &detail(seen, it)).replace(
+    let text = text.replace("DETAIL", &detail(view, it)).replace(
         "MTU_KEY",
         if case.uses_knet() {
             "knet_mtu"
@@ -207,9 +219,10 @@ fn fill(seen: &Seen<'_>, it: &Hypothesis, text: &str) -> String {
         .map_or_else(|| text.clone(), |rest| format!("Some{rest}"))
 }
 
-fn answer(seen: &Seen<'_>, it: &Hypothesis, confidence: Confidence) -> Answer {
+/// Converts a hypothesis to an answer. Its strongest clue becomes the evidence, and all clues go into the details.
+fn answer(view: &IncidentView<'_>, it: &Hypothesis, confidence: Confidence) -> Answer {
     let line =
-        |(_, says, place): &(i32, &str, Place)| format!("{says} ({}).", seen.case.cite(*place));
+        |(_, says, place): &(i32, &str, Place)| format!("{says} ({}).", view.case.cite(*place));
     let list = |lead: &str, sign: i32| {
         let lines: Vec<_> = it
             .found
@@ -224,18 +237,19 @@ fn answer(seen: &Seen<'_>, it: &Hypothesis, confidence: Confidence) -> Answer {
         }
     };
     let suspect = it.suspect();
-    let is_hasty = seen.logs.iter().any(|log| {
+    // If the node was excluded after missing pings and came straight back, the failure detection was too aggressive.
+    let is_false_positive = view.logs.iter().any(|log| {
         log.find(|event| *event == LogEvent::Unpinged(it.node))
             .is_some()
-    }) && (clues::CAME_BACK.find)(seen, it.node).is_some();
+    }) && (clues::CAME_BACK.find)(view, it.node).is_some();
     Answer {
         confidence,
-        cause: fill(seen, it, suspect.cause),
-        check: fill(seen, it, suspect.check),
-        remedy: if is_hasty && suspect.detail != Detail::Nothing {
+        cause: fill(view, it, suspect.cause),
+        check: fill(view, it, suspect.check),
+        remedy: if is_false_positive && suspect.detail != Detail::Nothing {
             "Raise `detect_unreachable`, or set `failure_detection: patient`.".into()
         } else {
-            fill(seen, it, suspect.remedy)
+            fill(view, it, suspect.remedy)
         },
         why: it
             .found
@@ -251,11 +265,11 @@ fn answer(seen: &Seen<'_>, it: &Hypothesis, confidence: Confidence) -> Answer {
     }
 }
 
-/// Returns the best explanation of the trouble in the ring. Unless it is certain, its rival follows.
+/// Returns the best explanation of the problem in the ring. Unless that is certain, the second best follows as its rival.
 pub(crate) fn ring(case: &Case) -> Vec<Answer> {
-    let seen = Seen::new(case);
-    let all = if has_trouble(&seen) {
-        hypotheses(&seen)
+    let view = IncidentView::new(case);
+    let all = if has_trouble(&view) {
+        hypotheses(&view)
     } else {
         Vec::new()
     };
@@ -269,10 +283,10 @@ pub(crate) fn ring(case: &Case) -> Vec<Answer> {
         .find(|it| it.index != best.index || it.node != ANY)
         .map_or(i32::MAX, |it| best.weight - it.weight);
     if best.is_proven && lead >= LEAD_MIN {
-        return vec![answer(&seen, best, Confidence::Certain)];
+        return vec![answer(&view, best, Confidence::Certain)];
     }
     let mut first = answer(
-        &seen,
+        &view,
         best,
         if best.weight >= LIKELY_MIN && lead >= 2 {
             Confidence::Likely
@@ -283,14 +297,16 @@ pub(crate) fn ring(case: &Case) -> Vec<Answer> {
     let Some(rival) = rival else {
         return vec![first];
     };
-    let second = answer(&seen, rival, Confidence::Rival);
+    let second = answer(&view, rival, Confidence::Rival);
+    // A cause's check only tells it from the causes after it in the list, so use the check of the earlier one.
     if rival.index < best.index {
         first.check.clone_from(&second.check);
     }
     vec![first, second]
 }
 
-fn of_note(case: &Case, note: &Note, confidence: Confidence, why: &str) -> Option<Answer> {
+/// Converts a known line of another program to an answer.
+fn answer_from_note(case: &Case, note: &Note, confidence: Confidence, why: &str) -> Option<Answer> {
     let known = note.known?;
     Some(Answer {
         confidence,
@@ -302,14 +318,15 @@ fn of_note(case: &Case, note: &Note, confidence: Confidence, why: &str) -> Optio
     })
 }
 
-/// Returns the faults that other programs report when the trouble begins, or at any time if the ring shows none.
+/// Returns answers for the lines with this role that other programs logged when the ring's problem began. If the ring shows no problem,
+/// lines at any time count.
 fn surroundings(case: &Case, role: Role) -> Vec<Answer> {
     if case.notes.timed.iter().all(|it| it.role() != Some(role)) {
         return Vec::new();
     }
-    let seen = Seen::new(case);
-    let onset = seen.onset().filter(|it| it.at.is_some()).map(time);
-    let all = hypotheses(&seen);
+    let view = IncidentView::new(case);
+    let onset = view.onset().filter(|it| it.at.is_some()).map(time);
+    let all = hypotheses(&view);
     let is_repaired = |note: &Note| {
         let until = onset.map_or(f64::MAX, |at| at - NOTE_SPAN.1);
         let mut later = case
@@ -342,26 +359,27 @@ fn surroundings(case: &Case, role: Role) -> Vec<Answer> {
         let is_first = answers
             .iter()
             .all(|it: &Answer| it.confidence != Confidence::Certain);
-        answers.extend(judge(&seen, all.first(), note, is_first && onset.is_some()));
+        answers.extend(judge(&view, all.first(), note, is_first && onset.is_some()));
     }
     answers
 }
 
-/// Weighs another program's line against the best explanation of the ring's own. `is_first` says that it precedes any other proof.
+/// Rates another program's line by whether it comes from the node that the `best` hypothesis suspects. `is_first` is true if no earlier
+/// line was rated as certain.
 fn judge(
-    seen: &Seen<'_>,
+    view: &IncidentView<'_>,
     best: Option<&Hypothesis>,
     note: &Note,
     is_first: bool,
 ) -> Option<Answer> {
-    let case = seen.case;
+    let case = view.case;
     let writer = case
         .writer(note)
-        .and_then(|host| seen.logs.iter().find(|it| std::ptr::eq(it.host, host)))
+        .and_then(|host| view.logs.iter().find(|it| std::ptr::eq(it.host, host)))
         .map(|it| it.id);
-    let is_accused = best.is_some_and(|it| Some(it.node) == writer);
-    let is_innocent = best.is_some_and(|it| it.node != ANY) && !is_accused;
-    // A line that was there long before, or a bond that has switched over, leaves room for another cause.
+    let is_suspected = best.is_some_and(|it| Some(it.node) == writer);
+    let is_other_suspected = best.is_some_and(|it| it.node != ANY) && !is_suspected;
+    // A line that also occurred long before, or a bond that has failed over, makes it doubtful that this line is the cause.
     let is_doubt = |it: &Note| {
         let is_earlier = it.text == note.text
             && it.role() == note.role()
@@ -372,24 +390,24 @@ fn judge(
         it.host == note.host
             && (is_earlier || it.role() == Some(Role::Repair) && it.text.is_empty())
     };
-    let is_accused = is_accused && !case.notes.timed.iter().any(is_doubt);
+    let is_suspected = is_suspected && !case.notes.timed.iter().any(is_doubt);
     let (confidence, why) = match note.role() {
         // Of several faults, the first has probably caused the others.
-        Some(Role::Fault) if is_accused && is_first => {
+        Some(Role::Fault) if is_suspected && is_first => {
             (Confidence::Certain, "Its log says so as the trouble begins")
         }
-        Some(Role::Fault) if !is_innocent => (Confidence::Likely, "Its log says so"),
+        Some(Role::Fault) if !is_other_suspected => (Confidence::Likely, "Its log says so"),
         _ => (Confidence::Possible, "Its log says so"),
     };
-    of_note(case, note, confidence, why)
+    answer_from_note(case, note, confidence, why)
 }
 
-/// Another program reports what disturbs a ring.
+/// Another program reports a fault that is known to disturb a ring.
 pub(crate) fn faults(case: &Case) -> Vec<Answer> {
     surroundings(case, Role::Fault)
 }
 
-/// Another program reports what may disturb a ring.
+/// Another program reports something that may disturb a ring.
 pub(crate) fn suspicions(case: &Case) -> Vec<Answer> {
     surroundings(case, Role::Suspect)
 }
@@ -401,5 +419,5 @@ pub(crate) fn reset(case: &Case) -> Option<Answer> {
         .timed
         .iter()
         .rfind(|it| it.role() == Some(Role::End))?;
-    of_note(case, note, Confidence::Likely, "Its log says so")
+    answer_from_note(case, note, Confidence::Likely, "Its log says so")
 }

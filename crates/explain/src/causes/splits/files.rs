@@ -1,4 +1,7 @@
-//! Configuration, port or key differ between nodes.
+//! Cause E: the configuration file, port or key differs between nodes.
+//!
+//! Its simulated faults edit one machine's file or key before the cluster starts. In a capture, it shows as other ports or unreadable
+//! datagrams.
 
 use ringwright_sims::Implementation;
 
@@ -7,7 +10,7 @@ use crate::cause::{Advice, Cause};
 use crate::evidence::fact::{FactKind, UnreadableReason};
 use crate::evidence::judge::{Assessment, Case};
 use crate::evidence::verdict::Reason;
-use crate::simulate::draft::Draft;
+use crate::simulate::builder::ScheduleBuilder;
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 use crate::simulate::remedy::Remedy;
 use crate::simulate::{Question, conf};
@@ -28,7 +31,7 @@ const CAUSE: Cause = Cause {
         check: "sha256sum /etc/corosync/{corosync.conf,authkey}  # on each node",
         remedy: "Copy both files from one node to all, then restart corosync.",
     },
-    ..Cause::USUAL
+    ..Cause::DEFAULTS
 };
 
 fn mechanism(_: bool) -> &'static str {
@@ -53,7 +56,7 @@ fn signs(_: Implementation, is_knet: bool) -> &'static [&'static str] {
     }
 }
 
-/// E: datagrams are interpreted differently or go to the wrong place, or the files differ.
+/// Supports cause E if datagrams can't be read or go to another port, or if the given files differ.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment::default();
     let telling = |kind: &FactKind| {
@@ -69,6 +72,7 @@ fn judge(case: &Case<'_>) -> Assessment {
     assessment.supported = case.because_all(telling, "");
     let unread = |kind: &FactKind| matches!(kind, FactKind::Unreadable { reason, .. } if *reason != UnreadableReason::Changed);
     let unread = case.because_all(unread, "");
+    // Unreadable datagrams only point to another key if other traffic can be read.
     if case.is_readable() {
         assessment.supported.extend(unread);
     } else {
@@ -114,7 +118,7 @@ fn count_files(case: &Case<'_>) -> usize {
 }
 
 const FAULTS: &[Fault] = &[
-    fault("key", "{} has a different key file", sealed, key),
+    fault("key", "{} has a different key file", is_encrypted, key),
     fault("port", "{} uses a different port", always, port),
     fault(
         "lists-itself",
@@ -149,7 +153,7 @@ const fn fault(
     name: &'static str,
     sentence: &'static str,
     applies: fn(&Question) -> bool,
-    draw: fn(&mut Draft),
+    draw: fn(&mut ScheduleBuilder),
 ) -> Fault {
     Fault {
         name,
@@ -163,8 +167,8 @@ const fn fault(
     }
 }
 
-fn sealed(question: &Question) -> bool {
-    question.setup.is_sealed()
+fn is_encrypted(question: &Question) -> bool {
+    question.setup.is_encrypted()
 }
 
 fn several(question: &Question) -> bool {
@@ -172,21 +176,21 @@ fn several(question: &Question) -> bool {
 }
 
 /// Starts all nodes within two seconds, in any order.
-fn start(draft: &mut Draft) {
-    for node in draft.nodes.clone() {
-        let at = draft.time(0.0, 2.0);
-        draft.start(at, &[node]);
+fn start(builder: &mut ScheduleBuilder) {
+    for node in builder.nodes.clone() {
+        let at = builder.time(0.0, 2.0);
+        builder.start(at, &[node]);
     }
-    draft.run_until_settled();
+    builder.run_until_settled();
 }
 
-fn key(draft: &mut Draft) {
-    draft.machine(draft.victim).key = Some(OTHER_KEY);
-    start(draft);
+fn key(builder: &mut ScheduleBuilder) {
+    builder.machine(builder.victim).key = Some(OTHER_KEY);
+    start(builder);
 }
 
-fn port(draft: &mut Draft) {
-    draft.edit_file(draft.victim, |text| {
+fn port(builder: &mut ScheduleBuilder) {
+    builder.edit_file(builder.victim, |text| {
         let port = ringwright_config::parse("", text)
             .config
             .totem
@@ -194,39 +198,39 @@ fn port(draft: &mut Draft) {
             .mcastport;
         conf::with_key(text, "interface", "mcastport", &(port ^ 2).to_string())
     });
-    start(draft);
+    start(builder);
 }
 
-fn lists_itself(draft: &mut Draft) {
-    let own = draft.address(draft.victim);
-    draft.edit_file(draft.victim, |text| {
+fn lists_itself(builder: &mut ScheduleBuilder) {
+    let own = builder.address(builder.victim);
+    builder.edit_file(builder.victim, |text| {
         conf::with_nodes(text, |address| address == own)
     });
-    start(draft);
+    start(builder);
 }
 
-fn not_listed(draft: &mut Draft) {
-    let own = draft.address(draft.victim);
-    for node in draft.others() {
-        draft.edit_file(node, |text| {
+fn not_listed(builder: &mut ScheduleBuilder) {
+    let own = builder.address(builder.victim);
+    for node in builder.others() {
+        builder.edit_file(node, |text| {
             conf::with_nodes(text, |address| address != own)
         });
     }
-    start(draft);
+    start(builder);
 }
 
-fn lacks_one(draft: &mut Draft) {
-    let lacked = draft.address(draft.next());
-    draft.edit_file(draft.victim, |text| {
+fn lacks_one(builder: &mut ScheduleBuilder) {
+    let lacked = builder.address(builder.next());
+    builder.edit_file(builder.victim, |text| {
         conf::with_nodes(text, |address| address != lacked)
     });
-    start(draft);
+    start(builder);
 }
 
-fn own_address(draft: &mut Draft) {
-    let own = draft.address(draft.victim);
-    draft.edit_file(draft.victim, |text| {
+fn own_address(builder: &mut ScheduleBuilder) {
+    let own = builder.address(builder.victim);
+    builder.edit_file(builder.victim, |text| {
         conf::with_address(text, &own, &format!("s{own}"))
     });
-    start(draft);
+    start(builder);
 }

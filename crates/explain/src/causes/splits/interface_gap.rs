@@ -1,4 +1,7 @@
-//! Interface reconfigured under a running corosync.
+//! Cause A: a node's interface is reconfigured while corosync runs, and is missing for a moment.
+//!
+//! Old versions of corosync then fall back to 127.0.0.1, and may abort. The simulated faults take the interface down and up, either while
+//! the node is still alone or while it is a member.
 
 use ringwright_sims::Implementation;
 
@@ -7,7 +10,7 @@ use crate::cause::{Advice, Cause};
 use crate::evidence::fact::FactKind;
 use crate::evidence::judge::{Assessment, Case};
 use crate::evidence::verdict::Reason;
-use crate::simulate::draft::{Draft, TOGETHER};
+use crate::simulate::builder::{RING_FORMED, ScheduleBuilder};
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 use crate::simulate::remedy::for_late_network;
 
@@ -27,7 +30,7 @@ const CAUSE: Cause = Cause {
         check: "journalctl -u NetworkManager -u networking  # on {}",
         remedy: "Give the interface a static address; restart corosync after changes.",
     },
-    ..Cause::USUAL
+    ..Cause::DEFAULTS
 };
 
 fn mechanism(is_knet: bool) -> &'static str {
@@ -60,7 +63,7 @@ fn signs(implementation: Implementation, _: bool) -> &'static [&'static str] {
     }
 }
 
-/// A: datagrams to the node are lost, and it sends nothing; for a second, it is on 127.0.0.1.
+/// Supports cause A if the node's address disappeared or it used 127.0.0.1. Rules it out if the node or its machine kept sending.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment::default();
     let silent = |node| {
@@ -128,32 +131,33 @@ const FAULTS: &[Fault] = &[
     },
 ];
 
-fn gap(draft: &mut Draft, from: f64, length: f64) {
-    let victim = draft.victim;
-    draft.put(from, format_args!("down {victim}"));
-    draft.put(from, format_args!("flush {victim}"));
-    draft.put(from + length, format_args!("up {victim}"));
+/// Takes the victim's interface down and removes its addresses at `from` seconds, and restores them `length` seconds later.
+fn gap(builder: &mut ScheduleBuilder, from: f64, length: f64) {
+    let victim = builder.victim;
+    builder.put(from, format_args!("down {victim}"));
+    builder.put(from, format_args!("flush {victim}"));
+    builder.put(from + length, format_args!("up {victim}"));
 }
 
-fn alone(draft: &mut Draft) {
-    let (gone, length) = (draft.time(3.0, 4.0), draft.time(0.1, 3.0));
-    draft.start(0.0, &[draft.victim]);
-    gap(draft, gone, length);
+fn alone(builder: &mut ScheduleBuilder) {
+    let (gone, length) = (builder.time(3.0, 4.0), builder.time(0.1, 3.0));
+    builder.start(0.0, &[builder.victim]);
+    gap(builder, gone, length);
     let mut at = gone + length + 2.0;
-    for node in draft.others() {
-        draft.start(at, &[node]);
-        at += draft.time(0.0, 2.0);
+    for node in builder.others() {
+        builder.start(at, &[node]);
+        at += builder.time(0.0, 2.0);
     }
-    draft.run_until_settled();
+    builder.run_until_settled();
 }
 
-fn member(draft: &mut Draft) {
-    let longest = (3.0 * draft.token).max(4.0);
+fn member(builder: &mut ScheduleBuilder) {
+    let longest = (3.0 * builder.token).max(4.0);
     let (gone, length) = (
-        draft.time(TOGETHER, TOGETHER + 1.0),
-        draft.time(0.1, longest),
+        builder.time(RING_FORMED, RING_FORMED + 1.0),
+        builder.time(0.1, longest),
     );
-    draft.start_all();
-    gap(draft, gone, length);
-    draft.run_until_settled();
+    builder.start_all();
+    gap(builder, gone, length);
+    builder.run_until_settled();
 }

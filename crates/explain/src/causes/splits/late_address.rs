@@ -1,4 +1,6 @@
-//! Address missing when corosync starts.
+//! Cause D: a node's address is still missing when corosync starts, typically at boot.
+//!
+//! Without knet the daemon exits, and nothing restarts it. The simulated faults delay either the address or the link.
 
 use ringwright_sims::Implementation;
 
@@ -7,7 +9,7 @@ use crate::cause::{Advice, Cause};
 use crate::evidence::fact::FactKind;
 use crate::evidence::judge::{Assessment, Case};
 use crate::evidence::verdict::Reason;
-use crate::simulate::draft::Draft;
+use crate::simulate::builder::ScheduleBuilder;
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 use crate::simulate::remedy::for_late_network;
 
@@ -27,7 +29,7 @@ const CAUSE: Cause = Cause {
         check: "systemctl status corosync; ip -br addr  # on {}",
         remedy: "`Restart=on-failure` and `After=network-online.target` in its unit.",
     },
-    ..Cause::USUAL
+    ..Cause::DEFAULTS
 };
 
 fn mechanism(is_knet: bool) -> &'static str {
@@ -54,7 +56,7 @@ fn signs(_: Implementation, is_knet: bool) -> &'static [&'static str] {
     }
 }
 
-/// D: the daemon is missing from the start.
+/// Supports cause D if a node never sent anything and its port or address was unreachable. Rules it out if the node sent something.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment {
         supported: case.because_all(|kind| *kind == FactKind::AddressMissing, ""),
@@ -114,22 +116,22 @@ const FAULTS: &[Fault] = &[
     },
 ];
 
-fn late_address(draft: &mut Draft) {
-    let victim = draft.victim;
-    let late = draft.time(0.0, 1.0);
-    draft.put(0.0, format_args!("flush {victim}"));
-    draft.start(0.0, &draft.others());
-    draft.start(0.5, &[victim]);
-    draft.put(0.5 + late, format_args!("up {victim}"));
-    draft.run_until_settled();
+fn late_address(builder: &mut ScheduleBuilder) {
+    let victim = builder.victim;
+    let late = builder.time(0.0, 1.0);
+    builder.put(0.0, format_args!("flush {victim}"));
+    builder.start(0.0, &builder.others());
+    builder.start(0.5, &[victim]);
+    builder.put(0.5 + late, format_args!("up {victim}"));
+    builder.run_until_settled();
 }
 
-fn late_link(draft: &mut Draft) {
-    let victim = draft.victim;
-    let late = draft.time(1.0, 5.0);
-    draft.put(0.0, format_args!("down {victim}"));
-    draft.start(0.0, &draft.others());
-    draft.start(0.5, &[victim]);
-    draft.put(0.5 + late, format_args!("up {victim}"));
-    draft.run_until_settled();
+fn late_link(builder: &mut ScheduleBuilder) {
+    let victim = builder.victim;
+    let late = builder.time(1.0, 5.0);
+    builder.put(0.0, format_args!("down {victim}"));
+    builder.start(0.0, &builder.others());
+    builder.start(0.5, &[victim]);
+    builder.put(0.5 + late, format_args!("up {victim}"));
+    builder.run_until_settled();
 }

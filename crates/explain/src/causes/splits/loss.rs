@@ -1,4 +1,6 @@
-//! Packets lost at random.
+//! Cause G: the network loses packets at random.
+//!
+//! The simulated fault drops 5 to 30 % of all datagrams. Totem retransmits them, but knet takes links down when its pings are lost.
 
 use ringwright_sims::Implementation;
 
@@ -7,7 +9,7 @@ use crate::cause::{Advice, Cause};
 use crate::evidence::fact::FactKind;
 use crate::evidence::judge::{Assessment, Case};
 use crate::evidence::verdict::Reason;
-use crate::simulate::draft::{Draft, TOGETHER, list};
+use crate::simulate::builder::{RING_FORMED, ScheduleBuilder, list};
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 use crate::simulate::remedy::Remedy;
 
@@ -27,7 +29,7 @@ const CAUSE: Cause = Cause {
         check: "ping -c 200 -i 0.05 {}  # from another node",
         remedy: "Repair the cable, port or overloaded network.",
     },
-    ..Cause::USUAL
+    ..Cause::DEFAULTS
 };
 
 fn mechanism(is_knet: bool) -> &'static str {
@@ -50,7 +52,7 @@ fn signs(_: Implementation, is_knet: bool) -> &'static [&'static str] {
     }
 }
 
-/// G: loss of up to 30 % doesn't cause a split; a ring without loss rules it out in any case.
+/// Never supports cause G, because a loss of up to 30 % doesn't split a ring. Rules it out if no retransmission was requested.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment::default();
     let lost = case.because_all(
@@ -80,10 +82,10 @@ const FAULTS: &[Fault] = &[Fault {
     draw: loss,
 }];
 
-fn loss(draft: &mut Draft) {
-    let loss = draft.rng.range(50, 300);
-    let all = list(&draft.nodes);
-    draft.start_all();
-    draft.put(TOGETHER, format_args!("link {all} > {all} loss={loss}"));
-    draft.run_until(TOGETHER + 40.0);
+fn loss(builder: &mut ScheduleBuilder) {
+    let loss = builder.rng.range(50, 300);
+    let all = list(&builder.nodes);
+    builder.start_all();
+    builder.put(RING_FORMED, format_args!("link {all} > {all} loss={loss}"));
+    builder.run_until(RING_FORMED + 40.0);
 }

@@ -1,5 +1,7 @@
-//! The causes that simulations and captures can show. Each file has a cause's texts, its classes of fault, and what in a capture or a journal
-//! speaks for and against it.
+//! The causes of splits that can be simulated, or recognised in a capture or a journal.
+//!
+//! Each submodule defines one cause: its texts, the classes of fault with which `simulate` reproduces it, and a function that assesses the
+//! facts from `evidence` for and against it. The catalogue in the parent module lists them.
 
 pub(super) mod files;
 pub(super) mod interface_gap;
@@ -18,8 +20,10 @@ use crate::simulate::Fault;
 
 /// A cause, and how each source finds it.
 pub(crate) struct Split {
+    /// The cause's description.
     pub(super) cause: &'static Cause,
-    /// `None` if a capture says nothing about it.
+    /// Assesses the facts from a capture or a journal; `None` if they can't say anything about this cause.
     pub(super) judge: Option<Judge>,
+    /// The classes of fault that simulate the cause.
     pub(super) faults: &'static [Fault],
 }

@@ -1,11 +1,13 @@
-//! All links of a node in one network.
+//! Cause I: all links of a node are in the same network, so they give no redundancy.
+//!
+//! The simulated fault cuts the network of link 0, which only splits the cluster if the files have this flaw. Captures don't show it.
 
 use ringwright_sims::Implementation;
 
 use super::Split;
 use crate::cause::{Advice, Cause};
 use crate::simulate::Question;
-use crate::simulate::draft::{Draft, TOGETHER, list};
+use crate::simulate::builder::{RING_FORMED, ScheduleBuilder, list};
 use crate::simulate::fault::{Circumstance, Fault, Victim, on_knet};
 use crate::simulate::remedy::Remedy;
 
@@ -26,7 +28,7 @@ const CAUSE: Cause = Cause {
         remedy: "Give the second link a network, card and switch of its own.",
     },
     is_in_files: true,
-    ..Cause::USUAL
+    ..Cause::DEFAULTS
 };
 
 fn mechanism(_: bool) -> &'static str {
@@ -57,10 +59,10 @@ fn several_links(question: &Question) -> bool {
     on_knet(question) && machines.any(|machine| machine.addresses.len() > 1)
 }
 
-fn one_cable(draft: &mut Draft) {
-    let at = draft.time(TOGETHER, TOGETHER + 1.0);
-    let directions = format!("{} <> {}", draft.victim, list(&draft.others()));
-    draft.start_all();
-    draft.put(at, format_args!("link {directions} cut only=0"));
-    draft.run_until_settled();
+fn one_cable(builder: &mut ScheduleBuilder) {
+    let at = builder.time(RING_FORMED, RING_FORMED + 1.0);
+    let directions = format!("{} <> {}", builder.victim, list(&builder.others()));
+    builder.start_all();
+    builder.put(at, format_args!("link {directions} cut only=0"));
+    builder.run_until_settled();
 }

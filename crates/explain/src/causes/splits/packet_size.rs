@@ -1,10 +1,13 @@
-//! Packets above a certain size lost.
+//! Cause J: packets above a certain size are lost, as in a tunnel with a smaller MTU.
+//!
+//! The simulated fault limits the packet length on one node's paths, and then has a client send a long message. Captures aren't evaluated
+//! for it.
 
 use ringwright_sims::Implementation;
 
 use super::Split;
 use crate::cause::{Advice, Cause};
-use crate::simulate::draft::{Draft, TOGETHER, list};
+use crate::simulate::builder::{RING_FORMED, ScheduleBuilder, list};
 use crate::simulate::fault::{Circumstance, Fault, Victim, on_knet};
 use crate::simulate::remedy::Remedy;
 
@@ -24,9 +27,9 @@ const CAUSE: Cause = Cause {
         check: "ping -M do -s 1472 {}  # no answer; with -s 1000 there is",
         remedy: "Repair the MTU of the VPN or tunnel, or set `knet_mtu: 1200`.",
     },
-    // A lost message is requested thousands of times.
+    // A lost message is requested thousands of times, which makes these schedules slow.
     cost: 10,
-    ..Cause::USUAL
+    ..Cause::DEFAULTS
 };
 
 fn mechanism(_: bool) -> &'static str {
@@ -54,19 +57,20 @@ const FAULTS: &[Fault] = &[Fault {
     draw: long_packets,
 }];
 
-/// Tunnels use 20 to 300 bytes of a packet, and are slow. A single message that never arrives is enough, and keeps the token busy.
-fn long_packets(draft: &mut Draft) {
-    let at = draft.time(TOGETHER, TOGETHER + 1.0);
-    let longest = draft.rng.range(1172, 1452);
-    let (victim, next) = (draft.victim, draft.next());
-    let directions = format!("{victim} <> {}", list(&draft.others()));
-    draft.start_all();
-    draft.put(TOGETHER - 1.0, format_args!("join {next}:1 programs"));
-    draft.put(
+/// Limits the packet length as a tunnel would, which takes 20 to 300 bytes of each packet and adds delay. One long message is enough: it
+/// never arrives, and the requests for it keep the token busy.
+fn long_packets(builder: &mut ScheduleBuilder) {
+    let at = builder.time(RING_FORMED, RING_FORMED + 1.0);
+    let longest = builder.rng.range(1172, 1452);
+    let (victim, next) = (builder.victim, builder.next());
+    let directions = format!("{victim} <> {}", list(&builder.others()));
+    builder.start_all();
+    builder.put(RING_FORMED - 1.0, format_args!("join {next}:1 programs"));
+    builder.put(
         at,
         format_args!("link {directions} delay=2ms len={longest}"),
     );
-    let later = draft.time(0.1, 1.0);
-    draft.put(at + later, format_args!("send {next}:1 programs 1400"));
-    draft.run_until_settled();
+    let later = builder.time(0.1, 1.0);
+    builder.put(at + later, format_args!("send {next}:1 programs 1400"));
+    builder.run_until_settled();
 }

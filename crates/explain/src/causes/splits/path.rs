@@ -1,4 +1,6 @@
-//! Packets lost in one direction or on one path.
+//! Cause C: packets are lost in one direction or on one path, as with a firewall or a cut cable.
+//!
+//! The simulated faults cut various sets of paths, permanently or for a while. In a capture, it shows as a node that never answers another.
 
 use ringwright_node::NodeId;
 use ringwright_sims::Implementation;
@@ -7,7 +9,7 @@ use super::Split;
 use crate::cause::{Advice, Cause};
 use crate::evidence::fact::{FactKind, ReturnState};
 use crate::evidence::judge::{Assessment, Case};
-use crate::simulate::draft::{Draft, TOGETHER, list};
+use crate::simulate::builder::{RING_FORMED, ScheduleBuilder, list};
 use crate::simulate::fault::{Circumstance, Fault, Victim, always, on_knet};
 use crate::simulate::remedy::Remedy;
 use crate::simulate::{Question, Symptom};
@@ -30,7 +32,7 @@ const CAUSE: Cause = Cause {
     },
     // corosync's issues 659, 750 and 760.
     reports: 3,
-    ..Cause::USUAL
+    ..Cause::DEFAULTS
 };
 
 fn mechanism(is_knet: bool) -> &'static str {
@@ -61,20 +63,20 @@ fn signs(_: Implementation, is_knet: bool) -> &'static [&'static str] {
     }
 }
 
-/// C: one side hears the other but isn't heard, although it sends to the right address.
+/// Supports cause C if a node sends to the right address of another node that never reacts.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment::default();
     let hears = |by, peer| {
         case.seen(move |kind| *kind == FactKind::Hears { by, peer })
             .next()
     };
-    let deaf_to = |by: NodeId, peer: NodeId| {
+    let does_not_hear = |by: NodeId, peer: NodeId| {
         case.seen(move |kind| matches!(kind, FactKind::DoesNotHear { by: b, peer: w, .. } if *b == by && *w == peer)).next()
     };
     for &(node, members) in &case.outside {
         for &member in members {
             for (receiver, sender) in [(node, member), (member, node)] {
-                let Some(fact) = deaf_to(receiver, sender) else {
+                let Some(fact) = does_not_hear(receiver, sender) else {
                     continue;
                 };
                 let back = hears(sender, receiver);
@@ -151,18 +153,18 @@ const FAULTS: &[Fault] = &[
         cut_at_start,
     ),
     fault(
-        "deaf",
+        "send-only",
         "{} receives nothing, but can still send",
         Victim::Fixed,
         always,
-        deaf,
+        send_only,
     ),
     fault(
-        "mute",
+        "receive-only",
         "{} still receives, but nothing it sends arrives",
         Victim::Fixed,
         always,
-        mute,
+        receive_only,
     ),
     fault(
         "one-path",
@@ -212,7 +214,7 @@ const fn fault(
     sentence: &'static str,
     victim: Victim,
     applies: fn(&Question) -> bool,
-    draw: fn(&mut Draft),
+    draw: fn(&mut ScheduleBuilder),
 ) -> Fault {
     Fault {
         name,
@@ -234,51 +236,51 @@ fn more_than_three(question: &Question) -> bool {
     question.setup.machines.len() > 3 && question.symptom.and_then(Symptom::node).is_none()
 }
 
-/// Cuts a direction permanently once all nodes are together.
-fn cut_later(draft: &mut Draft, directions: &str) {
-    let at = draft.time(TOGETHER, TOGETHER + 1.0);
-    draft.start_all();
-    draft.put(at, format_args!("cut {directions}"));
-    draft.run_until_settled();
+/// Starts all nodes, and permanently cuts the given directions once they are in one ring.
+fn cut_later(builder: &mut ScheduleBuilder, directions: &str) {
+    let at = builder.time(RING_FORMED, RING_FORMED + 1.0);
+    builder.start_all();
+    builder.put(at, format_args!("cut {directions}"));
+    builder.run_until_settled();
 }
 
-fn cut(draft: &mut Draft) {
-    let directions = format!("{} <> {}", draft.victim, list(&draft.others()));
-    cut_later(draft, &directions);
+fn cut(builder: &mut ScheduleBuilder) {
+    let directions = format!("{} <> {}", builder.victim, list(&builder.others()));
+    cut_later(builder, &directions);
 }
 
-fn cut_at_start(draft: &mut Draft) {
-    let directions = format!("{} <> {}", draft.victim, list(&draft.others()));
-    draft.put(0.0, format_args!("cut {directions}"));
-    draft.start_all();
-    draft.run_until_settled();
+fn cut_at_start(builder: &mut ScheduleBuilder) {
+    let directions = format!("{} <> {}", builder.victim, list(&builder.others()));
+    builder.put(0.0, format_args!("cut {directions}"));
+    builder.start_all();
+    builder.run_until_settled();
 }
 
-fn deaf(draft: &mut Draft) {
-    let directions = format!("{} > {}", list(&draft.others()), draft.victim);
-    cut_later(draft, &directions);
+fn send_only(builder: &mut ScheduleBuilder) {
+    let directions = format!("{} > {}", list(&builder.others()), builder.victim);
+    cut_later(builder, &directions);
 }
 
-fn mute(draft: &mut Draft) {
-    let directions = format!("{} > {}", draft.victim, list(&draft.others()));
-    cut_later(draft, &directions);
-    draft.run_until_settled();
+fn receive_only(builder: &mut ScheduleBuilder) {
+    let directions = format!("{} > {}", builder.victim, list(&builder.others()));
+    cut_later(builder, &directions);
+    builder.run_until_settled();
 }
 
-fn one_path(draft: &mut Draft) {
-    let directions = format!("{} > {}", draft.victim, draft.next());
-    cut_later(draft, &directions);
+fn one_path(builder: &mut ScheduleBuilder) {
+    let directions = format!("{} > {}", builder.victim, builder.next());
+    cut_later(builder, &directions);
 }
 
-fn one_pair(draft: &mut Draft) {
-    let directions = format!("{} <> {}", draft.victim, draft.next());
-    cut_later(draft, &directions);
+fn one_pair(builder: &mut ScheduleBuilder) {
+    let directions = format!("{} <> {}", builder.victim, builder.next());
+    cut_later(builder, &directions);
 }
 
-fn halves(draft: &mut Draft) {
-    let (mut one, mut other) = (vec![draft.victim], Vec::new());
-    for node in draft.others() {
-        let side = if draft.rng.chance(500) {
+fn halves(builder: &mut ScheduleBuilder) {
+    let (mut one, mut other) = (vec![builder.victim], Vec::new());
+    for node in builder.others() {
+        let side = if builder.rng.chance(500) {
             &mut one
         } else {
             &mut other
@@ -289,10 +291,10 @@ fn halves(draft: &mut Draft) {
         other.extend(one.pop());
     }
     let directions = format!("{} <> {}", list(&one), list(&other));
-    cut_later(draft, &directions);
+    cut_later(builder, &directions);
 }
 
-/// Returns true if `port-flaps` applies: where any node may be the victim, `path-flaps` covers it.
+/// Returns true if `port-flaps` applies. It is left out where `path-flaps` covers it, that is, if the symptom names no node.
 fn one_node_on_knet(question: &Question) -> bool {
     let symptom = question.symptom;
     on_knet(question) && (symptom.and_then(Symptom::node).is_some() || !several_on_knet(question))
@@ -303,24 +305,24 @@ fn several_on_knet(question: &Question) -> bool {
 }
 
 /// Cuts the network of the first link for a while. Some runs end during the failure, others after it.
-fn flap(draft: &mut Draft, directions: &str) {
-    let at = draft.time(TOGETHER, TOGETHER + 1.0);
-    let looked_after = 4.4 * draft.token + 5.0;
-    let length = draft.time(1.0, 2.0 * looked_after);
-    draft.start_all();
-    draft.put(at, format_args!("link {directions} cut only=0"));
-    if length < looked_after {
-        draft.put(at + length, format_args!("link {directions} only=0"));
+fn flap(builder: &mut ScheduleBuilder, directions: &str) {
+    let at = builder.time(RING_FORMED, RING_FORMED + 1.0);
+    let observed_for = 4.4 * builder.token + 5.0;
+    let length = builder.time(1.0, 2.0 * observed_for);
+    builder.start_all();
+    builder.put(at, format_args!("link {directions} cut only=0"));
+    if length < observed_for {
+        builder.put(at + length, format_args!("link {directions} only=0"));
     }
-    draft.run_until(at + looked_after);
+    builder.run_until(at + observed_for);
 }
 
-fn path_flaps(draft: &mut Draft) {
-    let directions = format!("{} <> {}", draft.victim, draft.next());
-    flap(draft, &directions);
+fn path_flaps(builder: &mut ScheduleBuilder) {
+    let directions = format!("{} <> {}", builder.victim, builder.next());
+    flap(builder, &directions);
 }
 
-fn port_flaps(draft: &mut Draft) {
-    let directions = format!("{} <> {}", draft.victim, list(&draft.others()));
-    flap(draft, &directions);
+fn port_flaps(builder: &mut ScheduleBuilder) {
+    let directions = format!("{} <> {}", builder.victim, list(&builder.others()));
+    flap(builder, &directions);
 }

@@ -1,4 +1,6 @@
-//! A machine is paused.
+//! Cause F: a machine or its daemon is paused for longer than the token timeout.
+//!
+//! In a capture, a paused node differs from one that was cut off by how it returns: it is still on its old ring.
 
 use ringwright_node::NodeId;
 use ringwright_sims::Implementation;
@@ -7,7 +9,7 @@ use super::Split;
 use crate::cause::{Advice, Cause};
 use crate::evidence::fact::{Fact, FactKind, ReturnState};
 use crate::evidence::judge::{Assessment, Case};
-use crate::simulate::draft::{Draft, TOGETHER};
+use crate::simulate::builder::{RING_FORMED, ScheduleBuilder};
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 
 pub(crate) const SPLIT: Split = Split {
@@ -26,7 +28,7 @@ const CAUSE: Cause = Cause {
         check: "vmstat 1 5  # on {}: `st` is time that its own host took",
         remedy: "Find the cause of the pauses, or raise `token`.",
     },
-    ..Cause::USUAL
+    ..Cause::DEFAULTS
 };
 
 fn mechanism(_: bool) -> &'static str {
@@ -40,7 +42,8 @@ fn signs(_: Implementation, _: bool) -> &'static [&'static str] {
     ]
 }
 
-/// F: the node is silent for a while and then continues where it was. A running node that hears no other forms its own ring.
+/// Supports cause F if the node was silent for a while and then continued on its old ring. A node that kept running would have formed a
+/// ring of its own.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment {
         supported: case.because_all(|kind| *kind == FactKind::Paused, ""),
@@ -105,11 +108,11 @@ const FAULTS: &[Fault] = &[Fault {
     draw: pause,
 }];
 
-fn pause(draft: &mut Draft) {
-    let (victim, at) = (draft.victim, draft.time(TOGETHER, TOGETHER + 1.0));
-    let length = draft.time(0.2, 4.0 * draft.token);
-    draft.start_all();
-    draft.put(at, format_args!("pause {victim}"));
-    draft.put(at + length, format_args!("resume {victim}"));
-    draft.run_until_settled();
+fn pause(builder: &mut ScheduleBuilder) {
+    let (victim, at) = (builder.victim, builder.time(RING_FORMED, RING_FORMED + 1.0));
+    let length = builder.time(0.2, 4.0 * builder.token);
+    builder.start_all();
+    builder.put(at, format_args!("pause {victim}"));
+    builder.put(at + length, format_args!("resume {victim}"));
+    builder.run_until_settled();
 }

@@ -1,4 +1,6 @@
-//! A second owner of the node's address.
+//! Cause B: a second machine has a node's IP address.
+//!
+//! The other nodes then send to whichever machine answers ARP first. A capture shows it by the Ethernet addresses.
 
 use ringwright_sims::Implementation;
 
@@ -7,7 +9,7 @@ use crate::cause::{Advice, Cause};
 use crate::evidence::fact::{CapturePoint, FactKind};
 use crate::evidence::judge::{Assessment, Case};
 use crate::evidence::verdict::Reason;
-use crate::simulate::draft::{Draft, TOGETHER, list};
+use crate::simulate::builder::{RING_FORMED, ScheduleBuilder, list};
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 use crate::simulate::remedy::Remedy;
 
@@ -27,7 +29,7 @@ const CAUSE: Cause = Cause {
         check: "ip neigh  # elsewhere: is the hardware address that of {}?",
         remedy: "Take the address from that machine, then `ip neigh flush all`.",
     },
-    ..Cause::USUAL
+    ..Cause::DEFAULTS
 };
 
 fn mechanism(_: bool) -> &'static str {
@@ -44,7 +46,7 @@ fn signs(_: Implementation, _: bool) -> &'static [&'static str] {
     ]
 }
 
-/// B: two machines claim an address, or frames to it go to a different machine than the one that sends from it.
+/// Supports cause B if two machines claim an address, or if frames for an address go to another machine than the one that sends from it.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment {
         supported: case.because_all(
@@ -110,20 +112,20 @@ const FAULTS: &[Fault] = &[
     },
 ];
 
-fn at_start(draft: &mut Draft) {
-    let victim = draft.victim;
-    draft.put(0.0, format_args!("twin {victim} on"));
-    for node in draft.nodes.clone() {
-        let at = draft.time(0.0, 1.0);
-        draft.start(at, &[node]);
+fn at_start(builder: &mut ScheduleBuilder) {
+    let victim = builder.victim;
+    builder.put(0.0, format_args!("twin {victim} on"));
+    for node in builder.nodes.clone() {
+        let at = builder.time(0.0, 1.0);
+        builder.start(at, &[node]);
     }
-    draft.run_until_settled();
+    builder.run_until_settled();
 }
 
-fn later(draft: &mut Draft) {
-    let (victim, at) = (draft.victim, draft.time(TOGETHER, TOGETHER + 1.0));
-    draft.start_all();
-    draft.put(at, format_args!("twin {victim} on"));
-    draft.put(at, format_args!("forget {}", list(&draft.nodes)));
-    draft.run_until_settled();
+fn later(builder: &mut ScheduleBuilder) {
+    let (victim, at) = (builder.victim, builder.time(RING_FORMED, RING_FORMED + 1.0));
+    builder.start_all();
+    builder.put(at, format_args!("twin {victim} on"));
+    builder.put(at, format_args!("forget {}", list(&builder.nodes)));
+    builder.run_until_settled();
 }

@@ -1,4 +1,6 @@
-//! The order in which the nodes start.
+//! Cause H: the order in which the nodes start.
+//!
+//! Users often suspect it, but by itself it never splits a cluster. It is simulated so that the report can say so.
 
 use ringwright_sims::Implementation;
 
@@ -7,7 +9,7 @@ use crate::cause::{Advice, Cause};
 use crate::evidence::fact::{CapturePoint, FactKind};
 use crate::evidence::judge::{Assessment, Case};
 use crate::evidence::verdict::Reason;
-use crate::simulate::draft::{Draft, TOGETHER};
+use crate::simulate::builder::{RING_FORMED, ScheduleBuilder};
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 
 pub(crate) const SPLIT: Split = Split {
@@ -26,7 +28,7 @@ const CAUSE: Cause = Cause {
         check: "journalctl -u corosync  # on each node",
         remedy: "Nothing: they find each other.",
     },
-    ..Cause::USUAL
+    ..Cause::DEFAULTS
 };
 
 fn mechanism(_: bool) -> &'static str {
@@ -37,7 +39,7 @@ fn signs(_: Implementation, _: bool) -> &'static [&'static str] {
     &["all nodes together within a second of the last start"]
 }
 
-/// H: several nodes send from one address.
+/// Supports cause H only if several nodes send from one address, and rules it out if each sends from its own.
 fn judge(case: &Case<'_>) -> Assessment {
     let shared = case.because_all(|kind| matches!(kind, FactKind::SharedAddress { .. }), "");
     let speakers = case
@@ -85,19 +87,19 @@ const FAULTS: &[Fault] = &[
     },
 ];
 
-fn start_order(draft: &mut Draft) {
-    for node in draft.nodes.clone() {
-        let at = draft.time(0.0, 15.0);
-        draft.start(at, &[node]);
+fn start_order(builder: &mut ScheduleBuilder) {
+    for node in builder.nodes.clone() {
+        let at = builder.time(0.0, 15.0);
+        builder.start(at, &[node]);
     }
-    draft.run_until_settled();
+    builder.run_until_settled();
 }
 
-fn crash(draft: &mut Draft) {
-    let (victim, at) = (draft.victim, draft.time(TOGETHER, TOGETHER + 1.0));
-    let later = draft.time(0.5, 3.0 * draft.token);
-    draft.start_all();
-    draft.put(at, format_args!("crash {victim}"));
-    draft.start(at + later, &[victim]);
-    draft.run_until_settled();
+fn crash(builder: &mut ScheduleBuilder) {
+    let (victim, at) = (builder.victim, builder.time(RING_FORMED, RING_FORMED + 1.0));
+    let later = builder.time(0.5, 3.0 * builder.token);
+    builder.start_all();
+    builder.put(at, format_args!("crash {victim}"));
+    builder.start(at + later, &[victim]);
+    builder.run_until_settled();
 }

@@ -1,4 +1,6 @@
-//! Reasons from the pings on the links of knet.
+//! Queries for the judges that are based on knet's pings.
+//!
+//! Pings show a broken path or a paused daemon even if the capture contains no readable Totem traffic.
 
 use ringwright_trace::decode::PeerState;
 
@@ -7,7 +9,7 @@ use crate::evidence::fact::{CapturePoint, FactKind};
 use crate::evidence::verdict::Reason;
 
 impl Case<'_> {
-    /// Checks for nodes that send, but don't answer each other's pings.
+    /// Adds reasons for a broken path: nodes that do send, but don't answer each other's pings.
     pub(crate) fn links(&self, assessment: &mut Assessment) {
         for fact in self.seen(|kind| matches!(kind, FactKind::NoPong { .. })) {
             let FactKind::NoPong { by, peer, gap, .. } = &fact.kind else {
@@ -33,7 +35,7 @@ impl Case<'_> {
         }
     }
 
-    /// Checks for a pause in the paused host's own capture: pings arrived, but got no answer for a while.
+    /// Returns a reason for a pause if the capture was taken on the paused host: pings arrived there, but got no answer for a while.
     pub(crate) fn ignored(&self) -> Option<Reason> {
         let CapturePoint::OnHost(host) = self.facts.capture_point else {
             return None;

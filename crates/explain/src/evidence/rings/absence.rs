@@ -7,7 +7,7 @@ use std::iter;
 use ringwright_node::{NodeId, RingId};
 
 use super::{PARTITION_MIN, Partition, Rings, Visibility};
-use crate::evidence::fact::{FactKind, Mark, ReturnState};
+use crate::evidence::fact::{FactKind, Position, ReturnState};
 
 /// Minimum duration of a reported silence in seconds: with corosync's default timing, an idle ring passes a token every 0.7 s.
 pub(crate) const SILENCE_MIN: f64 = 1.5;
@@ -18,7 +18,9 @@ const RING_STEP: u64 = 4;
 /// A datagram of a node, with its ring at that time; for a JOIN only the sequence number is known.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sighting {
-    pub(crate) at: Mark,
+    /// When the datagram was seen.
+    pub(crate) at: Position,
+    /// The sender's ring, if the datagram names one.
     pub(crate) ring: Option<RingId>,
     /// True if the ring is operational, rather than forming the next one.
     pub(crate) operational: bool,
@@ -31,7 +33,7 @@ impl Rings {
         &self,
         visibility: Visibility,
         split: Option<&Partition<'_>>,
-    ) -> Vec<(Mark, FactKind)> {
+    ) -> Vec<(Position, FactKind)> {
         let mut silences = Vec::new();
         for node in self.nodes() {
             let mut signs = self.sightings.get(&node).cloned().unwrap_or_default();
@@ -57,7 +59,13 @@ impl Rings {
         silences
     }
 
-    fn silence(&self, node: NodeId, from: Mark, next: Option<&Sighting>) -> Vec<(Mark, FactKind)> {
+    /// Returns the fact of a silence that began at `from`, and of the node's return with `next`. A node that left cleanly isn't silent.
+    fn silence(
+        &self,
+        node: NodeId,
+        from: Position,
+        next: Option<&Sighting>,
+    ) -> Vec<(Position, FactKind)> {
         let until = next.map_or(self.end, |next| next.at);
         let silent = FactKind::Silent {
             node,
@@ -94,13 +102,13 @@ impl Rings {
     }
 
     /// Returns true if the silence is long enough and other nodes sent something in the meantime.
-    fn is_silence(&self, node: NodeId, from: Mark, until: Mark) -> bool {
+    fn is_silence(&self, node: NodeId, from: Position, until: Position) -> bool {
         let mut others = self.sightings.keys().filter(|other| **other != node);
         until.seconds - from.seconds >= SILENCE_MIN
             && others.any(|other| self.sends_between(*other, from, until))
     }
 
-    fn sends_between(&self, node: NodeId, from: Mark, until: Mark) -> bool {
+    fn sends_between(&self, node: NodeId, from: Position, until: Position) -> bool {
         let marks = self.sightings.get(&node).into_iter().flatten();
         marks
             .map(|sighting| sighting.at.seconds)
@@ -109,7 +117,7 @@ impl Rings {
 
     /// Returns what a node's first datagram after a silence shows; `None` if the node is already on a ring with the others. With knet,
     /// pings come before the first datagram that names a ring.
-    fn comes_back(&self, node: NodeId, from: Mark, first: &Sighting) -> Option<FactKind> {
+    fn comes_back(&self, node: NodeId, from: Position, first: &Sighting) -> Option<FactKind> {
         let mut later = self.sightings.get(&node)?.iter();
         let first = later.find(|sighting| sighting.at >= first.at && sighting.ring.is_some())?;
         let ring = first.ring?;
@@ -128,6 +136,7 @@ impl Rings {
         let state = match ring.seq.checked_sub(before) {
             Some(0) => ReturnState::SameRing,
             _ if with_others => return None,
+            // A running daemon advances the ring number in steps of `RING_STEP`; a start adds one.
             Some(more) if more % RING_STEP == 0 => ReturnState::OwnRing,
             _ => ReturnState::Restarted,
         };
@@ -137,7 +146,7 @@ impl Rings {
 
 impl Partition<'_> {
     /// Returns true if the partition lasts long enough between these times.
-    fn lasts_during(&self, from: Mark, until: Mark) -> bool {
+    fn lasts_during(&self, from: Position, until: Position) -> bool {
         let begins_it = from < self.first && until > self.first;
         let lasts = until.seconds - from.seconds.max(self.first.seconds) >= PARTITION_MIN;
         from.seconds < self.last.seconds && (begins_it || lasts)
@@ -170,7 +179,7 @@ mod tests {
     /// Returns the facts that node 1 sees. It hears node 3 until 5 s, and again at 13 s with this datagram.
     fn inside(back: RingInfo) -> Vec<FactKind> {
         let mut rings = Rings::default();
-        let mark = |tick: u32| Mark {
+        let mark = |tick: u32| Position {
             seconds: f64::from(tick) / 10.0,
             number: u64::from(tick),
         };

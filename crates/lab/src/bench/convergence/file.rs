@@ -1,4 +1,6 @@
-//! Reads the cluster's corosync.conf, and derives the variants of the cluster that are measured.
+//! Reads the user's corosync.conf for `bench convergence`, and derives the variants of the cluster that are measured.
+//!
+//! A variant is the file with one program (ringwright fast or patient, or corosync) and one value of `token`.
 
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -7,7 +9,7 @@ use std::path::Path;
 use ringwright_config::Config;
 use ringwright_node::ring::FailureDetection;
 use ringwright_sims::Implementation;
-use ringwright_sims::convergence::{Totem, TotemError, default_conf};
+use ringwright_sims::convergence::{TotemCluster, TotemError, default_conf};
 use ringwright_term::{Failure, unusable};
 use serde::Serialize;
 
@@ -41,7 +43,7 @@ pub(super) struct Variant {
     /// The value that replaces the file's `token`, in ms.
     pub(super) token: Option<u32>,
     /// The simulated cluster.
-    pub(super) totem: Totem,
+    pub(super) totem: TotemCluster,
 }
 
 /// A corosync.conf, and the clusters that are measured for it.
@@ -104,12 +106,12 @@ impl ConfFile {
     /// Returns the programs that can run with this file, beginning with the mode that ringwright chooses by itself.
     fn programs(&self) -> Vec<Program> {
         let ours: &[Program] = match (
-            self.config.patience(),
+            self.config.patient_cause(),
             self.config.totem.timing.failure_detection(),
         ) {
             (Some(_), _) => &[Program::Patient],
             (None, FailureDetection::Fast) => &[Program::Fast],
-            // The ring turns patient as soon as Pacemaker or a similar program runs on it.
+            // With the default, the ring becomes patient as soon as Pacemaker or a similar client runs, so both modes matter.
             (None, _) => &[Program::Fast, Program::Patient],
         };
         [ours, &[Program::Corosync]].concat()
@@ -122,7 +124,7 @@ impl ConfFile {
             programs.retain(|program| *program != Program::Fast);
         }
         for &token in tokens {
-            let text = Totem::with_key(text, "token", token);
+            let text = TotemCluster::with_key(text, "token", token);
             let failed = programs
                 .iter()
                 .filter(|it| self.add(&text, **it, Some(token)).is_err());
@@ -137,12 +139,12 @@ impl ConfFile {
 
     fn add(&mut self, text: &str, program: Program, token: Option<u32>) -> Result<(), TotemError> {
         let totem = match program {
-            Program::Fast => Totem::new(text, Implementation::Ringwright),
+            Program::Fast => TotemCluster::new(text, Implementation::Ringwright),
             Program::Patient => {
-                let text = Totem::with_key(text, "failure_detection", "patient");
-                Totem::new(&text, Implementation::Ringwright)
+                let text = TotemCluster::with_key(text, "failure_detection", "patient");
+                TotemCluster::new(&text, Implementation::Ringwright)
             }
-            Program::Corosync => Totem::new(text, Implementation::Corosync3_1_7),
+            Program::Corosync => TotemCluster::new(text, Implementation::Corosync3_1_7),
         }?;
         self.variants.push(Variant {
             program,

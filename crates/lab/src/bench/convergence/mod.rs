@@ -1,4 +1,8 @@
-//! `ringwright bench convergence`: measures one cluster in virtual time, with ringwright and with the model of corosync.
+//! `ringwright bench convergence`: simulates how long a cluster takes to recover from each kind of fault.
+//!
+//! It measures ringwright and the model of corosync in virtual time, using the trials of `ringwright_sims`. It also varies `token`, to show
+//! the trade-off between detecting a lost node quickly and excluding healthy nodes. The module `file` prepares the variants of the cluster,
+//! and `show` prints the results.
 
 mod file;
 mod show;
@@ -42,7 +46,7 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// Returns the network of the trade-off. On a quiet network no timeout is ever too short, so its hosts get stalls there.
+    /// Returns the network for measuring the trade-off. On a quiet network no timeout is ever too short, so stalls are added to it.
     fn trade_off_profile(&self) -> Profile {
         if self.profile.is_quiet() {
             self.profile.with_stalls()
@@ -140,7 +144,7 @@ pub(crate) fn run(options: &Options) -> Outcome {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns all trials, the long ones first, so that no core is left alone with one at the end.
+/// Returns all trials. The long ones come first, so that no core is still busy with one when the others have finished.
 fn trials<'a>(options: &Options, file: &'a ConfFile) -> Vec<(&'a Variant, Trial)> {
     // The defaults keep a run under a minute or two: the work of a ring change grows at least with the square of the nodes.
     let nodes = file.nodes();

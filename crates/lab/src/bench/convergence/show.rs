@@ -1,4 +1,6 @@
-//! Prints the results: the answer in words, the tables, and what was simulated.
+//! Prints the results of `bench convergence`: first the answer in sentences, then the tables, and last what was simulated.
+//!
+//! It also builds the chart for `--svg`.
 
 use std::io::{self, Write};
 
@@ -57,7 +59,7 @@ fn introduction(results: &Results<'_>) -> String {
     let has_device = file.config.quorum_options().device.is_some();
     let name = file.name.as_deref().unwrap_or("corosync's defaults");
     let programs: Vec<_> = file.as_written().map(|it| it.program).collect();
-    let mode = match (&programs[..], file.config.patience()) {
+    let mode = match (&programs[..], file.config.patient_cause()) {
         ([Program::Corosync], _) => "only a model of corosync 3.1.7 is measured.".to_owned(),
         ([Program::Fast, Program::Patient, ..], _) => "ringwright detects failures fast. Under Pacemaker, or with services, it is \
             patient and waits as long as corosync. In brackets are the patient mode and a model of corosync 3.1.7.".to_owned(),
@@ -103,7 +105,8 @@ fn warnings(results: &Results<'_>, has_device: bool) -> Vec<String> {
     warnings
 }
 
-/// Returns what `say` says about the first program, and in brackets about the others. Returns `None` if nothing was measured.
+/// Returns the text that `say` gives for the first program, followed in brackets by its texts for the other programs. Returns `None` if
+/// nothing was measured.
 fn with_others(results: &Results<'_>, say: impl Fn(&Variant) -> Option<String>) -> Option<String> {
     let mut variants = results.file.as_written();
     let first = say(variants.next()?)?;
@@ -134,8 +137,8 @@ fn without_ring(summary: &Summary) -> String {
     }
 }
 
-/// Returns the time without quorum after a fault. A median would hide the runs in which quorum never returns, as when one node has most
-/// votes, so `lost` words their number if there are any.
+/// Returns the time without quorum after a fault. A median would hide runs in which quorum never returns, as when one node has most of the
+/// votes. If there are such runs, this returns `lost(their number, all runs)` instead.
 fn without_quorum(
     summary: &Summary,
     scenario: Scenario,

@@ -1,4 +1,7 @@
-//! `ringwright bench lab`: measures rings of real daemons, ringwright's and corosync's in turn, on hosts created for it.
+//! `ringwright bench lab`: measures how long rings of real daemons take to form again after a fault.
+//!
+//! It alternates between ringwright and corosync on the same temporary hosts. The module `round` applies the faults, `wire` detects each
+//! new ring from the traffic, and `show` presents the times.
 
 mod round;
 mod show;
@@ -36,27 +39,36 @@ const KNET_NODES_MAX: u32 = 32;
 /// Settings for `ringwright bench lab`.
 #[derive(Debug)]
 pub(crate) struct Options {
+    /// The cluster sizes to measure.
     pub(crate) nodes: Vec<u32>,
+    /// The transport of all nodes.
     pub(crate) transport: Transport,
-    /// Milliseconds.
+    /// `totem.token`, in ms.
     pub(crate) token: u32,
-    /// Milliseconds.
+    /// `totem.token_coefficient`, in ms.
     pub(crate) token_coefficient: u32,
     /// True if ringwright waits as long as corosync.
     pub(crate) patient: bool,
     /// Repeats for each program and number of nodes.
     pub(crate) repeats: u32,
+    /// The seed for the choice of nodes and delays.
     pub(crate) seed: u64,
+    /// The file to which all measurements are written.
     pub(crate) json: Option<PathBuf>,
+    /// The file to which the chart is written.
     pub(crate) svg: Option<PathBuf>,
 }
 
-/// A fault in the JSON output.
+/// The measurement of one fault, as it appears in the JSON output.
 #[derive(Debug, Serialize)]
 struct Run {
+    /// The daemon.
     program: Program,
+    /// The number of nodes.
     nodes: u32,
+    /// The fault.
     fault: Scenario,
+    /// The number of the repeat, counting from 0.
     repeat: u32,
     /// Seconds until the new ring formed; absent if it did not.
     seconds: Option<f64>,

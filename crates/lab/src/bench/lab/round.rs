@@ -1,4 +1,6 @@
-//! One cluster lifetime: it boots and then goes through the faults.
+//! One round of `bench lab`: a cluster of one program boots, and then goes through each fault once.
+//!
+//! The time of each step is taken from the traffic that the module `wire` observes.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
@@ -14,17 +16,22 @@ use crate::bench::daemons::{Daemons, Timers};
 
 /// Minimum time without faults before the next one.
 const QUIET: Duration = Duration::from_secs(1);
-/// Time to wait for a ring in addition to three rounds of its own timeouts.
+/// The time to wait for a ring, in addition to three times its token and consensus timeouts.
 const TIME_LIMIT: Duration = Duration::from_secs(20);
 
 /// A cluster running one program, from its boot on.
 pub(super) struct Round<'a> {
+    /// The hosts and their daemons.
     hosts: &'a mut Daemons,
+    /// Observes the rings on the bridge.
     wire: &'a mut Wire,
+    /// The daemon that all hosts run.
     program: Program,
+    /// The ring's timeouts.
     timing: Timing,
+    /// Chooses the affected nodes and the delays.
     rng: Rng,
-    /// Set to stop early.
+    /// Is set when the user presses Ctrl-C.
     stop: &'a AtomicBool,
 }
 
@@ -66,7 +73,7 @@ impl<'a> Round<'a> {
         ended.map(|_| ())
     }
 
-    /// Returns `None` if a ring did not form.
+    /// Boots the cluster and applies the faults. Returns `None` if a ring did not form.
     fn faults(
         &mut self,
         report: &mut dyn FnMut(Scenario, Option<Duration>),
@@ -115,6 +122,7 @@ impl<'a> Round<'a> {
 
     /// Leaves the ring idle for a while, runs `action`, and waits for the ring of `members`.
     fn measure(&mut self, members: &[u32], action: Action) -> Result<Option<Duration>, Failure> {
+        // The random delay makes the fault hit a different point in the token's rotation each time.
         let quiet = QUIET + self.rng.duration(2 * self.timing.hold());
         self.wire.watch_for(quiet);
         if let Some((node, words)) = self.hosts.first_exited() {

@@ -1,4 +1,4 @@
-//! Shows the measurements in a terminal and as a chart.
+//! Presents the results of `bench lab`, as a table on the terminal and as a chart.
 
 use std::io::Write;
 

@@ -29,7 +29,7 @@ use ringwright_totem::wire::{ENCAPSULATED, Frame};
 
 /// Totem's port on the hosts: corosync's default.
 const PORT: u16 = 5405;
-/// The longest frame on the hosts' links, in bytes, with some room.
+/// The size of the receive buffer for one frame, in bytes; more than the hosts' MTU.
 const FRAME_MAX: usize = 2048;
 /// Socket buffer size in bytes: a storm of JOINs must not hide a commit token.
 const BUFFER: usize = 32 << 20;
@@ -37,14 +37,18 @@ const BUFFER: usize = 32 << 20;
 /// Maximum interval between checks of the stop flag.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A frame that shows the progress of a ring.
+/// A captured frame that shows the progress of a ring.
 #[derive(Debug)]
 struct Sighting {
+    /// The kernel's timestamp of the frame.
     at: SystemTime,
+    /// The ring.
     ring_id: RingId,
+    /// What the frame shows.
     progress: Progress,
 }
 
+/// A step in the formation of a ring.
 #[derive(Debug)]
 enum Progress {
     /// The proposed members.
@@ -56,8 +60,11 @@ enum Progress {
 /// Rings and their members as seen on the bridge.
 #[derive(Debug)]
 pub(super) struct Wire {
+    /// Receives the relevant frames from the listening thread.
     sightings: Receiver<Sighting>,
+    /// The members of each proposed ring.
     members: BTreeMap<RingId, BTreeSet<u32>>,
+    /// For each ring, the nodes that have installed it, with the time of their first message.
     installed: BTreeMap<RingId, BTreeMap<u32, SystemTime>>,
 }
 
@@ -224,7 +231,7 @@ fn read(frame: &[u8], opener: Option<&mut Opener>) -> Option<(RingId, Progress)>
     }
 }
 
-/// Returns the message in a packet of knet. Those that show the progress of a ring are short enough for one.
+/// Decrypts a knet packet, and returns its message. Fragments are ignored, because the frames of interest fit into one packet.
 fn carried(datagram: &[u8], opener: &mut Opener) -> Option<Bytes> {
     let mut bytes = datagram.to_vec();
     let packet = opener.open(&mut bytes)?;

@@ -1,4 +1,6 @@
-//! `ringwright bench distance`: how long a message and a write take as hosts move apart.
+//! `ringwright bench distance`: measures how long a message and a replicated write take as the round trip between hosts grows.
+//!
+//! Messages are compared with corosync, and writes with etcd.
 
 use std::process::ExitCode;
 
@@ -11,12 +13,13 @@ use super::store::{Client, etcd, replica};
 use crate::bench::daemons::Program;
 use ringwright_trace::bench::sample::Sample;
 
-/// Seconds for a cluster to form.
+/// The time limit for a cluster to form, in seconds.
 const LIMIT: f64 = 60.0;
-/// Seconds after that until the measurement, and between two first writes.
+/// The time between a cluster's start and the measurement, in seconds.
 const SETTLE: f64 = 2.0;
+/// The idle time before each host's first write, in seconds.
 const PAUSE: f64 = 1.0;
-/// Seconds of messages, and of writes on each host.
+/// The duration of the messages, and of the writes on each host, in seconds.
 const SECONDS: u32 = 2;
 
 /// Measure messages and writes between distant hosts, with ringwright and, if installed, corosync and etcd in turn
@@ -68,7 +71,7 @@ impl Distance {
     }
 }
 
-/// Gets a figure: what it is, the program, and the seconds.
+/// A callback that records a figure: what was measured, the program, and the seconds.
 type Add<'a> = &'a mut dyn FnMut(&str, &str, Option<f64>);
 
 fn measure(site: &mut Site<'_>, add: Add<'_>) -> Result<(), Failure> {
@@ -100,18 +103,22 @@ fn measure(site: &mut Site<'_>, add: Add<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Starts a ring, and returns the median seconds until a message has reached all other hosts; `None` if that fails.
 fn message(site: &mut Site<'_>, program: Program) -> Result<Option<f64>, Failure> {
     let (all, since) = (site.hosts.nodes(), now());
     all.iter().try_for_each(|&node| site.start(node, program))?;
     if site.until_together("watch", &all, since, LIMIT)?.is_none() {
         return Ok(None);
     }
-    site.bench.pass(SETTLE)?;
+    site.bench.sleep(SETTLE)?;
     let listeners = site.without(site.middle());
-    Ok(site.talk(&listeners, SECONDS, 0)?.map(|it| it.seconds))
+    Ok(site
+        .send_messages(&listeners, SECONDS, 0)?
+        .map(|it| it.seconds))
 }
 
-/// Starts a store with these `words` on each host, and measures writes there. `name` says what to call the one behind a client.
+/// Starts a store on each host with the command line from `words`, and measures writes on each. `name` gives the label for the store that a
+/// client is connected to.
 fn writes(
     site: &mut Site<'_>,
     words: &dyn Fn(u32) -> Vec<String>,
@@ -120,11 +127,11 @@ fn writes(
 ) -> Result<(), Failure> {
     let all = site.hosts.nodes();
     let stores = site.start_stores(words)?;
-    site.bench.pass(SETTLE)?;
+    site.bench.sleep(SETTLE)?;
     for &node in &all {
         let mut client = site.connect(node)?;
         let name = name(&mut client)?;
-        site.bench.pass(PAUSE)?;
+        site.bench.sleep(PAUSE)?;
         let (end, mut times) = (now() + f64::from(SECONDS), Vec::new());
         while times.len() < 2 || now() < end {
             let sent = now();

@@ -1,4 +1,6 @@
-//! Figures of several programs over one variable, as a table, a chart and JSON.
+//! Collects the measurements of `bench scale` and `bench distance`, and presents them as a table, a chart and JSON.
+//!
+//! Each measurement belongs to one program and to one value of the benchmark's variable, such as the number of nodes.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -12,29 +14,39 @@ use ringwright_trace::bench::chart::{self, Chart, Measure, Panel, Spacing};
 use ringwright_trace::bench::sample::Sample;
 use ringwright_trace::bench::table::{self, Table};
 
+/// The unit of a measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Unit {
+    /// A time.
     Seconds,
+    /// A number or rate of packets.
     Packets,
-    /// Not worth a picture.
+    /// Any other count. These appear in the table, but not in the chart.
     Count,
 }
 
+/// One measurement.
 #[derive(Debug, Serialize)]
 struct Figure {
+    /// What was measured, such as `cold start: time`.
     what: String,
+    /// The unit of `value`.
     unit: Unit,
+    /// The program that was measured.
     program: String,
+    /// The value of the benchmark's variable.
     at: u32,
-    /// Absent if the program didn't get that far in time.
+    /// The result; `None` if the program didn't finish within the time limit.
     value: Option<f64>,
 }
 
+/// All measurements of a benchmark.
 #[derive(Debug)]
 pub(super) struct Figures {
     /// The name of the variable.
     variable: &'static str,
+    /// The measurements, in the order in which they were taken.
     all: Vec<Figure>,
 }
 
@@ -112,7 +124,7 @@ impl Figures {
         distinct(self.all.iter().map(|it| it.at))
     }
 
-    /// Returns `None` if this wasn't measured, and then `None` if it never succeeded.
+    /// Returns the results of one measurement: `None` if it wasn't attempted, and `Some(None)` if it never succeeded.
     #[expect(clippy::option_option, reason = "see above")]
     fn sample(&self, what: &str, program: &str, at: u32) -> Option<Option<Sample>> {
         let is_it = |it: &&Figure| it.what == what && it.program == program && it.at == at;

@@ -1,5 +1,7 @@
-//! `ringwright bench scale`, `distance` and `sick`: how real programs fare with many, distant or sick hosts. Daemons use encrypted knet
-//! and corosync's default timers.
+//! The benchmarks of real programs under difficult conditions: many hosts (`bench scale`), distant hosts (`bench distance`), and a slow or
+//! flaky host (`bench sick`).
+//!
+//! They share the hosts and probes in `site`. The daemons use encrypted knet and corosync's default timers.
 
 pub(crate) mod distance;
 mod figures;

@@ -1,4 +1,6 @@
-//! `ringwright bench scale`: what a change, an idle ring and a lone message cost as a cluster grows.
+//! `ringwright bench scale`: measures the cost of a membership change, an idle ring and a single message as a cluster grows.
+//!
+//! It runs real daemons of ringwright and corosync on the hosts of `site`, and counts time and packets.
 
 use std::process::ExitCode;
 
@@ -9,10 +11,11 @@ use super::figures::{Figures, Files, Unit};
 use super::site::{Bench, Site, now};
 use crate::bench::daemons::Program;
 
-/// Seconds for one change of the ring.
+/// The time limit for one change of the ring, in seconds.
 const LIMIT: f64 = 120.0;
-/// Seconds over which an idle ring is measured, and one with five messages a second.
+/// The seconds over which an idle ring is measured, and by default a ring with five messages a second.
 const SECONDS: u32 = 10;
+/// The mean pause between two of these messages.
 const PAUSE_MS: u32 = 200;
 
 /// Measure what large rings of real daemons cost, with ringwright and, if installed, corosync in turn
@@ -81,11 +84,15 @@ impl Scale {
     }
 }
 
-/// One program on one site.
+/// The measurements of one program with one cluster size.
 struct Trial<'a, 'b> {
+    /// The hosts.
     site: &'a mut Site<'b>,
+    /// Receives the results.
     figures: &'a mut Figures,
+    /// The daemon that all hosts run.
     program: Program,
+    /// The number of nodes.
     nodes: u32,
 }
 
@@ -109,7 +116,7 @@ impl Trial<'_, '_> {
             return Ok(());
         }
         self.idle()?;
-        self.talk(options.steady)?;
+        self.send_messages(options.steady)?;
         if options.rolling {
             self.restart_in_turn()?;
         }
@@ -131,9 +138,9 @@ impl Trial<'_, '_> {
         Ok(())
     }
 
-    /// Lets the last change pass. For a while it makes the nodes wait longer, as any slow rotation does.
+    /// Waits until the last change no longer affects the timeouts. Like any slow rotation of the token, it lengthens them for a while.
     fn settle(&self) -> Result<(), Failure> {
-        self.site.bench.pass(f64::from(self.nodes) / 4.0)
+        self.site.bench.sleep(f64::from(self.nodes) / 4.0)
     }
 
     /// Measures a change after which `members` should form one ring. Returns true if they do.
@@ -147,7 +154,7 @@ impl Trial<'_, '_> {
         let (before, since) = (self.site.hosts.packets(), now());
         cause(self.site)?;
         let took = self.site.until_together("watch", members, since, LIMIT)?;
-        self.site.bench.pass(1.0)?;
+        self.site.bench.sleep(1.0)?;
         let packets = self.site.hosts.packets() - before;
         self.add(&format!("{name}: time"), Unit::Seconds, took);
         self.add(
@@ -166,7 +173,7 @@ impl Trial<'_, '_> {
         self.announce("idle");
         self.settle()?;
         let (before, since) = (self.site.hosts.packets(), now());
-        self.site.bench.pass(SECONDS.into())?;
+        self.site.bench.sleep(SECONDS.into())?;
         let rate = (self.site.hosts.packets() - before) / (now() - since) / f64::from(self.nodes);
         self.add(
             "idle: packets a second of a node",
@@ -176,19 +183,20 @@ impl Trial<'_, '_> {
         Ok(())
     }
 
-    fn talk(&mut self, seconds: u32) -> Result<(), Failure> {
+    /// Sends five messages a second, and records the time and packets of each, and the new rings meanwhile.
+    fn send_messages(&mut self, seconds: u32) -> Result<(), Failure> {
         self.announce("five messages a second");
         let since = now();
-        let talk = self.site.talk(&[1], seconds, PAUSE_MS)?;
+        let send_messages = self.site.send_messages(&[1], seconds, PAUSE_MS)?;
         self.add(
             "a lone message: packets",
             Unit::Packets,
-            talk.as_ref().map(|it| it.packets),
+            send_messages.as_ref().map(|it| it.packets),
         );
         self.add(
             "a lone message: time",
             Unit::Seconds,
-            talk.map(|it| it.seconds),
+            send_messages.map(|it| it.seconds),
         );
         let rings = self.site.rings_since(&self.site.hosts.nodes(), since);
         self.add(

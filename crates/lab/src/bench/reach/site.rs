@@ -1,4 +1,7 @@
-//! Hosts with daemons, and the programs that watch and load them.
+//! The hosts on which `bench scale`, `distance` and `sick` run, and the helper processes on them.
+//!
+//! The helper is the C program `probe.c`, which is compiled on the spot. It uses libcpg and libquorum to watch the membership and to send
+//! messages, so it treats ringwright and corosync alike. It can also act as a switch that delays frames.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -19,9 +22,9 @@ use tempfile::TempDir;
 use super::store::Client;
 use crate::bench::daemons::{Daemons, Program, Timers, Transport, address};
 
-/// Time between two looks at what the watchers have printed.
+/// The interval at which the probes' output and the stop flag are checked.
 const POLL: Duration = Duration::from_millis(100);
-/// Seconds for a store to start.
+/// The time limit for a store to start, in seconds.
 const START_SECONDS: f64 = 60.0;
 
 /// Returns the seconds on the clock that the probes use.
@@ -30,10 +33,13 @@ pub(super) fn now() -> f64 {
     now.map_or(0.0, |now| Duration::from(now).as_secs_f64())
 }
 
-/// The probe, the progress bar and the flag for Ctrl-C, which all sites of a run share.
+/// What all clusters of one benchmark run share.
 pub(super) struct Bench {
+    /// Holds the compiled probe and its output files.
     dir: TempDir,
+    /// Is set when the user presses Ctrl-C.
     stop: &'static AtomicBool,
+    /// The progress bar.
     pub(super) bar: ProgressBar,
 }
 
@@ -78,9 +84,9 @@ impl Bench {
         self.dir.path().join(name)
     }
 
-    /// Lets this many seconds pass; fails after Ctrl-C.
+    /// Sleeps for this many seconds; fails after Ctrl-C.
     #[expect(clippy::disallowed_methods, reason = "real daemons need real time")]
-    pub(super) fn pass(&self, seconds: f64) -> Result<(), Failure> {
+    pub(super) fn sleep(&self, seconds: f64) -> Result<(), Failure> {
         let end = now() + seconds;
         while !self.stop.load(Ordering::Relaxed) {
             if now() >= end {
@@ -116,28 +122,36 @@ impl Drop for Process {
     }
 }
 
-/// A line of a watcher: when its node had which ring, and the number of members.
+/// A line from a probe that watches the membership.
 #[derive(Clone, Copy, Debug)]
-struct Seen {
+struct RingSighting {
+    /// The node on which the probe runs.
     node: u32,
+    /// When the node got the ring, in seconds on the clock of [`now`].
     at: f64,
+    /// The ring's sequence number.
     ring: u64,
+    /// The number of members.
     members: usize,
 }
 
-/// The time and the packets that a lone sender's messages took.
-pub(super) struct Talk {
-    /// Median time until all listeners had a message.
+/// The cost of the messages of a single sender.
+pub(super) struct MessageCost {
+    /// The median time until all listeners had a message.
     pub(super) seconds: f64,
     /// Packets of all hosts for each message.
     pub(super) packets: f64,
 }
 
+/// A set of hosts with their daemons and probes.
 pub(super) struct Site<'a> {
+    /// The state shared with the other clusters of this run.
     pub(super) bench: &'a Bench,
-    /// The probes on each host, by their first word. They end before the hosts do.
+    /// The running probes, by host and subcommand. This field comes before `hosts`, so that they are killed before the hosts are removed.
     probes: BTreeMap<(u32, &'static str), Process>,
+    /// The probe that forwards and delays all frames; `None` without a delay.
     switch: Option<Process>,
+    /// The hosts and their daemons.
     pub(super) hosts: Daemons,
 }
 
@@ -164,6 +178,7 @@ impl<'a> Site<'a> {
         Ok(site)
     }
 
+    /// Puts a switch between the hosts that delays each frame by half of `round_trip` ms.
     fn add_delay(&mut self, round_trip: u32) -> Result<(), Failure> {
         let mut command = Command::new("chrt");
         command.args(["--rr", "1"]);
@@ -213,7 +228,7 @@ impl<'a> Site<'a> {
                     words(1)[0]
                 )));
             }
-            self.bench.pass(POLL.as_secs_f64())?;
+            self.bench.sleep(POLL.as_secs_f64())?;
         }
         Ok(stores)
     }
@@ -260,11 +275,11 @@ impl<'a> Site<'a> {
         self.hosts.clear();
     }
 
-    fn seen_since(&self, kind: &str, since: f64) -> Vec<Seen> {
+    fn seen_since(&self, kind: &str, since: f64) -> Vec<RingSighting> {
         let text = fs::read_to_string(self.bench.path(kind)).unwrap_or_default();
         let seen = |line: &str| {
             let mut words = line.split(' ');
-            Some(Seen {
+            Some(RingSighting {
                 node: words.next()?.parse().ok()?,
                 at: words.next()?.parse().ok()?,
                 ring: words.next()?.parse().ok()?,
@@ -273,7 +288,7 @@ impl<'a> Site<'a> {
         };
         let whole = &text[..text.rfind('\n').unwrap_or(0)];
         let lines = whole.lines().rev().filter_map(seen);
-        // Lines are only nearly in order.
+        // The probes append concurrently, so the lines are only roughly in order of time.
         let recent = lines.take_while(|it| it.at > since - 10.0);
         recent.filter(|it| it.at > since).collect()
     }
@@ -308,25 +323,25 @@ impl<'a> Site<'a> {
             {
                 return Ok(last.iter().map(|it| it.at - since).reduce(f64::max));
             }
-            self.bench.pass(POLL.as_secs_f64() / 2.0)?;
+            self.bench.sleep(POLL.as_secs_f64() / 2.0)?;
         }
         Ok(None)
     }
 
-    /// Sends small messages from the middle node for `seconds`, each `pause_ms` on average after `listeners` had the last. `None` if
-    /// one of them takes a minute.
-    pub(super) fn talk(
+    /// Sends small messages from the middle node for `seconds`. Each is sent, on average, `pause_ms` after all `listeners` had the previous
+    /// one. Returns `None` if a message takes a minute.
+    pub(super) fn send_messages(
         &mut self,
         listeners: &[u32],
         seconds: u32,
         pause_ms: u32,
-    ) -> Result<Option<Talk>, Failure> {
+    ) -> Result<Option<MessageCost>, Failure> {
         let file = self.bench.path("arrivals").display().to_string();
         for &node in listeners {
             let child = self.probe(node, &["listen", &file], Stdio::inherit());
             self.probes.insert((node, "listen"), Process(child));
         }
-        self.bench.pass(1.0)?;
+        self.bench.sleep(1.0)?;
         let numbers =
             [listeners.len(), seconds as usize, pause_ms as usize].map(|it| it.to_string());
         let words = ["talk", &file, &numbers[0], &numbers[1], &numbers[2]];
@@ -343,13 +358,13 @@ impl<'a> Site<'a> {
         Ok(numbers
             .next()
             .zip(numbers.next())
-            .map(|(count, seconds)| Talk {
+            .map(|(count, seconds)| MessageCost {
                 seconds,
                 packets: packets / count,
             }))
     }
 
-    /// Returns the node that sends, and that fails.
+    /// Returns the node in the middle of the ring, which the benchmarks use as the sender and as the node that fails.
     pub(super) fn middle(&self) -> u32 {
         let nodes = self.hosts.nodes();
         nodes[nodes.len() / 2]

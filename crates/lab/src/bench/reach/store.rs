@@ -1,4 +1,7 @@
-//! A replicated map that is served over TCP, and a client that writes to it or to etcd.
+//! A minimal replicated store on ringwright, and an HTTP client for it.
+//!
+//! `bench distance` and `bench sick` compare writes to it with writes to etcd and hiqlite. It answers the same two requests as etcd's JSON
+//! gateway, so one client serves for all three.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -23,9 +26,10 @@ const DIRECTORY: &str = "/var/lib/corosync/store";
 /// Time after which a client gives up.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// One request of both stores, in the JSON of etcd's gateway.
+/// The write request that all stores get, in the JSON of etcd's gateway.
 const PUT: &str = r#"{"key":"a2V5","value":"MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE="}"#;
 
+/// The replicated state: the last value written.
 #[derive(Default, Serialize, Deserialize)]
 struct Register(Vec<u8>);
 
@@ -42,7 +46,9 @@ impl State for Register {
 #[derive(Debug, Args)]
 #[command(hide = true)]
 pub(crate) struct Store {
+    /// This host's node id
     node: u32,
+    /// The number of nodes
     nodes: u32,
 }
 

@@ -1,4 +1,6 @@
-//! Loads a node of an existing ring; runs in the measured process.
+//! The load generator of `bench throughput`: it embeds a node, joins the ring, and sends messages as fast as they are accepted.
+//!
+//! The benchmark starts it on a host through the hidden command `bench load`, and reads its output.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -19,8 +21,9 @@ use ringwright_trace::bench::sample::float;
 
 const GROUP: &str = "bench";
 
-/// A daemon's configuration and state on its host.
+/// The daemons' configuration file on each host.
 const CONFIG: &str = "/etc/corosync/corosync.conf";
+/// The daemons' state directory on each host.
 const STATE: &str = "/var/lib/corosync";
 
 /// At a given rate, messages are sent in bursts this far apart, as timers allow.
@@ -33,12 +36,13 @@ pub(crate) struct Load {
     pub(crate) node: NodeId,
     /// Number of members to wait for first.
     pub(crate) nodes: usize,
+    /// The duration of each measurement.
     pub(crate) seconds: u32,
     /// Payload sizes in bytes.
     pub(crate) sizes: Vec<usize>,
     /// Also measure the latency at half the rate.
     pub(crate) latency: bool,
-    /// Messages per second for that, instead of half the rate.
+    /// The messages per second at which the latency is measured; `None` for half the full rate.
     pub(crate) rate: Option<f64>,
 }
 
@@ -101,6 +105,7 @@ async fn embedded(load: &Load, node: &Node) -> Result<(), Failure> {
 struct Sent {
     /// This process's messages that were delivered to it.
     delivered: u64,
+    /// The time from the first send until the last delivery.
     took: Duration,
     /// Times from sending to delivery, ascending.
     latencies: Vec<Duration>,
@@ -134,7 +139,7 @@ async fn send(node: &Node, size: usize, seconds: u32, rate: Option<f64>) -> Resu
                     ticks.tick().await;
                     burst = time::Instant::now();
                 }
-                // The time that a message waits for room in the node's queue counts, too.
+                // Latency counts from when the message was due, so it includes waiting for space in the node's queue.
                 let due = start + Duration::from_secs_f64(float(accepted.get()) / rate);
                 in_flight.borrow_mut().push_back(due.max(burst));
             }

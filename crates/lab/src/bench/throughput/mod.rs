@@ -1,4 +1,7 @@
-//! `ringwright bench throughput`: measures how much nodes of a ring can send, with ringwright and corosync in turn.
+//! `ringwright bench throughput`: measures the message rate and latency of rings of real daemons, ringwright's and corosync's in turn.
+//!
+//! The load comes from a C client of libcpg, or from the module `load`, which embeds a node. The module `plain` measures raw UDP between
+//! the same hosts as the upper limit.
 
 pub(crate) mod load;
 pub(crate) mod plain;
@@ -37,9 +40,11 @@ pub(crate) enum Ring {
 /// Settings for `ringwright bench throughput`.
 #[derive(Debug)]
 pub(crate) struct Options {
+    /// The number of nodes.
     pub(crate) nodes: u32,
     /// Nodes that send at the same time.
     pub(crate) senders: u32,
+    /// The transport of all nodes.
     pub(crate) transport: Transport,
     /// Send each packet of 1,500 bytes by itself.
     pub(crate) no_offload: bool,
@@ -51,22 +56,28 @@ pub(crate) struct Options {
     pub(crate) repeats: u32,
     /// The rings to measure; empty for all.
     pub(crate) rings: Vec<Ring>,
+    /// The file to which all measurements are written.
     pub(crate) json: Option<PathBuf>,
+    /// The file to which the chart is written.
     pub(crate) svg: Option<PathBuf>,
 }
 
-/// One size on one ring in the JSON output.
+/// The measurement of one payload size on one ring, as it appears in the JSON output.
 #[derive(Debug, Serialize)]
 struct Run {
+    /// The kind of ring.
     ring: Ring,
+    /// The number of the repeat, counting from 0.
     repeat: u32,
     /// Payload size in bytes.
     size: usize,
     /// Messages delivered to the sending nodes themselves.
     messages: u64,
+    /// The time in which these messages were delivered.
     seconds: f64,
-    /// Median and 99th percentile of the time from sending to delivery at half that rate, in microseconds, as the first sender sees it.
+    /// The median time from sending to delivery on the first sender, at half the full rate.
     median_us: Option<u32>,
+    /// The 99th percentile of that time.
     p99_us: Option<u32>,
 }
 
@@ -247,6 +258,7 @@ fn sum_senders(outputs: &[String], ring: Ring, repeat: u32) -> Result<Vec<Run>, 
     Ok(runs)
 }
 
+/// Parses a line `size messages seconds median p99` from a loading process.
 fn parsed(line: &str, ring: Ring, repeat: u32) -> Result<Run, Failure> {
     let unexpected = || Failure::new(format!("{ring}: unexpected output: {line}"));
     let [size, messages, seconds, median, p99] = line.split(' ').collect::<Vec<_>>()[..] else {

@@ -1,7 +1,7 @@
-//! Plain UDP from one host to all others: the limit for what a ring can carry.
+//! Measures plain UDP from one host to all others, as the upper limit for `bench throughput`.
 //!
-//! A sender without any protocol, and receivers that only count. The bytes in flight to a receiver are limited, so that buffers
-//! don't overflow.
+//! The sender uses no protocol, and the receivers only count bytes and report their sum in a receipt. The bytes in flight to each receiver
+//! are limited, so that its buffers don't overflow.
 
 use std::io::{self, ErrorKind, IoSliceMut};
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
@@ -25,7 +25,9 @@ const LOST: Duration = Duration::from_millis(20);
 
 /// A socket, and its support for batched system calls.
 struct Socket {
+    /// The socket.
     socket: UdpSocket,
+    /// The state that `quinn-udp` needs for batches and segmentation offload.
     state: UdpSocketState,
 }
 
@@ -82,9 +84,13 @@ pub(crate) fn count() -> io::Result<()> {
 
 /// A receiver as the sender sees it.
 struct Receiver {
+    /// Its address and port.
     address: SocketAddr,
+    /// The bytes sent to it, less those given up as lost.
     sent: u64,
+    /// The bytes that it has received, according to its last receipt.
     received: u64,
+    /// When that receipt arrived.
     last_receipt: Instant,
 }
 

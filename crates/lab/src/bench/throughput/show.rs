@@ -1,4 +1,4 @@
-//! Shows the measurements in a terminal and as a chart.
+//! Presents the results of `bench throughput`, as tables on the terminal and as a chart.
 
 use std::io::Write;
 

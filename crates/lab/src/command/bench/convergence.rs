@@ -1,4 +1,4 @@
-//! `ringwright bench convergence`.
+//! The options and help text of `ringwright bench convergence`. The measurement is in `crate::bench::convergence`.
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -54,7 +54,7 @@ pub(crate) struct Convergence {
     network: NetworkOptions,
 }
 
-/// One word of `--faults`.
+/// One comma-separated value of `--faults`: a single fault, or all of them.
 #[derive(Clone, Debug)]
 struct Faults(Vec<Scenario>);
 
@@ -71,7 +71,7 @@ fn faults_help() -> String {
     format!("The faults, separated by commas, or `all` [default: the first seven]\n\n{lines}")
 }
 
-/// One word of `--token`.
+/// One comma-separated value of `--token`, in ms; `None` for the word `none`.
 #[derive(Clone, Copy, Debug)]
 struct Token(Option<u32>);
 

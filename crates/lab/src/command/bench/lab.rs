@@ -1,4 +1,4 @@
-//! `ringwright bench lab`.
+//! The options and help text of `ringwright bench lab`. The measurement is in `crate::bench::lab`.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,6 @@
-//! `ringwright bench`, one file per benchmark.
+//! The command `ringwright bench` and its subcommands.
+//!
+//! The submodules define options and help texts; the measurements are in `crate::bench`.
 
 mod convergence;
 mod lab;
@@ -30,6 +32,7 @@ pub(crate) struct Bench {
     benchmark: Benchmark,
 }
 
+// The help text of each benchmark is on its own type; a doc comment on a variant would replace it.
 #[derive(Debug, Subcommand)]
 enum Benchmark {
     Convergence(convergence::Convergence),

@@ -1,4 +1,6 @@
-//! `ringwright bench throughput`, and the command that it runs on the loaded host.
+//! The options and help text of `ringwright bench throughput`, and the hidden command `bench load` that it runs on the sending hosts.
+//!
+//! The measurement is in `crate::bench::throughput`.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -90,8 +92,11 @@ impl Throughput {
 #[derive(Debug, Args)]
 #[command(hide = true)]
 pub(crate) struct Load {
+    /// The number of members to wait for
     nodes: u32,
+    /// The duration of each measurement
     seconds: u32,
+    /// Payload sizes in bytes
     #[arg(value_parser = size)]
     sizes: Vec<usize>,
     /// The node to embed
@@ -131,7 +136,7 @@ impl Load {
     }
 }
 
-/// libcpg accepts slightly less than 1 MiB.
+/// Parses a payload size. libcpg accepts slightly less than 1 MiB.
 fn size(text: &str) -> Result<usize, String> {
     let size = text
         .parse()

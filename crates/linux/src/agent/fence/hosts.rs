@@ -1,4 +1,7 @@
-//! Finds out which nodes a fence device serves, and by which names. Pure.
+//! Interprets the parameters that say which nodes a fence device can fence ("serves"), and what the device calls them: `pcmk_host_check`,
+//! `pcmk_host_list` and `pcmk_host_map`.
+//!
+//! The parent module runs the agent; this one only parses.
 
 use std::collections::BTreeMap;
 
@@ -70,18 +73,23 @@ pub(super) fn port(parameters: &Parameters, target: &str) -> Option<String> {
         match letters.next() {
             Some('\\') => text.extend(letters.next()),
             Some(':' | '=') => name = Some(std::mem::take(&mut text)),
-            Some(';' | ' ' | '\t') => close(&mut name, &mut text, target, &mut found),
+            Some(';' | ' ' | '\t') => finish_pair(&mut name, &mut text, target, &mut found),
             Some(c) => text.push(c),
             None => {
-                close(&mut name, &mut text, target, &mut found);
+                finish_pair(&mut name, &mut text, target, &mut found);
                 return found;
             }
         }
     }
 }
 
-/// Finishes a pair of the map.
-fn close(name: &mut Option<String>, text: &mut String, target: &str, found: &mut Option<String>) {
+/// Finishes one `name:value` pair of the map, and stores the value in `found` if the name is `target`.
+fn finish_pair(
+    name: &mut Option<String>,
+    text: &mut String,
+    target: &str,
+    found: &mut Option<String>,
+) {
     let value = std::mem::take(text);
     if name
         .take()

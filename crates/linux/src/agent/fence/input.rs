@@ -1,4 +1,6 @@
-//! Builds the input of a fence agent. Pure.
+//! Builds the `name=value` lines that a fence agent reads on its standard input.
+//!
+//! They consist of the action, the target node, and the device's parameters except those that are meant for the cluster itself.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +10,11 @@ use ringwright_node::resource::{FenceOperation, Fencing};
 use super::hosts;
 
 /// Parameters that are not passed to agents, besides those that begin with `pcmk_`.
-const FENCERS: [&str; 4] = ["action", "provides", "stonith-timeout", "crm_feature_set"];
+const CLUSTER_PARAMETERS: [&str; 4] = ["action", "provides", "stonith-timeout", "crm_feature_set"];
 
 /// Returns the operation to request: an agent that can't reboot switches off instead.
 pub(super) fn operation(wanted: FenceOperation, agent: &MetaData) -> FenceOperation {
+    // An agent that lists no actions is assumed to support all of them.
     let can = |name: &str| agent.actions.is_empty() || agent.action(name).is_some();
     match wanted {
         FenceOperation::Reboot if !can("reboot") => FenceOperation::Off,
@@ -45,10 +48,9 @@ pub(super) fn input(
             lines.insert(argument, port.as_ref().unwrap_or(target));
         }
     }
-    let own = request
-        .parameters
-        .iter()
-        .filter(|(name, _)| !name.starts_with("pcmk_") && !FENCERS.contains(&name.as_str()));
+    let own = request.parameters.iter().filter(|(name, _)| {
+        !name.starts_with("pcmk_") && !CLUSTER_PARAMETERS.contains(&name.as_str())
+    });
     lines.extend(own.map(|(name, value)| (name.as_str(), value.as_str())));
     let mut input = String::new();
     for (name, value) in lines {

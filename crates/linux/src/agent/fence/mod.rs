@@ -37,7 +37,9 @@ type Device = (String, BTreeMap<String, String>);
 /// Cached descriptions of fence agents by name, and the semaphore of each device.
 #[derive(Debug, Default)]
 pub(crate) struct FenceAgents {
+    /// The description of each agent that has given one, by the agent's name.
     known: Mutex<BTreeMap<String, Arc<MetaData>>>,
+    /// For each device in use, the semaphore that limits its concurrent requests.
     semaphores: Mutex<BTreeMap<Device, Arc<Semaphore>>>,
 }
 
@@ -75,9 +77,10 @@ impl FenceAgents {
         }
     }
 
+    /// Asks the agent for its description, and caches it if it is usable.
     async fn describe(&self, paths: &Paths, request: &Fencing) -> (Outcome, Arc<MetaData>) {
         let limit = request.timeout.min(DESCRIBE_TIMEOUT);
-        let outcome = once(paths, request, "action=metadata\n", limit).await;
+        let outcome = run_once(paths, request, "action=metadata\n", limit).await;
         // An agent that doesn't describe itself is assumed to support everything.
         let known = Arc::new(MetaData::parse(&outcome.output).unwrap_or_default());
         if !known.actions.is_empty() {
@@ -168,7 +171,7 @@ impl FenceAgents {
         };
         let mut left = tries.unwrap_or(ATTEMPTS);
         loop {
-            let outcome = once(
+            let outcome = run_once(
                 paths,
                 request,
                 &input,
@@ -191,6 +194,7 @@ fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
     of.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Returns the outcome that says whether the device can fence `target`.
 fn serves_outcome(serves: bool, target: &str) -> Outcome {
     if serves {
         return Outcome::done(ExitCode::Ok);
@@ -206,7 +210,7 @@ fn reason(stderr: &str) -> &str {
 }
 
 /// Runs an agent once.
-async fn once(paths: &Paths, request: &Fencing, input: &str, limit: Duration) -> Outcome {
+async fn run_once(paths: &Paths, request: &Fencing, input: &str, limit: Duration) -> Outcome {
     let path = paths.fence.join(&request.agent);
     let mut command = Command::new(&path);
     command
@@ -216,10 +220,10 @@ async fn once(paths: &Paths, request: &Fencing, input: &str, limit: Duration) ->
         .current_dir("/");
     let finished = run(command, input.as_bytes(), limit, |_| {}).await;
     let last = reason(&finished.stderr).to_owned();
-    let looks = request.operation == FenceOperation::Status;
+    let is_status = request.operation == FenceOperation::Status;
     let asked = outcome(finished, &path, limit, |status| match status {
         0 => ExitCode::Ok,
-        OFF if looks => ExitCode::NotRunning,
+        OFF if is_status => ExitCode::NotRunning,
         // Exit statuses of fence agents aren't OCF's; the kind of failure is only in the output.
         _ => ExitCode::Error,
     });

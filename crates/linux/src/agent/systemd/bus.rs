@@ -23,13 +23,15 @@ const MANAGER: (&str, &str) = (
 const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 const ACCESS_DENIED: &str = "org.freedesktop.DBus.Error.AccessDenied";
 
-/// The first and the longest pause between two looks at a unit, or two attempts to call.
+/// The first and the longest pause between two polls of a unit's state, or two attempts at a call.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(250));
 
 /// An error that systemd has answered with.
 #[derive(Debug)]
 pub(super) struct Refusal {
+    /// The D-Bus name of the error.
     name: String,
+    /// systemd's message.
     text: String,
 }
 
@@ -51,10 +53,15 @@ impl fmt::Display for Refusal {
 pub(super) struct Unit {
     /// The full name. It differs from the one asked for if that is an alias.
     pub(super) id: String,
+    /// `LoadState`, such as `loaded` or `not-found`.
     pub(super) load_state: String,
+    /// `ActiveState`, such as `active` or `failed`.
     active_state: String,
+    /// `SubState`, such as `running` or `dead`.
     pub(super) sub_state: String,
+    /// True if systemd has a job for the unit, queued or running.
     has_job: bool,
+    /// The unit's D-Bus object.
     path: OwnedObjectPath,
 }
 
@@ -89,8 +96,11 @@ fn take<T: TryFrom<OwnedVariant>>(properties: &mut Properties, name: &str) -> Op
 
 /// This host's systemd.
 pub(super) struct Systemd {
+    /// The path of the system bus's socket.
     socket: PathBuf,
+    /// The connection of the last successful call, for reuse.
     connection: Option<Connection>,
+    /// What the last call was waiting for. It becomes the reason if the action times out.
     awaited: String,
 }
 
@@ -125,7 +135,7 @@ impl Systemd {
         })
     }
 
-    /// Waits until a unit is [settled](Unit::is_settled). Signals would be lost with the connection, so this looks again and again.
+    /// Waits until a unit is [settled](Unit::is_settled). It polls, because D-Bus signals would be lost with the connection.
     pub(super) async fn settled(&mut self, name: &str) -> Result<Unit, Refusal> {
         let mut pause = PAUSES.0;
         loop {
@@ -217,6 +227,7 @@ impl Systemd {
                     self.connection = Some(connection);
                     return Ok(answer);
                 }
+                // An error from the bus itself means that systemd is away for the moment, so only systemd's errors and denials are final.
                 Err(zbus::Error::MethodError(name, text, answer))
                     if name == ACCESS_DENIED
                         || answer.header().sender().is_some_and(|it| !it.is_bus()) =>

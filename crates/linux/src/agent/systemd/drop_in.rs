@@ -21,7 +21,7 @@ const DAEMON: &str = "ringwright.service";
 /// The unit that stands for all resources of this host.
 const RESOURCES: &str = "ringwright-resources.service";
 
-/// The cluster counts each crash, and decides where the service starts again.
+/// Switches systemd's own restarts off. The cluster has to count each crash, and to decide where the service starts again.
 const NO_RESTARTS: &str = "[Service]\nRestart=no\n";
 
 /// A unit's drop-in, whether it exists or not.
@@ -77,7 +77,7 @@ impl DropIn {
         .await
     }
 
-    /// Returns true if the file existed.
+    /// Removes the drop-in. Returns true if it existed.
     pub(super) async fn remove(&self) -> io::Result<bool> {
         let directory = self.directory.clone();
         on_disk(move || match fs::remove_file(directory.join(NAME)) {

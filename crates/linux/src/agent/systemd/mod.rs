@@ -1,4 +1,7 @@
-//! Starts, stops and checks systemd units.
+//! Runs resources of the class `systemd`: starts, stops and checks their units.
+//!
+//! `bus` makes the calls to systemd. While the cluster runs a unit, a drop-in (`drop_in`) keeps systemd from restarting the unit or
+//! stopping it on its own.
 
 mod bus;
 mod drop_in;
@@ -73,7 +76,7 @@ pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
         Ok(Err(refusal)) if refusal.is_denial() => {
             Outcome::done(ExitCode::InsufficientPrivileges).because(&refusal.to_string())
         }
-        // This says nothing about the machine, so it must not be fenced for it.
+        // A refusal by systemd says nothing about the health of the machine, so the machine must not be fenced for it.
         Ok(Err(refusal)) => {
             Outcome::failed(Execution::Error, ExitCode::Error, &refusal.to_string())
         }
@@ -88,6 +91,7 @@ pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
     }
 }
 
+/// Returns the full name of a unit, adding `.service` if the name has no suffix of a unit type.
 fn unit_name(name: &str) -> String {
     match name.rsplit_once('.') {
         Some((_, suffix)) if UNIT_TYPES.contains(&suffix) => name.to_owned(),
@@ -95,6 +99,7 @@ fn unit_name(name: &str) -> String {
     }
 }
 
+/// Starts a unit, and waits until it has run for [`PROBATION`].
 async fn start(systemd: &mut Systemd, unit: Unit, drop_in: &DropIn) -> Result<Outcome, Refusal> {
     let id = &unit.id;
     let unusable = match unit.load_state.as_str() {
@@ -106,7 +111,8 @@ async fn start(systemd: &mut Systemd, unit: Unit, drop_in: &DropIn) -> Result<Ou
         return Ok(Outcome::done(ExitCode::NotInstalled).because(&reason));
     }
     take_charge(systemd, drop_in).await;
-    // Otherwise earlier starts by the cluster count towards systemd's own limit. systemd refuses this for a unit that it has forgotten.
+    // Without this, earlier starts by the cluster would count towards systemd's own start limit. systemd refuses the call for a unit that
+    // it has unloaded, which is harmless.
     let _ = systemd.reset_failed(id).await;
     systemd.queue("StartUnit", id, "replace").await?;
     let mut started = systemd.settled(id).await?;
@@ -118,20 +124,22 @@ async fn start(systemd: &mut Systemd, unit: Unit, drop_in: &DropIn) -> Result<Ou
         return Ok(Outcome::done(ExitCode::Ok));
     }
     let mut reason = systemd.why_inactive(&started).await;
-    // systemd forgets an inactive unit at once, and so can't tell which.
+    // systemd unloads an inactive unit at once, and so can't tell which of the two has happened.
     if started.sub_state == "dead" {
         reason += ": it has ended, or a condition of its start is not met";
     }
     Ok(Outcome::done(ExitCode::Error).because(&reason))
 }
 
+/// Removes a unit's drop-in, stops the unit, and waits until it is inactive.
 async fn stop(systemd: &mut Systemd, unit: &Unit, drop_in: &DropIn) -> Result<Outcome, Refusal> {
     // A restart of the daemon also restarts the units that require it. That job would run as soon as the drop-in is gone, so a stop
     // takes its place first. A refusal shows again below.
     if !unit.is_settled() {
         let _ = systemd.queue("StopUnit", &unit.id, "replace").await;
     }
-    // While the daemon or the host is stopped, the drop-in makes the unit's stop wait for the cluster, which waits for the unit.
+    // The drop-in must go first. While the daemon or the host is being stopped, it makes the unit's stop wait for the cluster, which in
+    // turn waits for the unit.
     let is_released = match drop_in.remove().await {
         Ok(false) => true,
         Ok(true) => systemd.reload().await.is_ok(),
@@ -140,6 +148,7 @@ async fn stop(systemd: &mut Systemd, unit: &Unit, drop_in: &DropIn) -> Result<Ou
     if unit.is_settled() && !unit.is_active() {
         return Ok(Outcome::done(ExitCode::Ok));
     }
+    // If the drop-in is still in effect, the stop has to ignore the order that it imposes.
     let mode = if is_released {
         "replace"
     } else {
@@ -157,7 +166,7 @@ async fn stop(systemd: &mut Systemd, unit: &Unit, drop_in: &DropIn) -> Result<Ou
     Ok(Outcome::done(ExitCode::Ok))
 }
 
-/// Checks a unit. One that the cluster has found running, and now watches, gets its `drop_in` here.
+/// Checks whether a unit is active. With `drop_in`, an active unit also gets its drop-in, in case the cluster did not start it itself.
 async fn monitor(
     systemd: &mut Systemd,
     mut unit: Unit,

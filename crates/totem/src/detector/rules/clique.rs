@@ -12,7 +12,7 @@ use crate::NodeId;
 use crate::detector::observation::View;
 use crate::detector::peers::{Candidate, Peers, Proposal};
 
-/// Returns the candidates that answer this node, but have to go because a path between them and another candidate is broken.
+/// Returns the candidates that answer this node, but have to be excluded because the path between them and a better candidate is broken.
 pub(in crate::detector) fn losers(peers: &Peers, view: &View<'_>) -> Vec<NodeId> {
     let is_live = |it: &Candidate| it.since.is_some() && it.answered.is_some() && !it.is_overdue;
     let live = peers.candidates.values().filter(|it| is_live(it));
@@ -23,19 +23,20 @@ pub(in crate::detector) fn losers(peers: &Peers, view: &View<'_>) -> Vec<NodeId>
         return Vec::new();
     }
     let answer = view.deadlines().answer();
-    // The last JOIN of a node that has died since would still claim that all its paths work.
+    // Old JOINs are sorted last. The last JOIN of a node that has died since would still claim that all its paths work.
     proposals.sort_unstable_by_key(|it| (view.now >= it.received + answer, it.rank));
-    // An observation is already this old when it is first reported.
+    // A node only reports a peer as unheard after the answer timeout, so that part of the wait has already passed.
     let timeout = path_timeout(view).saturating_sub(answer);
     let (mut kept, mut losers) = (Vec::<&Proposal>::new(), Vec::new());
     for next in proposals {
+        // A node that the last ring was formed without gets no grace period.
         let wait = if peers.was_excluded(next.rank.node) {
             Duration::ZERO
         } else {
             timeout
         };
         let misses = |one: &Proposal, other: NodeId| {
-            // corosync has waited already. The other JOINs only get the time to arrive.
+            // corosync only lists a node after its own timeout, so the only further wait is for the other nodes' JOINs to arrive.
             let wait = if one.rank.is_corosync { answer } else { wait };
             one.unheard
                 .get(&other)

@@ -1,4 +1,5 @@
-//! A candidate that answers, but goes on disagreeing, is given up at last. This stands for Totem's consensus timeout.
+//! The dissent rule: a candidate that answers, but keeps sending different lists, is eventually given up. This replaces Totem's consensus
+//! timeout.
 //!
 //! This node then reports the candidate as unheard, so that all other nodes resolve the disagreement like a broken path.
 
@@ -9,7 +10,7 @@ use crate::wire::Join;
 /// Handles a JOIN that is an answer, before the candidate's `answered` is updated.
 pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, join: &Join) {
     let candidate = peers.candidate(join.system_from);
-    // After a gap, this node may have been paused, and the JOIN may be long outdated.
+    // A long gap between two answers restarts the count: this node may have been paused, and the JOIN may be outdated.
     let goes_on = candidate
         .answered
         .is_some_and(|at| view.now < at + view.timing.consensus);

@@ -35,7 +35,8 @@ pub(in crate::detector) fn observations(peers: &Peers, view: &View<'_>) -> Obser
     let unanswered = peers.quiet_for(view.now, wait, Candidate::unanswered_since);
     Observations {
         has_majority: view.has_majority(),
-        was_away: returned(peers, view).is_some_and(|at| view.now < at + view.timing.consensus * 2),
+        was_away: outage_end(peers, view)
+            .is_some_and(|at| view.now < at + view.timing.consensus * 2),
         broken_paths: u16::try_from(unanswered.len()).unwrap_or(u16::MAX),
         unheard,
     }
@@ -45,24 +46,25 @@ pub(in crate::detector) fn observations(peers: &Peers, view: &View<'_>) -> Obser
 pub(in crate::detector) fn on_link_up(peers: &mut Peers, view: &View<'_>, node: NodeId) {
     peers.peer(node).last_heard = Some(view.now);
     // libknet takes much longer to use its end of the link, so even a short outage of this node goes on towards a corosync member.
-    if view.is_member(node) && view.modes.stances.is_corosync(node) {
+    if view.is_member(node) && view.modes.advertised.is_corosync(node) {
         peers.reconnected = Some(view.now);
     }
 }
 
 /// Returns when this node's last pause or outage ended.
-pub(super) fn returned(peers: &Peers, view: &View<'_>) -> Option<Instant> {
+pub(super) fn outage_end(peers: &Peers, view: &View<'_>) -> Option<Instant> {
     peers
         .reconnected
-        .max(view.pace.last_pause.map(|(end, _)| end))
+        .max(view.latency.last_pause.map(|(end, _)| end))
 }
 
+/// Returns the rank of `node`, from the observations that the node has sent.
 fn rank(view: &View<'_>, node: NodeId, said: &Observations) -> Rank {
     Rank {
-        // A node that was away still takes its old ring for the majority.
-        is_outsider: !said.has_majority || view.has_majority() && !view.is_member(node),
+        // A node that was away still believes that its old ring is the majority. If our ring has the majority, we know better.
+        is_newcomer: !said.has_majority || view.has_majority() && !view.is_member(node),
         was_away: said.was_away,
-        is_corosync: view.modes.stances.is_corosync(node),
+        is_corosync: view.modes.advertised.is_corosync(node),
         broken_paths: said.broken_paths,
         node,
     }
@@ -71,10 +73,12 @@ fn rank(view: &View<'_>, node: NodeId, said: &Observations) -> Rank {
 /// Records another node's JOIN. Returns true if it is an answer.
 pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Join) -> bool {
     let (from, now, wait) = (join.system_from, view.now, view.deadlines().answer());
-    let is_late = peers.stage == Stage::Gather && now > peers.began + wait / 2;
-    // Silence says nothing about the other nodes while this node hears none of them.
-    let is_heard = |it: &Candidate| it.proposal.as_ref().map(|it| it.received) >= Some(peers.began);
-    let was_unplugged = peers.stage == Stage::Gather && peers.reconnected >= Some(peers.began);
+    let is_late = peers.stage == Stage::Gather && now > peers.gather_began + wait / 2;
+    // If the first JOIN of this gather phase comes late, the outage was probably this node's own. The other nodes then get their time anew.
+    let is_heard =
+        |it: &Candidate| it.proposal.as_ref().map(|it| it.received) >= Some(peers.gather_began);
+    let was_unplugged =
+        peers.stage == Stage::Gather && peers.reconnected >= Some(peers.gather_began);
     if (is_late || was_unplugged) && !peers.candidates.values().any(is_heard) {
         peers.reconnected = Some(now);
     }
@@ -90,7 +94,7 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Jo
     said.was_away |= before.as_ref().map_or(is_late, |it| it.rank.was_away);
     let since = |node: &NodeId| match &before {
         Some(before) => before.unheard.get(node).copied().unwrap_or(now),
-        // A node that has gathered alone only misses JOINs because this ring has sent none so far.
+        // A node that has gathered alone only misses JOINs because this ring has sent none so far. Its first report gets a grace period.
         None => now + wait,
     };
     let proposal = Proposal {
@@ -113,14 +117,18 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Jo
     !is_refusal && !candidate.is_rejected
 }
 
-/// Returns the nodes that have excluded this node together with a node that outranks it. They won't give way, whatever their own ranks.
-pub(in crate::detector) fn followers(peers: &Peers, view: &View<'_>) -> Vec<NodeId> {
+/// Returns the nodes that have excluded this node and want a ring with a node of a better rank than this node's. They won't readmit this
+/// node, whatever their own ranks are.
+pub(in crate::detector) fn nodes_siding_with_better_rank(
+    peers: &Peers,
+    view: &View<'_>,
+) -> Vec<NodeId> {
     let proposals = peers
         .candidates
         .values()
         .filter_map(|it| it.proposal.as_ref());
     let excluding =
-        proposals.filter(|it| it.received >= peers.began && it.lists.is_failed(view.me));
+        proposals.filter(|it| it.received >= peers.gather_began && it.lists.is_failed(view.me));
     let own = rank(view, view.me, &observations(peers, view));
     let best = excluding.clone().map(|it| it.rank).min();
     // A node that has declared itself failed is rightly excluded by all.

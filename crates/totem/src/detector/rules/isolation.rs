@@ -10,14 +10,16 @@ use crate::detector::observation::{Verdict, View};
 use crate::detector::peers::Peers;
 use crate::event::Event;
 
+/// Returns true if this node is alone, and has received no frame for `token`.
 pub(in crate::detector) fn is_isolated(peers: &Peers, view: &View<'_>) -> bool {
-    let is_alone = view.lists.proc().len() == 1 && view.nodes.len() > 1;
+    let is_alone = view.lists.join_list().len() == 1 && view.nodes.len() > 1;
     is_alone && view.now >= peers.last_received + view.timing.token
 }
 
-/// Reports a node that keeps saying that it is isolated. It doesn't hear this ring's announcements.
+/// Logs a node that has been saying for a whole `token` that it is isolated. That node doesn't hear this ring's announcements.
 pub(in crate::detector) fn on_isolated(peers: &mut Peers, view: &mut View<'_>, node: NodeId) {
     let (now, period, peer) = (view.now, view.timing.token, peers.peer(node));
+    // After a gap in the node's frames, or a pause of this process, the count starts again.
     if peer
         .last_heard
         .replace(now)
@@ -27,6 +29,6 @@ pub(in crate::detector) fn on_isolated(peers: &mut Peers, view: &mut View<'_>, n
         peer.isolated_since = now;
     } else if now >= peer.isolated_since + period {
         peer.isolated_since = now;
-        view.decide(Verdict::Report(Event::Apart(node)));
+        view.decide(Verdict::Report(Event::CannotJoin(node)));
     }
 }

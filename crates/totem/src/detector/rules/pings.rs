@@ -1,11 +1,12 @@
-//! Pings tell a dead host from a paused process.
+//! The ping rule: ICMP pings tell a dead host from a paused process.
 //!
 //! When the token is overdue, each member pings the hosts of a few neighbours in the ring. A host that answers is up, so at most its
-//! process is paused, and the ring waits for it as long as without pings. A host that is silent while another one answers is cut off,
-//! switched off or stalled, and its node is suspected.
+//! process is paused, and the ring waits for it as long as it would without pings. A host that is silent while another host answers is cut
+//! off, switched off or stalled, and its node is suspected.
 //!
-//! A missing answer only means something if the host would have answered. Packet filters block pings or limit their rate, and may be
-//! loaded at any time. So a host is tried with a burst of pings, then with one each second, and is only judged while it passes.
+//! A missing answer only means something if the host would have answered. Packet filters block pings or limit their rate, and may be loaded
+//! at any time. So each host is tested with a burst of pings, and then with one ping each second. It is only judged while it passes these
+//! tests.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -14,7 +15,7 @@ use ringwright_map::VecMap;
 
 use super::signs::suspect;
 use crate::detector::observation::{Verdict, View};
-use crate::detector::peers::{Host, Peer, Peers, Sign};
+use crate::detector::peers::{MonitoredHost, Peer, Peers, Sign};
 use crate::event::GatherReason;
 use crate::tuning::{
     BACKGROUND_INTERVAL, DOUBLINGS_MAX, MARGIN, PING_INTERVAL, PROOF_PINGS, QUEUE_FACTOR,
@@ -38,22 +39,23 @@ fn neighbours(ring: impl Iterator<Item = NodeId>, me: NodeId) -> Vec<NodeId> {
     others
 }
 
-/// Chooses the hosts to watch on a new ring.
+/// Chooses the hosts that this node monitors on a new ring.
 pub(in crate::detector) fn on_install(peers: &mut Peers, view: &View<'_>) {
     let watched = neighbours(view.lists.candidates(), view.me);
-    peers.watched.retain(|node, _| watched.contains(node));
+    peers.monitored.retain(|node, _| watched.contains(node));
     for node in watched {
-        peers.watched.entry(node).or_default();
+        peers.monitored.entry(node).or_default();
     }
 }
 
-/// The token was here, and may `rest` before it returns. Until it is overdue, only trials are needed.
+/// Handles a visit of the token: sends the test pings that are due, and schedules the first real pings for the time when the token will be
+/// overdue. `rest` is how long the representative may hold the token.
 pub(in crate::detector) fn on_token(peers: &mut Peers, view: &mut View<'_>, rest: Duration) {
     (peers.overdue_since, peers.next_pings) = (None, None);
-    if view.timing.detection.unreachable.is_zero() || peers.watched.is_empty() {
+    if view.timing.detection.unreachable.is_zero() || peers.monitored.is_empty() {
         return;
     }
-    for (&node, host) in &mut peers.watched {
+    for (&node, host) in &mut peers.monitored {
         // After a stall, the token may overtake the answers to the pings.
         if let (true, Some(asked), None) = (host.is_trusted, host.asked, host.answered)
             && view.lists.is_candidate(node)
@@ -61,47 +63,51 @@ pub(in crate::detector) fn on_token(peers: &mut Peers, view: &mut View<'_>, rest
             note_answer(&mut peers.all, node, asked, view.now);
         }
         (host.asked, host.answered, host.has_spoken) = (None, None, false);
-        for _ in 0..trial(host, view.now) {
+        for _ in 0..test_pings_due(host, view.now) {
             view.decide(Verdict::Ping(node));
         }
     }
-    // A lost token has been resent twice by then.
-    let due = view.now + rest + view.pace.expected_rotation() + view.timing.retransmit() * 2;
+    // The token counts as overdue after its hold time, one rotation and two retransmissions.
+    let due = view.now + rest + view.latency.expected_rotation() + view.timing.retransmit() * 2;
     peers.next_pings = Some(due);
     view.decide(Verdict::WakeAt(due));
 }
 
+/// Records how long a host has taken to answer.
 fn note_answer(all: &mut VecMap<NodeId, Peer>, node: NodeId, asked: Instant, now: Instant) {
     let peer = all.entry(node).or_default();
     peer.answer_time.note(now, now.since(asked));
 }
 
-/// Returns the number of pings with which a host has to be tried now.
-fn trial(host: &mut Host, now: Instant) -> u32 {
+/// Returns the number of test pings to send to a host now: none, one for a trusted host, or a burst. A host that keeps failing is tested
+/// less and less often.
+fn test_pings_due(host: &mut MonitoredHost, now: Instant) -> u32 {
     let pause = BACKGROUND_INTERVAL * (1 << host.failed_bursts.min(DOUBLINGS_MAX));
-    if host.tried.is_some_and(|at| now < at + pause) {
+    if host.tested.is_some_and(|at| now < at + pause) {
         return 0;
     }
+    // The last test is incomplete, so the host's silence can no longer be trusted to mean a failure.
     if host.answers_owed > 0 {
         host.failed_bursts += u32::from(!host.is_trusted);
         host.is_trusted = false;
     }
     let pings = if host.is_trusted { 1 } else { PROOF_PINGS };
     // A fifth of a burst may be lost by chance.
-    (host.tried, host.answers_owed) = (Some(now), pings - pings / 5);
+    (host.tested, host.answers_owed) = (Some(now), pings - pings / 5);
     pings
 }
 
 /// Records the answer to a ping.
 pub(in crate::detector) fn on_host_up(peers: &mut Peers, now: Instant, node: NodeId) {
     let Some(host) = peers
-        .watched
+        .monitored
         .get_mut(&node)
         .filter(|host| host.asked.is_none())
     else {
         return on_alive(peers, now, node);
     };
-    if let (Some(tried), 1) = (host.tried, host.answers_owed) {
+    // This answer completes a test.
+    if let (Some(tried), 1) = (host.tested, host.answers_owed) {
         (host.is_trusted, host.failed_bursts) = (true, 0);
         note_answer(&mut peers.all, node, tried, now);
     }
@@ -110,7 +116,7 @@ pub(in crate::detector) fn on_host_up(peers: &mut Peers, now: Instant, node: Nod
 
 /// Records that a host is up. It isn't pinged again until the token has returned, as that might only exceed its rate limit.
 pub(in crate::detector) fn on_alive(peers: &mut Peers, now: Instant, node: NodeId) {
-    if let Some(host @ Host { answered: None, .. }) = peers.watched.get_mut(&node)
+    if let Some(host @ MonitoredHost { answered: None, .. }) = peers.monitored.get_mut(&node)
         && let Some(asked) = host.asked
     {
         host.answered = Some(now);
@@ -118,10 +124,11 @@ pub(in crate::detector) fn on_alive(peers: &mut Peers, now: Instant, node: NodeI
     }
 }
 
-/// While messages arrive, the token and the answers to pings may be waiting behind more of them. So silent hosts get their time again.
+/// Restarts the timeouts of silent hosts when a message of the ring arrives. The token and the answers to pings may be queued behind more
+/// messages.
 pub(in crate::detector) fn on_message(peers: &mut Peers, now: Instant) {
     for host in peers
-        .watched
+        .monitored
         .values_mut()
         .filter(|host| host.answered.is_none())
     {
@@ -135,21 +142,22 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
     let Some(due) = peers.next_pings.take_if(|due| *due <= now) else {
         return;
     };
-    if !peers.watched.values().any(|host| host.is_trusted) {
+    if !peers.monitored.values().any(|host| host.is_trusted) {
         return;
     }
     if peers.overdue_since.is_none() {
-        // This node's watchers learn that it is alive, even if their pings wait in a queue. A host without a daemon refuses the datagram.
+        // This tells the nodes that monitor us that we are alive, even if their pings wait in a queue. It also provokes an ICMP refusal
+        // from a host whose daemon has died.
         for node in neighbours(view.members.iter().rev().copied(), view.me) {
-            view.decide(Verdict::Tell(node, Extension::TokenOverdue));
+            view.decide(Verdict::SendHoldCancel(node, Extension::TokenOverdue));
         }
     }
     let waited = now.since(*peers.overdue_since.get_or_insert(now));
-    for (&node, host) in &mut peers.watched {
+    for (&node, host) in &mut peers.monitored {
         if host.answered.is_none() && view.lists.is_candidate(node) && waited < view.timing.token {
             host.asked.get_or_insert(now);
             view.decide(Verdict::Ping(node));
-            // Early pings make up for losses. A long silence has another reason.
+            // Pings are frequent at first, to make up for losses. They become rarer, since a long silence isn't caused by loss.
             peers.next_pings = Some(now + (waited / 32).clamp(PING_INTERVAL, PING_INTERVAL * 10));
         }
     }
@@ -169,7 +177,7 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
 /// fault.
 fn unreachable(peers: &Peers, view: &View<'_>, until: Instant) -> Vec<NodeId> {
     let Some(first_answer) = peers
-        .watched
+        .monitored
         .values()
         .filter_map(|host| host.answered)
         .min()
@@ -177,12 +185,12 @@ fn unreachable(peers: &Peers, view: &View<'_>, until: Instant) -> Vec<NodeId> {
         return Vec::new();
     };
     let least = view.timing.detection.unreachable;
-    let is_silent = |(node, host): &(&NodeId, &Host)| {
+    let is_silent = |(node, host): &(&NodeId, &MonitoredHost)| {
         let usual = peers
             .all
             .get(node)
             .map_or(Duration::ZERO, |peer| peer.answer_time.get(view.now));
-        // If the node is heard, only the way to its host has a problem, which may be a queue.
+        // If the node itself is heard, only the path towards its host has a problem, which may be a queue.
         let factor = if host.has_spoken { QUEUE_FACTOR } else { 1 };
         let timeout = (least * factor).max(usual * MARGIN);
         let is_over = host
@@ -191,7 +199,7 @@ fn unreachable(peers: &Peers, view: &View<'_>, until: Instant) -> Vec<NodeId> {
         host.is_trusted && host.answered.is_none() && is_over && view.lists.is_candidate(**node)
     };
     peers
-        .watched
+        .monitored
         .iter()
         .filter(is_silent)
         .map(|(node, _)| *node)

@@ -16,17 +16,18 @@ pub(in crate::detector) fn on_install(peers: &mut Peers, view: &mut View<'_>) {
     let Some(suspect) = view.modes.configured.suspect_timeout() else {
         return;
     };
-    let (round, answer) = (
+    let (full_timeout, answer) = (
         view.timing.token + view.timing.consensus,
         view.deadlines().answer(),
     );
-    // The smaller side has less to interrupt, and two rings that both wait long may miss each other.
+    // A ring without a majority keeps its quarantines short. It has less work to interrupt, and two rings that both ignore each other for
+    // long may never meet.
     let longest = if size * 2 > view.nodes.len() {
-        round
+        full_timeout
     } else {
         suspect * MARGIN
     };
-    let shortest = (suspect * MARGIN).max(view.pace.delay(now) * CHANGE_ROTATIONS * 2);
+    let shortest = (suspect * MARGIN).max(view.latency.delay(now) * CHANGE_ROTATIONS * 2);
     for &node in view.lists.failed() {
         let proposal = peers
             .candidates
@@ -34,17 +35,19 @@ pub(in crate::detector) fn on_install(peers: &mut Peers, view: &mut View<'_>) {
             .and_then(|it| it.proposal.as_ref());
         let is_alive = proposal.is_some_and(|it| now < it.received + answer * 2);
         let peer = peers.peer(node);
-        if now > peer.quarantined_until + round * 3 {
+        // Failures from long ago are mostly forgiven.
+        if now > peer.quarantined_until + full_timeout * 3 {
             peer.exclusions = peer.exclusions.min(1);
         }
         peer.exclusions += 1;
         peer.quarantined_until = now;
-        // After a short interruption, the first attempt may cross with the new ring. A lone node has no ring to interrupt.
+        // The first two attempts are free, since after a short outage an attempt may cross with the new ring. A lone node has no ring to
+        // protect.
         if let Some(repeats) = peer.exclusions.checked_sub(3).filter(|_| size > 1) {
             peer.quarantined_until =
                 now + (shortest * (1 << (repeats * 2).min(DOUBLINGS_MAX))).min(longest);
             if is_alive {
-                view.decide(Verdict::Report(Event::Apart(node)));
+                view.decide(Verdict::Report(Event::CannotJoin(node)));
             }
         }
     }

@@ -1,4 +1,5 @@
-//! Certain signs act at once: a closed port, a new process, a LEAVE and a lost carrier (Leners and others, "Falcon").
+//! The rule of certain signs: a closed port, a new process, a LEAVE and a lost carrier need no timeout, so they start a gather phase at
+//! once (Leners and others, "Falcon").
 
 use core::time::Duration;
 
@@ -7,16 +8,15 @@ use crate::detector::peers::{Peers, Sign, Stage};
 use crate::event::GatherReason;
 use crate::{Instant, NodeId};
 
-/// The node's host refuses datagrams, and the transport has since waited `checked` for the node.
+/// Handles an ICMP refusal from a node's host. `checked` is how long the transport has already waited for the node since.
 pub(in crate::detector) fn on_refusal(
     peers: &mut Peers,
     view: &mut View<'_>,
     node: NodeId,
     checked: Duration,
 ) {
-    let is_meant =
-        view.timing.detection.refused && node != view.me && view.lists.is_candidate(node);
-    if is_meant && view.now >= peers.peer(node).refusals_ignored_until {
+    let applies = view.timing.detection.refused && node != view.me && view.lists.is_candidate(node);
+    if applies && view.now >= peers.peer(node).refusals_ignored_until {
         // The host has answered, so a node that is restarting only needs the time to send a JOIN.
         let due = view.now + view.timing.join.saturating_sub(checked);
         suspect(
@@ -57,23 +57,24 @@ pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, node: N
     *until = (*until).max(view.now + quiet);
 }
 
-/// Excludes a node on its own word: it leaves, has declared itself failed, or is a new process. This applies in a patient ring too.
+/// Excludes a node that has itself said that it is gone: it is leaving, has declared itself failed, or has restarted. This applies in a
+/// patient ring too.
 pub(in crate::detector) fn on_departure(peers: &mut Peers, node: NodeId) {
     let candidate = peers.candidate(node);
     (candidate.is_overdue, candidate.answered) = (true, None);
 }
 
-/// A node that this node can't win back has excluded it. The sooner this node has a ring of its own, the sooner it stops acting on
-/// the old ring's quorum.
+/// Suspects the node `by`, which has excluded this node and won't readmit it. The sooner this node forms a ring of its own, the sooner it
+/// stops acting on the old ring's quorum.
 pub(in crate::detector) fn on_exclusion(peers: &mut Peers, view: &View<'_>, by: NodeId) {
     // A JOIN that has waited during a stall of this node is outdated, and the next JOIN will be an answer.
     let began = if peers.stage == Stage::Gather {
-        peers.began
+        peers.gather_began
     } else {
         view.now
     };
     let resumed = view
-        .pace
+        .latency
         .last_pause
         .map_or(began, |(end, _)| end.max(began));
     let due = resumed + view.deadlines().join_interval() * 2;
@@ -83,7 +84,7 @@ pub(in crate::detector) fn on_exclusion(peers: &mut Peers, view: &View<'_>, by: 
         .get_or_insert((Sign::Exclusion, due));
 }
 
-/// This node's own address or carrier is gone, so no token can come.
+/// Suspects all other candidates, because this node's own address or carrier is gone and no token can arrive.
 pub(in crate::detector) fn on_unplugged(peers: &mut Peers, view: &mut View<'_>) {
     if view.timing.detection.unplugged && view.lists.candidates().nth(1).is_some() {
         // The other nodes get the answer timeout from now, and again from when the first of them is heard.

@@ -1,14 +1,15 @@
-//! A candidate that doesn't answer in time is excluded, until it does answer. This file has the one formula for that time.
+//! The silence rule: a candidate that doesn't answer in time is excluded, until it does answer. This file has the one formula for that
+//! timeout.
 
 use core::time::Duration;
 
-use super::hearing::returned;
+use super::hearing::outage_end;
 use crate::detector::observation::View;
 use crate::detector::peers::{Candidate, Peers, Sign};
 use crate::tuning::DOUBT_FACTOR;
 use crate::{Instant, NodeId};
 
-/// Marks the candidates whose time has run out. Returns when the time of the next candidate does.
+/// Marks the candidates whose timeout has expired. Returns the next deadline of any other candidate.
 pub(in crate::detector) fn review(peers: &mut Peers, view: &View<'_>) -> Option<Instant> {
     let limits = Limits::new(peers, view);
     let mut next = None;
@@ -23,7 +24,7 @@ pub(in crate::detector) fn review(peers: &mut Peers, view: &View<'_>) -> Option<
     next
 }
 
-/// Returns how long a path between two members may be broken before one of them has to go.
+/// Returns how long the path between two members may be broken before one of the two is excluded.
 pub(super) fn path_timeout(view: &View<'_>) -> Duration {
     let (deadlines, consensus) = (view.deadlines(), view.timing.consensus);
     let fast = view
@@ -43,9 +44,9 @@ struct Limits {
     began: Instant,
     /// When the join list last grew.
     grown: Instant,
-    /// When the token was due.
+    /// The deadline of the token timeout that was running when the gather phase began.
     token_due: Instant,
-    /// Neither silence nor its signs exclude a node before this time.
+    /// No node is excluded for silence or for unanswered pings before this time.
     earliest: Instant,
     /// Totem's consensus timeout doesn't exclude a node before this time.
     earliest_by_consensus: Instant,
@@ -68,12 +69,12 @@ impl Limits {
         let misses_most =
             peers.candidates.iter().filter(is_missing).count() * 2 > view.members.len();
         let is_connected =
-            has_answers || peers.watched.values().any(|host| host.answered.is_some());
+            has_answers || peers.monitored.values().any(|host| host.answered.is_some());
         // If a node is connected but misses most members, the fault is more likely its own (Dadgar, Phillips and Currey, "Lifeguard").
         let doubt = DOUBT_FACTOR * u32::from(misses_most && is_connected);
         // After a pause, the answers still wait in the socket. After an outage, libknet only uses its end of a link again after
         // about `consensus`.
-        let returned = returned(peers, view);
+        let returned = outage_end(peers, view);
         let after_return = |wait| returned.map_or(Instant::ZERO, |at| at + wait);
         let links = if has_answers {
             view.timing.consensus * 2
@@ -83,16 +84,17 @@ impl Limits {
         Self {
             suspect,
             token: deadlines.token(),
-            began: peers.began,
-            grown: peers.grown,
+            began: peers.gather_began,
+            grown: peers.join_list_grew,
             token_due: peers.token_due,
-            earliest: (peers.began + suspect.unwrap_or_default() * doubt)
+            earliest: (peers.gather_began + suspect.unwrap_or_default() * doubt)
                 .max(after_return(deadlines.answer())),
             earliest_by_consensus: after_return(links),
         }
     }
 
-    /// Returns when a candidate's time runs out, which the last `exclusions` rings were formed without.
+    /// Returns the time at which a candidate is excluded unless it answers. `exclusions` is the number of consecutive rings that were
+    /// formed without the candidate.
     fn deadline(
         &self,
         view: &View<'_>,
@@ -105,11 +107,13 @@ impl Limits {
             .filter(|_| candidate.since.is_some() && !candidate.is_overdue)?;
         let is_fast = view.timing.suspect_timeout().is_some();
         let by_silence = self.suspect.and_then(|suspect| {
-            // A majority doesn't wait long for a node that it has done without. A patient ring only does for its first attempt.
+            // A majority doesn't wait long for a node that it has already excluded. A patient ring gives that node the full timeout once
+            // more.
             let quiet_until = if view.has_majority() && exclusions > u32::from(!is_fast) {
                 since
             } else if !is_fast {
                 return None;
+                // A member that hasn't answered at all has been silent since the token's last visit, so its wait started then.
             } else if view.is_member(node) && candidate.answered < Some(self.began) {
                 self.token_due
             } else {

@@ -1,7 +1,8 @@
-//! A silence that has turned out to be harmless is remembered for minutes, so that the next one changes no ring.
+//! The stall rule: a silence that has turned out to be harmless is remembered for minutes, so that a similar silence doesn't change the
+//! ring again.
 //!
-//! The stall of a host lengthens the time for that host's answers to pings. The pause of a process shows no culprit while the ring
-//! lasts, so it lengthens the token timeout.
+//! When a whole host stalls, the timeout for that host's pings grows. When only a process pauses, the ring can't tell which member delays
+//! the token, so the token timeout grows.
 
 use crate::Instant;
 use crate::detector::observation::{Verdict, View};
@@ -9,11 +10,12 @@ use crate::detector::peers::Peers;
 use crate::event::Event;
 use crate::wire::Join;
 
-/// Notes since when the members have been silent that the next ring lacks. Learns from a false alarm, after which it lacks none.
+/// Records since when each member that the next ring leaves out has been silent. If no member is left out, the token's loss was a false
+/// alarm, and the token timeout grows at once.
 pub(in crate::detector) fn on_commit(peers: &mut Peers, view: &mut View<'_>) {
     let Peers {
         all,
-        watched,
+        monitored: watched,
         token_lost_since,
         ..
     } = peers;
@@ -37,15 +39,16 @@ pub(in crate::detector) fn on_commit(peers: &mut Peers, view: &mut View<'_>) {
     if let Some(since) =
         silent_since.filter(|since| is_false_alarm && view.now <= *since + view.timing.token)
     {
-        view.pace.note_silence(view.now, view.now.since(since));
+        view.latency.note_silence(view.now, view.now.since(since));
     }
 }
 
-/// Learns from the return of a node that was left out of a ring.
+/// Measures the stall of a node that was left out of a ring and has now sent a JOIN.
 pub(in crate::detector) fn on_join(peers: &mut Peers, view: &mut View<'_>, join: &Join) {
     let (now, peer) = (view.now, peers.peer(join.system_from));
-    // A longer silence would have ended the ring in any case. A node that has stalled still takes its old ring for the majority,
-    // unlike a node that has restarted or has given all other nodes up. corosync only shows whether it knows other nodes.
+    // Only a stall lengthens timeouts. A node that has stalled still believes that its old ring has the majority, unlike a node that has
+    // restarted or has excluded all other nodes. corosync sends no such flag, so its join list has to do. A silence beyond the longest
+    // timeout is ignored, as it would have ended the ring in any case.
     let is_stall = join
         .observations
         .as_ref()
@@ -60,7 +63,7 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &mut View<'_>, join:
         peer.answer_time.note(now, silence);
     }
     if let Some(silence) = of_process {
-        view.pace.note_silence(now, silence);
+        view.latency.note_silence(now, silence);
     }
     if let Some(silence) = of_host.max(of_process) {
         view.decide(Verdict::Report(Event::Stalled(join.system_from, silence)));

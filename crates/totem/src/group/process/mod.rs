@@ -1,4 +1,7 @@
-//! Process groups (cpg): group membership of processes, updated in the same order on every node.
+//! Process groups, corosync's cpg service: which processes of which nodes are in each named group.
+//!
+//! Joins, leaves and messages travel in the ring's total order, so every node sees the same membership at each message. On a new ring, each
+//! node sends a list of its own processes, from which all nodes rebuild the groups.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -82,11 +85,15 @@ pub enum JoinError {
     TooMany,
 }
 
+/// One process group, and its changes that haven't been reported yet.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Group {
+    /// The current members, on all nodes.
     members: BTreeSet<Process>,
+    /// The processes that have joined since the last membership event.
     joined: Vec<(Process, Reason)>,
+    /// The processes that have left since the last membership event.
     left: Vec<(Process, Reason)>,
 }
 
@@ -95,23 +102,30 @@ struct Group {
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Groups {
+    /// This node's id.
     me: NodeId,
+    /// All groups that have members.
     by_name: VecMap<GroupName, Group>,
     /// Memberships requested by local processes, which may send as soon as they have asked to join.
-    asked: BTreeSet<(GroupName, u32)>,
-    /// The members at the last synchronisation.
+    requested: BTreeSet<(GroupName, u32)>,
+    /// The nodes that were in the ring at the last completed synchronisation.
     synchronised: Vec<NodeId>,
-    /// Members of `synchronised` that are not in the current configuration, or that joined it from another ring.
+    /// The nodes of `synchronised` that have left the ring since, even if they have come back from another ring. Their processes are
+    /// reported as gone.
     gone: Vec<NodeId>,
+    /// The nodes of the ring that is being synchronised.
     present: Vec<NodeId>,
-    /// Join lists of the synchronisation in progress.
+    /// The list of its processes and their groups that each node has sent in the present synchronisation.
     join_lists: VecMap<NodeId, Vec<(u32, GroupName)>>,
+    /// The parts of a long message that have arrived so far, for each sending process.
     partial: VecMap<Process, BytesMut>,
+    /// The total number of members in all groups.
     memberships: usize,
+    /// The events that the engine hasn't polled yet.
     #[cfg_attr(feature = "snapshot", serde(skip))]
     events: VecDeque<Event>,
     /// Number of messages that could not be delivered.
-    strays: u64,
+    dropped_messages: u64,
 }
 
 impl Groups {
@@ -121,7 +135,7 @@ impl Groups {
         Self {
             me,
             by_name: VecMap::new(),
-            asked: BTreeSet::new(),
+            requested: BTreeSet::new(),
             synchronised: Vec::new(),
             gone: Vec::new(),
             present: Vec::new(),
@@ -129,16 +143,20 @@ impl Groups {
             partial: VecMap::new(),
             memberships: 0,
             events: VecDeque::new(),
-            strays: 0,
+            dropped_messages: 0,
         }
     }
 
     /// Handles a join request from a local process. Returns the message to multicast.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`JoinError`] if the process has already joined, or if this node has too many memberships.
     pub fn join(&mut self, pid: u32, group: &GroupName) -> Result<Message, JoinError> {
-        if self.asked.len() >= PROCESSES_MAX {
+        if self.requested.len() >= PROCESSES_MAX {
             return Err(JoinError::TooMany);
         }
-        if !self.asked.insert((group.clone(), pid)) {
+        if !self.requested.insert((group.clone(), pid)) {
             return Err(JoinError::AlreadyIn);
         }
         Ok(Message::ProcJoin {
@@ -150,7 +168,7 @@ impl Groups {
 
     /// Handles a local process leaving. Returns the message to multicast, or `None` if it is not in the group.
     pub fn leave(&mut self, pid: u32, group: &GroupName, reason: Reason) -> Option<Message> {
-        let asked = self.asked.remove(&(group.clone(), pid));
+        let asked = self.requested.remove(&(group.clone(), pid));
         asked.then(|| Message::ProcLeave {
             group: group.clone(),
             pid,
@@ -159,14 +177,14 @@ impl Groups {
     }
 
     /// Returns the groups that local processes are in or have asked to join.
-    pub fn asked(&self) -> impl Iterator<Item = (&GroupName, u32)> {
-        self.asked.iter().map(|(group, pid)| (group, *pid))
+    pub fn requested(&self) -> impl Iterator<Item = (&GroupName, u32)> {
+        self.requested.iter().map(|(group, pid)| (group, *pid))
     }
 
     /// Returns true if this local process may send to the group.
     #[must_use]
     pub fn may_send(&self, pid: u32, group: &GroupName) -> bool {
-        self.asked.contains(&(group.clone(), pid))
+        self.requested.contains(&(group.clone(), pid))
     }
 
     /// Returns the members of a group, ascending.
@@ -186,8 +204,8 @@ impl Groups {
 
     /// Returns the number of messages dropped because of a sender outside the group, mismatched parts or too many members.
     #[must_use]
-    pub fn strays(&self) -> u64 {
-        self.strays
+    pub fn dropped_messages(&self) -> u64 {
+        self.dropped_messages
     }
 
     /// Returns the next event for local processes.
@@ -238,6 +256,7 @@ impl Groups {
         self.remove_where(Reason::NodeDown, |_, process| {
             !present.contains(&process.node)
         });
+        // A process that its own node no longer lists has ended while the nodes were apart.
         self.remove_where(Reason::ProcDown, |name, process| {
             let list = lists.get(&process.node).map_or(&[][..], Vec::as_slice);
             !list
@@ -302,12 +321,13 @@ impl Groups {
         }
     }
 
-    /// Returns our copy of the group's name if a message is for local processes: the name in the message keeps its buffer alive. Counts
-    /// messages from outside the group.
+    /// Decides whether a message is delivered: its sender and a local process must both be in the group. Returns our own copy of the
+    /// group's name, because the name in the message would keep the message's whole buffer allocated. Counts messages from outside the
+    /// group.
     pub(crate) fn accept(&mut self, group: &GroupName, from: Process) -> Option<&GroupName> {
         let group = self.by_name.get_key_value(group);
         let Some((name, group)) = group.filter(|(_, group)| group.members.contains(&from)) else {
-            self.strays += 1;
+            self.dropped_messages += 1;
             return None;
         };
         group
@@ -317,6 +337,7 @@ impl Groups {
             .then_some(name)
     }
 
+    /// Appends a part of a long message. Returns the whole message once its last part has arrived.
     fn reassemble(
         &mut self,
         sender: Process,
@@ -333,7 +354,7 @@ impl Groups {
         let is_last = kind == PartialKind::Last;
         if length > expected.min(PARTIAL_MAX) || is_last && length < expected {
             self.partial.remove(&sender);
-            self.strays += 1;
+            self.dropped_messages += 1;
             return None;
         }
         if !is_last {
@@ -344,7 +365,7 @@ impl Groups {
 
     fn insert(&mut self, name: GroupName, process: Process, reason: Reason) {
         if self.memberships == MEMBERSHIPS_MAX {
-            self.strays += 1;
+            self.dropped_messages += 1;
             return;
         }
         let group = self.by_name.entry(name).or_default();

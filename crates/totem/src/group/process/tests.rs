@@ -62,7 +62,10 @@ fn only_members_messages_are_delivered() {
         payload: Bytes::from_static(b"hi"),
     };
     groups.on_message(B, message(20));
-    assert_eq!((events(&mut groups), groups.strays()), (vec![], 1));
+    assert_eq!(
+        (events(&mut groups), groups.dropped_messages()),
+        (vec![], 1)
+    );
     groups.on_message(A, message(10));
     let payload = Bytes::from_static(b"hi");
     assert_eq!(

@@ -1,9 +1,9 @@
-//! Send queue of whole messages, split into totempg packets when the token arrives.
+//! The queue of this node's outgoing messages. When the token arrives, the ring takes them out as packets in the format of corosync's
+//! totempg: short messages share a packet, and long messages are split into fragments.
 
 use alloc::collections::VecDeque;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt;
 
 use bytes::Bytes;
 
@@ -14,22 +14,17 @@ use crate::wire::packet::{PACKET_HEADER_LEN, PIECE_OVERHEAD, Packet};
 pub const QUEUE_BYTES_MAX: usize = 4 << 20;
 
 /// The queue is full. Nothing was added; try again after the next token.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the send queue is full: {QUEUE_BYTES_MAX} bytes")]
 pub struct QueueFull;
-
-impl fmt::Display for QueueFull {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the send queue is full: {QUEUE_BYTES_MAX} bytes")
-    }
-}
-
-impl core::error::Error for QueueFull {}
 
 /// A queued message: `head`, followed by `tail`.
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Queued {
+    /// The encoded headers, and a short payload.
     head: Bytes,
+    /// A long payload, which is kept apart to avoid a copy; otherwise empty.
     tail: Bytes,
 }
 
@@ -56,18 +51,20 @@ impl Queued {
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct SendQueue {
+    /// The messages, in the order in which they will be sent.
     messages: VecDeque<Queued>,
     /// Number of messages at the front that an urgent one must not overtake.
-    sealed: usize,
+    not_overtakable: usize,
     /// Total size of all messages, including the part of the first that was already sent.
     bytes: usize,
     /// Number of bytes of the first message already sent.
     sent: usize,
-    /// The fragment id of the packet that carried them.
+    /// The fragment id of the packet that carried the last of the `sent` bytes.
     fragment: u8,
     /// True if receivers hold the beginning of a message that will not be continued.
     cut_off: bool,
-    room: usize,
+    /// The number of bytes that a packet can carry besides its header.
+    packet_capacity: usize,
     /// Reused allocation for the lengths of a packet's pieces.
     #[cfg_attr(feature = "snapshot", serde(skip))]
     lengths: Vec<usize>,
@@ -86,12 +83,12 @@ impl SendQueue {
         );
         Self {
             messages: VecDeque::new(),
-            sealed: 0,
+            not_overtakable: 0,
             bytes: 0,
             sent: 0,
             fragment: 0,
             cut_off: false,
-            room: net_mtu - PACKET_HEADER_LEN,
+            packet_capacity: net_mtu - PACKET_HEADER_LEN,
             lengths: Vec::new(),
         }
     }
@@ -99,15 +96,23 @@ impl SendQueue {
     /// Returns the maximum packet size in bytes.
     #[must_use]
     pub fn net_mtu(&self) -> usize {
-        PACKET_HEADER_LEN + self.room
+        PACKET_HEADER_LEN + self.packet_capacity
     }
 
     /// Queues a message.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`QueueFull`] if the queue would exceed [`QUEUE_BYTES_MAX`].
     pub fn push(&mut self, message: Bytes) -> Result<(), QueueFull> {
         self.push_parts(message, Bytes::new())
     }
 
     /// Queues a message that consists of `head`, followed by `tail`.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`QueueFull`] if the queue would exceed [`QUEUE_BYTES_MAX`].
     pub fn push_parts(&mut self, head: Bytes, tail: Bytes) -> Result<(), QueueFull> {
         let message = Queued { head, tail };
         if self.bytes + message.len() > QUEUE_BYTES_MAX {
@@ -118,17 +123,18 @@ impl SendQueue {
         Ok(())
     }
 
-    /// Lets the last message overtake all others that haven't been begun, expedited or sealed.
+    /// Moves the last message towards the front. It doesn't overtake a message that is partly sent, an earlier urgent message, or the
+    /// messages before [`SendQueue::forbid_overtaking`].
     pub(crate) fn expedite_last(&mut self) {
-        let place = self.sealed.max(usize::from(self.sent > 0));
+        let place = self.not_overtakable.max(usize::from(self.sent > 0));
         let last = self.messages.pop_back().expect("a message was just queued");
         self.messages.insert(place, last);
-        self.sealed = place + 1;
+        self.not_overtakable = place + 1;
     }
 
-    /// Keeps later messages from overtaking those that are queued now.
-    pub(crate) fn seal(&mut self) {
-        self.sealed = self.messages.len();
+    /// Keeps later messages from overtaking the messages that are queued now.
+    pub(crate) fn forbid_overtaking(&mut self) {
+        self.not_overtakable = self.messages.len();
     }
 
     /// Returns the total size of all messages that are not completely sent.
@@ -147,7 +153,8 @@ impl SendQueue {
     #[must_use]
     pub fn backlog(&self) -> u32 {
         let bytes = self.bytes - self.sent + self.messages.len() * PIECE_OVERHEAD;
-        u32::try_from(bytes.div_ceil(self.room)).unwrap_or(u32::MAX) + u32::from(self.cut_off)
+        u32::try_from(bytes.div_ceil(self.packet_capacity)).unwrap_or(u32::MAX)
+            + u32::from(self.cut_off)
     }
 
     /// Restarts a partially sent message after a configuration change.
@@ -162,7 +169,7 @@ impl SendQueue {
     pub fn clear(&mut self) {
         self.restart();
         self.messages.clear();
-        (self.bytes, self.sealed) = (0, 0);
+        (self.bytes, self.not_overtakable) = (0, 0);
     }
 
     /// Moves all queued messages to the end of `other`, where nothing overtakes them.
@@ -171,14 +178,14 @@ impl SendQueue {
         other.bytes += core::mem::take(&mut self.bytes);
         if !self.messages.is_empty() {
             other.messages.append(&mut self.messages);
-            other.seal();
+            other.forbid_overtaking();
         }
-        self.sealed = 0;
+        self.not_overtakable = 0;
     }
 
     /// Returns the maximum size of the next packet, or `None` if nothing is queued.
     #[must_use]
-    pub fn room_for_next(&self) -> Option<usize> {
+    pub fn next_packet_max(&self) -> Option<usize> {
         (!self.is_empty()).then_some(self.net_mtu())
     }
 
@@ -187,10 +194,11 @@ impl SendQueue {
         if core::mem::take(&mut self.cut_off) {
             self.discard_packet().write(w);
         } else if !self.messages.is_empty() {
-            self.pack(w, max.clamp(PIECE_OVERHEAD + 1, self.room));
+            self.pack(w, max.clamp(PIECE_OVERHEAD + 1, self.packet_capacity));
         }
     }
 
+    /// Writes one packet with as many queued bytes as fit into `max`, and removes the messages that it completes.
     fn pack(&mut self, w: &mut Writer, max: usize) {
         let continuation = if self.sent > 0 { self.fragment } else { 0 };
         let mut fragmented = 0;
@@ -212,27 +220,28 @@ impl SendQueue {
                 self.bytes -= end;
                 self.sent = 0;
                 self.messages.pop_front();
-                self.sealed = self.sealed.saturating_sub(1);
+                self.not_overtakable = self.not_overtakable.saturating_sub(1);
             }
         }
     }
 
-    /// Sets the lengths of the next packet's pieces. Returns true if the last one doesn't end its message.
+    /// Sets the lengths of the next packet's pieces. Returns true if the last piece doesn't end its message.
     fn plan_pieces(&mut self, max: usize) -> bool {
         self.lengths.clear();
-        let (mut room, mut sent) = (max, self.sent);
+        let (mut space, mut sent) = (max, self.sent);
         for message in &self.messages {
             let rest = message.len() - core::mem::take(&mut sent);
-            if rest + PIECE_OVERHEAD <= room {
-                room -= rest + PIECE_OVERHEAD;
+            if rest + PIECE_OVERHEAD <= space {
+                space -= rest + PIECE_OVERHEAD;
                 self.lengths.push(rest);
                 continue;
             }
+            // A message is only split if it wouldn't fit into a packet of its own.
             let fits_next = rest + PIECE_OVERHEAD <= max;
-            if fits_next || room <= PIECE_OVERHEAD {
+            if fits_next || space <= PIECE_OVERHEAD {
                 break;
             }
-            self.lengths.push(room - PIECE_OVERHEAD);
+            self.lengths.push(space - PIECE_OVERHEAD);
             return true;
         }
         false

@@ -15,7 +15,7 @@ fn packets(queue: &mut SendQueue) -> Vec<Bytes> {
 }
 
 fn next_packet(queue: &mut SendQueue) -> Option<Bytes> {
-    let mut w = Writer::with_capacity(queue.room_for_next()?);
+    let mut w = Writer::with_capacity(queue.next_packet_max()?);
     queue.write_next(&mut w, usize::MAX);
     Some(w.finish())
 }
@@ -96,7 +96,7 @@ fn urgent_messages_keep_their_order_and_overtake_nothing_begun_or_sealed() {
             queue.restart();
         }
         urgent(&mut queue, 3);
-        queue.seal();
+        queue.forbid_overtaking();
         queue.push(message(10, 6)).unwrap();
         sent.extend((0..4).filter_map(|_| next_packet(&mut queue)));
         urgent(&mut queue, 5);

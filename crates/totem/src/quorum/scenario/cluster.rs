@@ -24,32 +24,44 @@ pub enum Order {
 
 /// Running nodes in their partitions. As in corosync 3.1.7, expected votes tracking is lost on restart.
 #[derive(Clone, Debug)]
-pub struct Cluster {
+pub struct QuorumCluster {
+    /// The quorum options of all nodes.
     options: Options,
+    /// The order in which concurrent messages are delivered.
     order: Order,
+    /// The virtual time.
     now: Instant,
-    hosts: BTreeMap<NodeId, Host>,
+    /// The running nodes.
+    hosts: BTreeMap<NodeId, QuorumNode>,
 }
 
+/// One running node of the replay.
 #[derive(Clone, Debug)]
-struct Host {
+struct QuorumNode {
+    /// The node's votequorum service.
     service: Votequorum,
-    /// `None` while the node boots in a ring of its own.
+    /// The partition that the node is in; `None` while it boots in a ring of its own.
     partition: Option<u32>,
+    /// The node's current ring.
     ring: RingId,
     /// The device daemon, if running.
     daemon: Option<Daemon>,
+    /// The members that the service has last reported.
     members: Vec<NodeId>,
+    /// Each quorum state and membership that the service has reported in the present step.
     callbacks: Vec<(bool, Vec<NodeId>)>,
 }
 
+/// The program that acts as a node's quorum device.
 #[derive(Clone, Copy, Debug)]
 struct Daemon {
+    /// True if the device votes for this node's partition.
     cast: bool,
+    /// When the device polls next.
     next_poll: Instant,
 }
 
-impl Cluster {
+impl QuorumCluster {
     /// Creates a cluster without running nodes.
     #[must_use]
     pub fn new(options: Options, order: Order) -> Self {
@@ -141,7 +153,7 @@ impl Cluster {
         let Ok((service, _)) = Votequorum::new(node, &self.options, None) else {
             return;
         };
-        let host = Host {
+        let host = QuorumNode {
             service,
             partition: None,
             ring: RingId::default(),
@@ -190,7 +202,7 @@ impl Cluster {
         self.advance(self.now);
     }
 
-    fn on_each(&mut self, nodes: &[NodeId], mut act: impl FnMut(&mut Host)) {
+    fn on_each(&mut self, nodes: &[NodeId], mut act: impl FnMut(&mut QuorumNode)) {
         for node in nodes {
             if let Some(host) = self.hosts.get_mut(node) {
                 act(host);
@@ -260,7 +272,7 @@ impl Cluster {
     }
 
     fn next_event(&self) -> Option<Instant> {
-        self.hosts.values().filter_map(Host::next_event).min()
+        self.hosts.values().filter_map(QuorumNode::next_event).min()
     }
 
     /// Advances the time and handles everything due until then.
@@ -306,7 +318,7 @@ impl Cluster {
     }
 }
 
-impl Host {
+impl QuorumNode {
     fn view(&self) -> View {
         let (info, runtime) = (self.service.info(DEVICE), self.service.runtime());
         let Some(info) = info else {

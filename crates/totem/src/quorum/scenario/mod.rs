@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-pub use cluster::{Cluster, Order};
+pub use cluster::{Order, QuorumCluster};
 pub use view::View;
 
 use super::{Options, Votequorum};
@@ -129,10 +129,10 @@ impl Scenario {
     pub fn replay(
         &self,
         order: Order,
-        mut watch: impl FnMut(usize, &Step, &Cluster),
+        mut watch: impl FnMut(usize, &Step, &QuorumCluster),
     ) -> Vec<Mismatch> {
         let mut found = self.start_mismatch().into_iter().collect::<Vec<_>>();
-        let mut cluster = Cluster::new(self.options.clone(), order);
+        let mut cluster = QuorumCluster::new(self.options.clone(), order);
         for (number, step) in self.steps.iter().enumerate() {
             let result = cluster.apply(&step.op);
             watch(number, step, &cluster);

@@ -1,4 +1,4 @@
-//! View of one node in a replayed history.
+//! The state of one node after a step of a replayed history, and its comparison with the state that real corosync had.
 
 use alloc::string::String;
 use alloc::vec::Vec;

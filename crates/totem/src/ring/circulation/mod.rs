@@ -1,4 +1,8 @@
-//! Token circulation on an established ring.
+//! What a node does with the regular token, in both the recovery and the operational phase.
+//!
+//! At each visit, the node accepts the token, resends the messages that other members have requested, sends its own messages as far as flow
+//! control allows, requests what it lacks, updates the token's `aru` ("all received up to") and forwards the token. On an idle ring, the
+//! representative holds the token for a while.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -8,57 +12,67 @@ use bytes::Bytes;
 use super::Source;
 use super::commit::Hop;
 use super::context::Context;
-use super::flow::{Budget, Flow, Length, Rotation};
+use super::flow::{Budget, Flow, PacketLength, Rotation};
 use super::seq::Seq;
 use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
 use crate::detector::Observation;
 use crate::event::Event;
 use crate::tuning::REQUESTS_RESENT;
-use crate::wire::{ENCAPSULATED, Extension, Floor, Frame, RTR_MAX, RetransmitRequest, Token};
+use crate::wire::{ENCAPSULATED, Extension, Frame, RTR_MAX, RetransmitRequest, SenderLease, Token};
 use crate::{Instant, NodeId};
 
-/// State kept between two token visits.
+/// The state that a node keeps between two visits of the token.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Circulation {
+    /// The successor, and the last token that was sent to it.
     hop: Hop,
+    /// Totem's flow control, which limits the number of packets.
     flow: Flow,
+    /// The limit on the bytes of a rotation.
     budget: Budget,
-    length: Length,
-    /// Visits in a row before which no message was sent or resent.
+    /// The limit on the length of a packet.
+    packet_length: PacketLength,
+    /// The number of consecutive rotations in which no message was sent or resent.
     empty_visits: u32,
-    /// The last token accepted.
+    /// The `token_seq` of the last token that was accepted.
     token_seq: Seq,
+    /// When the last token was accepted.
     accepted: Instant,
-    /// `aru` and `seq` of the token at its previous visit.
+    /// The token's `aru` at its previous visit.
     last_aru: Seq,
+    /// The token's `seq` at its previous visit.
     last_seq: Seq,
-    /// Two consecutive tokens showed that all members have the messages up to this one, so they can no longer be requested.
+    /// All members have the messages up to this sequence number, as two consecutive visits have shown. These messages can no longer be
+    /// requested.
     pub(super) safe: Seq,
     /// This node's own `aru` at the previous visit.
     own_aru: Seq,
     /// Consecutive visits without new messages.
     seq_unchanged: u32,
-    /// Consecutive visits at which, besides, all members had all messages and none had more; `None` unless the ring has a floor.
-    idle: Option<u32>,
-    /// The number of messages that this node may still send until its next visit.
-    spare: u32,
+    /// The number of consecutive visits at which all members had all messages and none had anything to send; `None` on a ring without a
+    /// sender lease.
+    idle_visits: Option<u32>,
+    /// The number of messages that this node may still send before the token's next visit.
+    allowance_left: u32,
     /// Consecutive visits with an unchanged `aru`.
     aru_unchanged: u32,
-    /// When `aru` last changed or was complete, and the last visit that was counted since.
+    /// When the token's `aru` last advanced, or last covered all messages.
     aru_since: Instant,
+    /// The time of the last visit that was counted in `aru_unchanged`.
     aru_counted: Instant,
-    /// True if the representative holds the token, or this node believes so.
+    /// True if the representative is holding the token, as far as this node can tell.
     held: bool,
-    /// The longest recent rotation in which the token rested; it shrinks by a sixteenth with each further one.
-    slowest_rest: Duration,
-    /// The messages that this node resent when it last answered requests, and that time.
+    /// The longest recent rotation in which the token was held. It shrinks by a sixteenth with each further such rotation.
+    slowest_held_rotation: Duration,
+    /// The sequence numbers that this node resent when it last answered retransmission requests.
     resent: Vec<u32>,
+    /// When this node last answered retransmission requests.
     answered: Instant,
 }
 
-/// Error returned when a token visit ends the ring for this node.
+/// This node has lacked a message for too long, and has to leave the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FailedToReceive;
 
@@ -74,13 +88,18 @@ impl Circulation {
     }
 
     /// Sends the first token of the ring, as the representative.
-    pub(super) fn originate(&mut self, cx: &mut Context, retrans_flg: i32, floor: Option<Floor>) {
+    pub(super) fn originate(
+        &mut self,
+        cx: &mut Context,
+        retrans_flg: i32,
+        lease: Option<SenderLease>,
+    ) {
         let mut token = Token {
             aru: Seq::BEFORE_FIRST.0,
             aru_addr: cx.me,
             ring_id: cx.ring_id,
             retrans_flg,
-            floor,
+            sender_lease: lease,
             ..Token::default()
         };
         cx.await_token(Duration::ZERO);
@@ -88,9 +107,10 @@ impl Circulation {
         self.send(cx, &mut token);
     }
 
-    /// Lets the token rest after two idle rotations. That is only safe if a node that has something to send needn't wait for it.
-    pub(super) fn rest_early(&mut self) {
-        self.idle = Some(0);
+    /// Lets the representative hold the token after only two idle rotations. This needs the sender lease, with which a node can send
+    /// without waiting for the token.
+    pub(super) fn hold_early(&mut self) {
+        self.idle_visits = Some(0);
     }
 
     pub(super) fn successor(&self) -> NodeId {
@@ -102,7 +122,8 @@ impl Circulation {
         token.ring_id == cx.ring_id && Seq(token.token_seq).follows(self.token_seq)
     }
 
-    /// Accepts the token if it is the next one. Returns the `aru` of its previous visit.
+    /// Accepts the token if it is the next one, and updates the measurements. Returns the token's `aru` at its previous visit, or `None` if
+    /// the token has to be ignored.
     pub(super) fn accept(
         &mut self,
         cx: &mut Context,
@@ -120,56 +141,64 @@ impl Circulation {
         cx.timers.cancel(Timer::Heartbeat);
         cx.note_visit();
         self.note_load(cx, token);
-        self.note_pace(cx, token);
+        self.note_rotation(cx, token);
         self.safe = Seq(token.aru).earlier(self.last_aru);
-        self.length
-            .on_visit(self.safe, cx.timing.max_messages, token.floor.is_some());
+        self.packet_length.on_visit(
+            self.safe,
+            cx.timing.max_messages,
+            token.sender_lease.is_some(),
+        );
         self.token_seq = Seq(token.token_seq);
         Some(core::mem::replace(&mut self.last_aru, Seq(token.aru)))
     }
 
+    /// Measures the bytes and the duration of the last rotation, and renews this node's byte budget.
     fn note_load(&mut self, cx: &mut Context, token: &Token) {
-        let carried = core::mem::take(&mut cx.carried);
+        let carried = core::mem::take(&mut cx.bytes_since_visit);
         let is_empty = carried == 0 && Seq(token.seq) == self.last_seq;
         self.empty_visits = if is_empty {
             self.empty_visits.saturating_add(1)
         } else {
             0
         };
-        if token.floor.is_some() {
-            let (length, rest) = (cx.now.since(self.accepted), self.resting(cx));
-            // The leases of a fast ring last only a few rests, and an uplink drops what would wait much longer. The distance counts
-            // twice, as two rotations are judged together. Otherwise a low estimate of it would keep the budget from growing.
-            let target = (cx.timing.token / 4).min(cx.timing.rest() + self.budget.distance() * 2);
+        if token.sender_lease.is_some() {
+            let (length, rest) = (cx.now.since(self.accepted), self.hold_time(cx));
+            // The target is the queueing delay that messages may cause. It is short, since the leases of a fast ring last only a few hold
+            // times, and an uplink drops what would wait much longer. The base latency counts twice, as two rotations are judged together.
+            // Otherwise a low estimate of the latency would keep the budget from growing.
+            let target =
+                (cx.timing.token / 4).min(cx.timing.hold_time() + self.budget.base_latency() * 2);
             let target = cx.queueing_max.map_or(target, |max| target.min(max));
             self.budget.renew(
                 Rotation {
                     carried,
                     length,
-                    rest,
+                    hold_time: rest,
                 },
                 target,
-                cx.lists.proc().len(),
+                cx.lists.join_list().len(),
             );
             let members = u32::try_from(cx.lists.candidates().count().max(1)).unwrap_or(1);
             self.budget.probe(token.token_seq / members);
         } else {
-            // corosync would use up whatever this node leaves.
+            // There is no byte budget beside corosync, which would use up whatever this node leaves.
             self.budget = Budget::default();
         }
     }
 
-    fn note_pace(&mut self, cx: &mut Context, token: &Token) {
+    /// Measures the rotation for the failure detector, and works out whether the representative will hold the token.
+    fn note_rotation(&mut self, cx: &mut Context, token: &Token) {
         let silence = cx.now.since(self.accepted);
         if self.token_seq != Seq::BEFORE_FIRST {
-            let rest = self.resting(cx);
-            cx.detector.pace.note_rotation(cx.now, silence, rest);
+            let rest = self.hold_time(cx);
+            cx.detector.latency.note_rotation(cx.now, silence, rest);
         }
         if self.held {
-            self.slowest_rest = silence.max(self.slowest_rest * 15 / 16);
+            self.slowest_held_rotation = silence.max(self.slowest_held_rotation * 15 / 16);
         }
         cx.stats.mtt_rx_token.add_millis(silence);
         let idle = idle_after(cx);
+        // A ring without messages is invisible to other rings, so its representative announces it with merge detection frames.
         if Seq(token.seq) == self.last_seq {
             if is_rep(cx) && !cx.timers.is_set(Timer::Merge) {
                 cx.start(Timer::Merge, cx.timing.merge);
@@ -182,12 +211,13 @@ impl Circulation {
         }
         self.last_seq = Seq(token.seq);
         let wanted = cx.timing.cancel_token_hold_on_retransmit && !token.rtr.is_empty();
-        let is_driven = self.aru_unchanged > idle.saturating_add(cx.timing.rests_while_missing);
+        let is_driven = self.aru_unchanged > idle.saturating_add(cx.timing.holds_while_missing);
         let is_idle = self.seq_unchanged > 0 && token.aru == token.seq && token.backlog == 0;
         let count = |visits: u32| if is_idle { visits.saturating_add(1) } else { 0 };
-        self.idle = self.idle.map(count);
-        // Whatever another member sees at its visit, the representative sees at one of its two around it.
-        let rests_early = self.idle > Some(u32::from(is_rep(cx)));
+        self.idle_visits = self.idle_visits.map(count);
+        // The representative waits for one more idle visit. Whatever another member sees at its visit, the representative sees at its own
+        // visit before or after.
+        let rests_early = self.idle_visits > Some(u32::from(is_rep(cx)));
         self.held = rests_early || self.seq_unchanged >= idle && !wanted && !is_driven;
 
         let warning = cx.timing.token * cx.timing.token_warning / 100;
@@ -202,36 +232,36 @@ impl Circulation {
         self.seq_unchanged >= idle_after(cx)
     }
 
-    /// Returns true if the ring is quiet, no slow rotation lengthens timeouts any more, and it is known which hosts answer pings.
+    /// Returns true if the ring is idle, no slow rotation still lengthens a timeout, and it is known which hosts answer pings.
     pub(super) fn is_settled(&self, cx: &Context) -> bool {
         (self.held || self.is_quiet(cx))
-            && self.slowest_rest <= self.resting(cx) * 5 / 4
-            && cx.detector.has_tried_hosts(&cx.timing)
+            && self.slowest_held_rotation <= self.hold_time(cx) * 5 / 4
+            && cx.detector.has_tested_hosts(&cx.timing)
     }
 
-    /// Returns how long the token rests during one rotation.
-    fn resting(&self, cx: &Context) -> Duration {
+    /// Returns how long the representative holds the token during the present rotation.
+    fn hold_time(&self, cx: &Context) -> Duration {
         match self.held {
             false => Duration::ZERO,
-            true if cx.detector.modes.stances.is_corosync(cx.ring_id.rep) => cx.timing.hold,
-            true => cx.timing.rest(),
+            true if cx.detector.modes.advertised.is_corosync(cx.ring_id.rep) => cx.timing.hold,
+            true => cx.timing.hold_time(),
         }
     }
 
     /// Returns the retransmission timeout for the token that was just forwarded or held.
     ///
-    /// After recent token losses this excludes the token's rest. Otherwise each loss would cost a full rest, and a few losses in
-    /// one rotation would look like silence.
+    /// After recent token losses, the timeout leaves out the hold time. Otherwise each loss would cost a full hold time, and a few losses
+    /// in one rotation would look like a failed node.
     fn retransmit_after(&self, cx: &Context) -> Duration {
         let again = cx.timing.retransmit();
-        let rest = self.resting(cx);
-        let loses = !is_rep(cx) && self.slowest_rest > rest + again * 2;
+        let rest = self.hold_time(cx);
+        let loses = !is_rep(cx) && self.slowest_held_rotation > rest + again * 2;
         let after = if loses { again } else { rest + again };
         after.min(cx.timing.token_retransmit)
     }
 
-    /// Answers retransmission requests, sends queued messages and requests missing ones. Returns the number of messages
-    /// that the token may overtake.
+    /// Does the work of one visit: answers retransmission requests, sends queued messages and requests missing messages. Returns how many
+    /// of the messages just sent the token may overtake.
     pub(super) fn exchange(
         &mut self,
         cx: &mut Context,
@@ -243,9 +273,9 @@ impl Circulation {
         let waiting = source.backlog();
         cx.stats.avg_backlog_calc.add(waiting);
         if self.empty_visits >= idle_after(cx) {
-            self.flow.settle(&cx.timing, token);
+            self.flow.correct_stale_count(&cx.timing, token);
         }
-        // Once all members have a message, none keeps it. A request for it would take up its place for ever.
+        // Once all members have a message, no member keeps it. A request for it would stay in the token for ever.
         token.rtr.retain(|it| Seq(it.seq).follows(window.freed()));
         let mut allowed = self.flow.allowance(&cx.timing, token, waiting);
         let answered = if self.may_resend(cx) {
@@ -260,15 +290,16 @@ impl Circulation {
             // Recovery frees nothing, so with a reserve the last messages of a full old window would never be sent.
             let used = Seq(token.seq).ahead_of(window.freed());
             allowed = allowed.min((WINDOW_MAX - 1).saturating_sub(used));
+            // The oldest message is still missing somewhere, and more messages would overrun the receive window.
         } else if Seq(token.seq).follows(window.freed().plus(WINDOW_MAX - reserve)) {
             allowed = 0;
         }
-        self.spare = allowed;
+        self.allowance_left = allowed;
         let mut seq = Seq(token.seq);
         let sent = self.send_messages(cx, &mut seq, window, source, (encapsulated, allowed));
         token.seq = seq.0;
-        if self.idle.is_some() && waiting > 0 {
-            (self.idle, self.held) = (Some(0), false);
+        if self.idle_visits.is_some() && waiting > 0 {
+            (self.idle_visits, self.held) = (Some(0), false);
         }
         let missed = !token.rtr.is_empty() || answered > 0;
         request_missing(cx, token, window);
@@ -276,7 +307,7 @@ impl Circulation {
             .account(&cx.timing, token, answered + sent, waiting);
         let used_all = sent > 0 && sent == allowed;
         self.flow.adapt(&cx.timing, missed, used_all);
-        // With less to send, an earlier token only means more visits.
+        // The token only overtakes messages after a full burst. With less to send, an earlier token only means more visits.
         if used_all && sent >= cx.timing.max_messages {
             sent / 2
         } else {
@@ -292,12 +323,13 @@ impl Circulation {
                 .miss_count_const
                 .saturating_add(cx.timing.resends_unpaced)
             || cx.now >= self.answered + cx.timing.retransmit();
-        is_due && self.budget.has_room()
+        is_due && self.budget.has_bytes_left()
     }
 
-    /// Resends up to `allowed` requested messages that this node has. Returns their number.
+    /// Resends up to `allowed` of the requested messages that this node has. Returns their number.
     ///
-    /// A request that this node has just answered in vain stays in the token, since the next node may have a path that this one lacks.
+    /// If this node answered the same request at the previous visit, its answer didn't arrive. The request then stays in the token, since
+    /// the next node may have a working path to the requester.
     fn answer_requests(
         &mut self,
         cx: &mut Context,
@@ -305,13 +337,13 @@ impl Circulation {
         window: &Window,
         allowed: u32,
     ) -> u32 {
-        let in_vain = core::mem::take(&mut self.resent);
+        let resent_before = core::mem::take(&mut self.resent);
         let mut answered = 0;
         self.answered = cx.now;
-        rank_requests(token, window);
+        sort_requests(token, window);
         token.rtr.retain(|request| {
             let may_answer =
-                request.ring_id == cx.ring_id && answered < allowed && self.budget.has_room();
+                request.ring_id == cx.ring_id && answered < allowed && self.budget.has_bytes_left();
             let Some(stored) = window.get(Seq(request.seq)).filter(|_| may_answer) else {
                 return true;
             };
@@ -323,14 +355,15 @@ impl Circulation {
                 to: super::Target::All,
                 bytes: stored.datagram.clone(),
             });
-            in_vain.contains(&request.seq)
+            resent_before.contains(&request.seq)
         });
         answered
     }
 
+    /// Charges a datagram to the byte budget.
     fn spend(&mut self, cx: &mut Context, datagram: &Bytes) {
         self.budget.spend(datagram.len());
-        cx.carried = cx.carried.saturating_add(datagram.len());
+        cx.bytes_since_visit = cx.bytes_since_visit.saturating_add(datagram.len());
     }
 
     /// Sends up to `max` new messages after `seq`, as far as flow control allows. Returns their number.
@@ -343,9 +376,9 @@ impl Circulation {
         (encapsulated, max): (u8, u32),
     ) -> u32 {
         let (mut sent, mut bytes) = (0, 0);
-        let length = self.length.max().max(cx.timing.packet_min);
-        while sent < max.min(self.spare)
-            && self.budget.has_room()
+        let length = self.packet_length.max().max(cx.timing.packet_min);
+        while sent < max.min(self.allowance_left)
+            && self.budget.has_bytes_left()
             && let Some(message) = cx.multicast_message(
                 seq.next(),
                 encapsulated,
@@ -363,14 +396,14 @@ impl Circulation {
             );
             sent += 1;
         }
-        self.length.on_burst(*seq, bytes);
-        self.spare -= sent;
+        self.packet_length.on_burst(*seq, bytes);
+        self.allowance_left -= sent;
         sent
     }
 
     /// Returns true if flow control allows another message before the next visit.
-    pub(super) fn has_spare(&self) -> bool {
-        self.spare > 0 && self.budget.has_room()
+    pub(super) fn may_send_more(&self) -> bool {
+        self.allowance_left > 0 && self.budget.has_bytes_left()
     }
 
     /// Returns true if another member had something to send at its last visit.
@@ -378,7 +411,7 @@ impl Circulation {
         self.flow.do_others_wait(token)
     }
 
-    /// Updates the token's `aru` to reflect messages that we lack.
+    /// Updates the token's `aru` ("all received up to") with this node's own. Fails if this node has lacked a message for too long.
     pub(super) fn lower_aru(
         &mut self,
         cx: &mut Context,
@@ -388,10 +421,12 @@ impl Circulation {
     ) -> Result<(), FailedToReceive> {
         let aru = window.aru();
         let has_gained = core::mem::replace(&mut self.own_aru, aru) != aru;
-        if has_gained && token.aru != token.seq && self.is_quiet(cx) && token.floor.is_some() {
-            // Retransmissions get through, so the token must not rest between them.
+        if has_gained && token.aru != token.seq && self.is_quiet(cx) && token.sender_lease.is_some()
+        {
+            // Retransmissions are getting through, so the token must not be held between them.
             self.wake(cx);
         }
+        // Totem's rule: any node may lower `aru`, but only the node that has lowered it may raise it again.
         if Seq(token.aru).follows(aru) || token.aru_addr == cx.me || token.aru_addr == NodeId(0) {
             token.aru = aru.0;
             token.aru_addr = if aru == Seq(token.seq) {
@@ -403,7 +438,8 @@ impl Circulation {
         if Seq(token.aru) != aru_before || token.aru_addr == NodeId(0) {
             (self.aru_unchanged, self.aru_since) = (0, cx.now);
         } else if !self.held || cx.now >= self.aru_counted + cx.timing.hold {
-            // Our token rests more briefly than corosync's, which must not make this count faster.
+            // We hold the token more briefly than corosync does. Idle visits are only counted at corosync's rate, so that we don't give up
+            // sooner.
             (self.aru_unchanged, self.aru_counted) = (self.aru_unchanged + 1, cx.now);
         }
         if token.aru_addr == cx.me && self.has_missed_for_too_long(cx) {
@@ -427,15 +463,15 @@ impl Circulation {
     pub(super) fn forward(&mut self, cx: &mut Context, mut token: Token) {
         token.token_seq = token.token_seq.wrapping_add(1);
         self.hop.since = cx.now;
-        // The allowance for process pauses is added to the token's rest.
-        let rest = self.resting(cx);
+        // The token timeout starts after the hold time, so that holding doesn't shorten the pause that a process may make.
+        let rest = self.hold_time(cx);
         cx.await_token(rest);
         cx.observe(Observation::TokenForwarded(rest));
         if is_rep(cx) && self.held {
             token.header.node = cx.me;
-            self.hop.sent = cx.token(&token);
+            self.hop.last_token = cx.encode_token(&token);
             cx.start(Timer::TokenRetransmit, self.retransmit_after(cx));
-            let rest = cx.timing.rest();
+            let rest = cx.timing.hold_time();
             cx.start(Timer::Hold, rest);
             // Send a merge announcement that is due soon together with the token, so that this node and its successor wake up
             // only once.
@@ -449,7 +485,7 @@ impl Circulation {
     fn send(&mut self, cx: &mut Context, token: &mut Token) {
         self.count_sent(cx);
         token.header.node = cx.me;
-        self.hop.sent = cx.token(token);
+        self.hop.last_token = cx.encode_token(token);
         self.hop.transmit(cx, self.retransmit_after(cx));
         start_heartbeat(cx);
     }
@@ -462,15 +498,15 @@ impl Circulation {
 
     /// Resends a token that was lost or not forwarded in time.
     ///
-    /// Requests make a token up to ten times as long, and a path that holds up messages may hold up any long datagram. Among our own
-    /// nodes, the copy only has the oldest. Whoever still lacks the others asks again.
+    /// Retransmission requests make a token up to ten times as long, and a path that delays messages may delay any long datagram. So among
+    /// ringwright's nodes, the copy only keeps the oldest requests. A node that still lacks other messages requests them again.
     pub(super) fn retransmit(&mut self, cx: &mut Context) {
-        if let Ok(Frame::Token(mut token)) = Frame::decode(&self.hop.sent)
-            && token.floor.is_some()
+        if let Ok(Frame::Token(mut token)) = Frame::decode(&self.hop.last_token)
+            && token.sender_lease.is_some()
             && token.rtr.len() > REQUESTS_RESENT
         {
             token.rtr.truncate(REQUESTS_RESENT);
-            self.hop.sent = cx.token(&token);
+            self.hop.last_token = cx.encode_token(&token);
         }
         self.hop.retransmit(cx);
     }
@@ -478,7 +514,7 @@ impl Circulation {
     /// Releases the held token; the retransmission timer keeps running.
     pub(super) fn release(&mut self, cx: &mut Context) {
         self.count_sent(cx);
-        cx.unicast(self.hop.target, self.hop.sent.clone());
+        cx.unicast(self.hop.target, self.hop.last_token.clone());
         start_heartbeat(cx);
     }
 
@@ -499,9 +535,10 @@ impl Circulation {
         core::mem::take(&mut self.held)
     }
 
+    /// Handles another node's wish to send: the ring is no longer idle, and the representative releases the token.
     pub(super) fn on_hold_cancel(&mut self, cx: &mut Context) {
         self.seq_unchanged = 0;
-        self.idle = self.idle.and(Some(0));
+        self.idle_visits = self.idle_visits.and(Some(0));
         if cx.timers.is_set(Timer::Hold) {
             cx.timers.cancel(Timer::Hold);
             self.release(cx);
@@ -530,10 +567,11 @@ fn start_heartbeat(cx: &mut Context) {
     }
 }
 
-/// Puts the oldest requests first, and drops those that the token has no room for. Delivery waits for the oldest, and a full queue
-/// drops the end of a burst of answers. Beside corosync, they stay in the order in which they were made.
-fn rank_requests(token: &mut Token, window: &Window) {
-    if token.floor.is_some() {
+/// Sorts the retransmission requests with the oldest first, and drops the requests that don't fit into the token. Delivery waits for the
+/// oldest message, and a full queue drops the end of a burst of answers. Beside corosync, requests stay in the order in which they were
+/// made.
+fn sort_requests(token: &mut Token, window: &Window) {
+    if token.sender_lease.is_some() {
         token
             .rtr
             .sort_by_key(|it| Seq(it.seq).ahead_of(window.freed()));
@@ -541,12 +579,16 @@ fn rank_requests(token: &mut Token, window: &Window) {
     }
 }
 
+/// Adds requests to the token for the messages that this node has been missing for `miss_count_const` visits.
 fn request_missing(cx: &mut Context, token: &mut Token, window: &mut Window) {
-    let room = RTR_MAX.saturating_sub(token.floor.map_or(token.rtr.len(), |_| 0));
+    let capacity = RTR_MAX.saturating_sub(token.sender_lease.map_or(token.rtr.len(), |_| 0));
     let asks = |token: &Token, seq: Seq| token.rtr.iter().any(|request| request.seq == seq.0);
-    let mut overdue = window.overdue(Seq(token.seq), cx.timing.miss_count_const, room, |seq| {
-        asks(token, seq)
-    });
+    let mut overdue = window.overdue(
+        Seq(token.seq),
+        cx.timing.miss_count_const,
+        capacity,
+        |seq| asks(token, seq),
+    );
     let ring_id = cx.ring_id;
     token
         .rtr
@@ -554,7 +596,7 @@ fn request_missing(cx: &mut Context, token: &mut Token, window: &mut Window) {
             ring_id,
             seq: seq.0,
         }));
-    rank_requests(token, window);
+    sort_requests(token, window);
     overdue.retain(|seq| asks(token, *seq));
     if let Some(first) = overdue.first() {
         cx.event(Event::RetransmitRequested {

@@ -8,8 +8,8 @@ use super::*;
 use crate::timing::{Timing, TimingKeys};
 use crate::wire::NORMAL;
 
-/// Returns after how many seconds a node gives up on a message that it lacks, if the token comes each `rotation` ms. On a ring that
-/// `is_busy`, other messages follow.
+/// Returns after how many seconds a node gives up on a missing message, if the token arrives every `rotation` ms. With `is_busy`, further
+/// messages keep arriving meanwhile.
 fn gives_up_after(timing: Timing, rotation: u64, is_busy: bool) -> u64 {
     let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]).with_timing(timing);
     let mut cx = Context::new(config, 0, 0, Instant::ZERO);
@@ -32,7 +32,7 @@ fn gives_up_after(timing: Timing, rotation: u64, is_busy: bool) -> u64 {
     cx.now.since(Instant::ZERO).as_secs()
 }
 
-/// Returns a token after 100 visits, each of which follows a request for the floor and `carried` bytes of retransmissions.
+/// Returns a token after 100 visits, each of which follows a request for the sender lease and `carried` bytes of retransmissions.
 fn after_visits(mut token: Token, carried: usize) -> Token {
     let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]);
     let mut cx = Context::new(config, 0, 0, Instant::ZERO);
@@ -40,7 +40,7 @@ fn after_visits(mut token: Token, carried: usize) -> Token {
     let mut window = Window::default();
     token.ring_id = cx.ring_id;
     for token_seq in 0..100 {
-        (token.token_seq, cx.carried) = (token_seq, carried);
+        (token.token_seq, cx.bytes_since_visit) = (token_seq, carried);
         circulation.on_hold_cancel(&mut cx);
         circulation.accept(&mut cx, &token, &window).expect("ours");
         circulation.exchange(&mut cx, &mut token, &mut window, &mut Silence, NORMAL);
@@ -73,10 +73,13 @@ fn a_request_for_what_all_have_leaves_the_token() {
 fn requests_keep_their_order_beside_corosync() {
     let ring_id = crate::RingId::new(NodeId(1), 1);
     let [old, new] = [1, 2].map(|seq| RetransmitRequest { ring_id, seq });
-    for (floor, expected) in [(None, [new, old]), (Some(Floor::default()), [old, new])] {
+    for (lease, expected) in [
+        (None, [new, old]),
+        (Some(SenderLease::default()), [old, new]),
+    ] {
         let token = Token {
             rtr: vec![new, old],
-            floor,
+            sender_lease: lease,
             ..Token::default()
         };
         assert_eq!(after_visits(token, 0).rtr, expected);

@@ -9,11 +9,11 @@ use core::time::Duration;
 use super::length::PACKET_MIN;
 use crate::tuning::{BYTE_TIME_MAX, MARGIN, PROBE_AFTER, PROBE_PERIOD, ROTATION_BYTES_MIN};
 
-/// Fewer bytes say more about the distance than about the rate.
+/// A rotation must carry at least this many bytes to measure the bandwidth. The duration of a lighter rotation is mostly latency.
 const BUSY_MIN: usize = ROTATION_BYTES_MIN / 2;
 
-/// The rotations in which members send nothing, to measure the distance anew. Each member then sees the three empty rotations that
-/// replace its `light` and `previous`.
+/// The number of rotations in which the members send nothing, to measure the base latency again. Each member then sees three empty
+/// rotations, which replace its `light` and `previous`.
 const PROBE_LENGTH: u32 = 4;
 
 /// The load and the time between two visits of the token.
@@ -22,22 +22,26 @@ const PROBE_LENGTH: u32 = 4;
 pub(in crate::ring) struct Rotation {
     /// Bytes that all members together have sent.
     pub(in crate::ring) carried: usize,
+    /// The time between the two visits.
     pub(in crate::ring) length: Duration,
-    /// The token may have rested for so long.
-    pub(in crate::ring) rest: Duration,
+    /// How much of `length` the representative may have held the token.
+    pub(in crate::ring) hold_time: Duration,
 }
 
+/// This node's estimate of what the network can carry, and its remaining share of that.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(in crate::ring) struct Budget {
-    /// The lengths of the last two rotations in which the token didn't rest, had they carried nothing.
-    light: [Duration; 2],
-    /// The last rotation. What was sent between visits may only delay the next one, so the two are judged together.
+    /// The durations of the last two rotations in which the token wasn't held, less the time that their messages took.
+    unloaded_rotations: [Duration; 2],
+    /// The last rotation. Messages that were sent between visits may only delay the following rotation, so two rotations are judged
+    /// together.
     previous: Rotation,
     /// Bytes that a rotation can carry.
     capacity: usize,
-    /// Rotations in a row that few bytes seem to have slowed, and the visits that are left of a probe.
-    pinched: u32,
+    /// The number of consecutive rotations that were slow although they carried few bytes.
+    slow_light_rotations: u32,
+    /// The number of visits that are left of the present measurement of the base latency.
     probing: u32,
     /// True if the last rotation has left this node less than an equal share.
     is_short: bool,
@@ -46,28 +50,29 @@ pub(in crate::ring) struct Budget {
 }
 
 impl Budget {
-    /// Returns the length of a rotation without load.
-    pub(in crate::ring) fn distance(&self) -> Duration {
-        self.light[0].min(self.light[1])
+    /// Returns the base latency: the duration of a rotation without any messages.
+    pub(in crate::ring) fn base_latency(&self) -> Duration {
+        self.unloaded_rotations[0].min(self.unloaded_rotations[1])
     }
 
-    /// Begins a visit. Messages should lengthen a rotation by no more than `target`.
+    /// Computes this node's budget at the start of a visit. Messages should lengthen a rotation by no more than `target`.
     pub(in crate::ring) fn renew(&mut self, rotation: Rotation, target: Duration, members: usize) {
         let Rotation {
             carried,
             length,
-            rest,
+            hold_time: rest,
         } = rotation;
         let previous = core::mem::replace(&mut self.previous, rotation);
         let load = previous.carried;
-        // A distance that has just shrunk would hide as long a queue.
-        let distance = self.distance().min(length);
+        // If the latency has just shrunk, the old estimate would hide a queue of the same length.
+        let distance = self.base_latency().min(length);
         let queued = (previous.length + length).saturating_sub(distance * 2);
         if load >= BUSY_MIN {
             let fits = load as u128 * target.as_micros() / queued.as_micros().max(1);
             let most = load.saturating_mul(MARGIN as usize);
             let fits = usize::try_from(fits).map_or(most, |fits| fits.min(most));
-            let is_late = queued > target + previous.rest + rest;
+            // The capacity only shrinks if the target was really exceeded.
+            let is_late = queued > target + previous.hold_time + rest;
             self.capacity = if is_late {
                 fits
             } else {
@@ -75,27 +80,29 @@ impl Budget {
             };
         }
         if rest.is_zero() {
-            self.note_distance(length, load.max(carried));
+            self.note_base_latency(length, load.max(carried));
         }
-        let is_pinched = (BUSY_MIN..ROTATION_BYTES_MIN * MARGIN as usize)
+        let is_slow_and_light = (BUSY_MIN..ROTATION_BYTES_MIN * MARGIN as usize)
             .contains(&load.max(carried))
-            && queued > target / 4 + previous.rest + rest;
-        self.pinched = if is_pinched {
-            self.pinched.saturating_add(1)
+            && queued > target / 4 + previous.hold_time + rest;
+        self.slow_light_rotations = if is_slow_and_light {
+            self.slow_light_rotations.saturating_add(1)
         } else {
             0
         };
         let capacity = self.capacity.max(ROTATION_BYTES_MIN);
         let left = capacity.saturating_sub(carried);
-        // Members that take the network for wider would otherwise starve this one.
+        // A node that comes short twice in a row takes an equal share anyway. Members with a higher estimate of the capacity would
+        // otherwise starve it.
         let share = capacity / members.max(1);
         let was_short = core::mem::replace(&mut self.is_short, left < share);
         self.left = Some(if was_short { left.max(share) } else { left });
     }
 
-    /// Gives up this visit if the distance has to be measured anew. All members count the same `rotation`.
+    /// Sends nothing at this visit if the base latency has to be measured again. All members count the same `rotation`, so they pause
+    /// together.
     pub(in crate::ring) fn probe(&mut self, rotation: u32) {
-        if self.pinched >= PROBE_AFTER && rotation.is_multiple_of(PROBE_PERIOD) {
+        if self.slow_light_rotations >= PROBE_AFTER && rotation.is_multiple_of(PROBE_PERIOD) {
             self.probing = PROBE_LENGTH;
         }
         if self.probing > 0 {
@@ -103,18 +110,20 @@ impl Budget {
         }
     }
 
-    fn note_distance(&mut self, mut length: Duration, bytes: usize) {
+    /// Updates the base latency from a rotation that carried `bytes`.
+    fn note_base_latency(&mut self, mut length: Duration, bytes: usize) {
+        // Of a busy rotation, only the part that the narrowest link can't explain counts as latency.
         if bytes >= BUSY_MIN {
             let queued_max = BYTE_TIME_MAX * u32::try_from(bytes).unwrap_or(u32::MAX);
             length = self
-                .distance()
+                .base_latency()
                 .clamp(length.saturating_sub(queued_max), length);
         }
-        self.light = [self.light[1], length];
+        self.unloaded_rotations = [self.unloaded_rotations[1], length];
     }
 
     /// Returns true if another packet may be sent.
-    pub(in crate::ring) fn has_room(&self) -> bool {
+    pub(in crate::ring) fn has_bytes_left(&self) -> bool {
         self.left != Some(0)
     }
 
@@ -157,7 +166,7 @@ mod tests {
                 Rotation {
                     carried,
                     length,
-                    rest,
+                    hold_time: rest,
                 },
                 Duration::from_millis(100),
                 5,

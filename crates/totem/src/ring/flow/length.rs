@@ -1,38 +1,43 @@
-//! Limits the length of packets to what the queues of the network have been seen to hold.
+//! Limits the length of packets to what the network's queues have been seen to hold.
 //!
-//! Over knet a packet may have 64 KiB, and its fragments leave in one burst. A shorter queue drops the end of every copy, and the token
-//! behind it. A packet can't be cut once it has its number, so it is only half as long as a burst that has reached all members.
+//! Over knet a packet may have 64 KiB, and its IP fragments leave in one burst. A shorter queue drops the end of every copy, and the token
+//! behind it. A packet can't be split once it has its sequence number. So a new packet is at most half as long as a burst that has reached
+//! all members.
 
 use crate::ring::seq::Seq;
 use crate::tuning::{GROWTH_DIVISOR, LOSSES_IN_A_ROW, VISITS_TO_CONFIRM, VISITS_TO_REPAIR};
 
-/// No packet is cut shorter. With all headers and the longest hash, this fits into one datagram on Ethernet.
+/// Packets are never limited to fewer bytes than this. With all headers and the longest hash, such a packet fits into one Ethernet frame.
 pub(super) const PACKET_MIN: usize = 1250;
 
-/// Any queue is expected to hold a jumbo frame.
+/// The initial limit, in bytes. Any queue is expected to hold a jumbo frame.
 const PACKET_SAFE: usize = 9000;
 
 /// Packets that were sent in one go.
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Burst {
+    /// The sequence number of the burst's last packet.
     last: Seq,
+    /// The size of the burst.
     bytes: usize,
-    /// Visits of the token since.
+    /// The number of token visits since the burst was sent.
     visits: u32,
 }
 
+/// The limit on the length of new packets, and the burst from which the next limit is learned.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(in crate::ring) struct Length {
+pub(in crate::ring) struct PacketLength {
+    /// The present limit, in bytes.
     max: usize,
-    /// Watched bursts in a row that lost something; `None` if none ever has.
+    /// The number of consecutive observed bursts that lost a packet; `None` if none ever has.
     losses: Option<u8>,
-    /// One burst is watched at a time, so that one overflow is answered once.
+    /// The burst whose fate is being observed. There is only one at a time, so that one overflow lowers the limit only once.
     watched: Option<Burst>,
 }
 
-impl Default for Length {
+impl Default for PacketLength {
     fn default() -> Self {
         Self {
             max: PACKET_SAFE,
@@ -42,13 +47,13 @@ impl Default for Length {
     }
 }
 
-impl Length {
+impl PacketLength {
     /// Returns the bytes that a new packet should have at most.
     pub(in crate::ring) fn max(&self) -> usize {
         self.max
     }
 
-    /// Records that this node has sent so many bytes at once, up to the packet `last`.
+    /// Records that this node has sent `bytes` at once, ending with the packet `last`.
     pub(in crate::ring) fn on_burst(&mut self, last: Seq, bytes: usize) {
         if bytes > PACKET_SAFE {
             self.watched.get_or_insert(Burst {
@@ -59,15 +64,18 @@ impl Length {
         }
     }
 
-    /// Begins a visit, at which all members are known to have the packets up to `safe`. A visit may always send `count` packets.
+    /// Adapts the limit at a visit of the token. All members are known to have the packets up to `safe`, and a visit may always send
+    /// `count` packets.
     ///
-    /// Packets stay short unless the ring `is_native`: only there do the copies of a long packet add up, should a queue shrink.
-    pub(in crate::ring) fn on_visit(&mut self, safe: Seq, count: u32, is_native: bool) {
+    /// Packets only grow beyond 9,000 bytes if all members run ringwright. Only then can a receiver combine fragments from several copies
+    /// of a long packet, should a queue shrink.
+    pub(in crate::ring) fn on_visit(&mut self, safe: Seq, count: u32, uses_extensions: bool) {
         let Some(burst) = &mut self.watched else {
             return;
         };
         burst.visits = burst.visits.saturating_add(1);
         let half = burst.bytes / 2;
+        // Some member still lacks a part of the burst.
         if burst.last.follows(safe) {
             if burst.visits == VISITS_TO_CONFIRM {
                 self.max = self.max.min(PACKET_SAFE);
@@ -80,6 +88,7 @@ impl Length {
             }
             return;
         }
+        // The burst arrived without a retransmission. After earlier losses, the limit grows slowly.
         if burst.visits <= VISITS_TO_CONFIRM {
             self.losses = self.losses.and(Some(0));
             let next = if self.losses.is_some() {
@@ -87,7 +96,7 @@ impl Length {
             } else {
                 half
             };
-            self.max = self.max.max(if is_native {
+            self.max = self.max.max(if uses_extensions {
                 next
             } else {
                 next.min(PACKET_SAFE)
@@ -103,7 +112,7 @@ mod tests {
 
     #[test]
     fn packets_grow_with_bursts_that_arrive_and_shrink_with_those_that_do_not() {
-        let mut length = Length::default();
+        let mut length = PacketLength::default();
         for (case, bytes, visits, is_native, max) in [
             ("beside corosync", 80_000, 2, false, PACKET_SAFE),
             ("arrived", 80_000, 2, true, 40_000),

@@ -1,10 +1,14 @@
-//! Flow control: limits how many packets are sent per token visit.
+//! Totem's flow control, which limits how many packets a node sends at one visit of the token.
+//!
+//! The token carries the number of packets sent in the last rotation (`fcc`) and the number that are queued (`backlog`). Each node takes
+//! its share of the window from these. The submodules add two limits that corosync lacks: on the bytes of a rotation, and on the length of
+//! a packet.
 
 mod budget;
 mod length;
 
 pub(super) use self::budget::{Budget, Rotation};
-pub(super) use self::length::Length;
+pub(super) use self::length::PacketLength;
 use crate::timing::Timing;
 use crate::tuning::GROWTH_DIVISOR;
 use crate::wire::Token;
@@ -17,9 +21,9 @@ pub(super) struct Flow {
     sent: u32,
     /// Packets queued at the previous visit.
     backlog: u32,
-    /// Packets that a visit may send, if more than `max_messages`.
+    /// The number of packets that one visit may send. Values below `max_messages` count as `max_messages`.
     burst: u32,
-    /// The last burst that caused losses; 0 if none has.
+    /// The size of the last burst that caused losses, in packets; 0 if none has.
     ceiling: u32,
 }
 
@@ -33,6 +37,7 @@ impl Flow {
             .backlog
             .wrapping_add(waiting)
             .wrapping_sub(self.backlog);
+        // Each node gets a share of the window that is proportional to its backlog.
         if all_waiting != 0 {
             let share = u64::from(window) * u64::from(self.backlog) / u64::from(all_waiting);
             if share > 0 {
@@ -49,7 +54,7 @@ impl Flow {
 
     /// Corrects a token that claims a full window after many visits without messages. It would block all sending for the life of
     /// the ring.
-    pub(super) fn settle(&self, timing: &Timing, token: &mut Token) {
+    pub(super) fn correct_stale_count(&self, timing: &Timing, token: &mut Token) {
         if token.fcc >= timing.window_size {
             token.fcc = self.sent;
         }
@@ -60,7 +65,7 @@ impl Flow {
     /// A burst is announced as `max_messages`. Otherwise, corosync would leave the whole window to this node.
     pub(super) fn account(&mut self, timing: &Timing, token: &mut Token, sent: u32, waiting: u32) {
         let sent = sent.min(timing.max_messages);
-        // A corrected token lacks the share of the previous visit.
+        // The subtraction saturates because a corrected token lacks our share of the previous visit.
         token.fcc = token.fcc.saturating_sub(self.sent).saturating_add(sent);
         token.backlog = token
             .backlog
@@ -135,7 +140,7 @@ mod tests {
                 fcc,
                 ..Token::default()
             };
-            flow.settle(&timing, &mut token);
+            flow.correct_stale_count(&timing, &mut token);
             assert_eq!(token.fcc, settled);
         }
     }

@@ -1,4 +1,7 @@
-//! Gather phase: finds members until all of them agree.
+//! The gather phase, in which the nodes agree on the members of the next ring.
+//!
+//! Each node multicasts JOINs with its join list and its failed list, and merges the join lists that it receives. The failure detector
+//! fills the failed list. Once all candidates have sent equal lists, the candidate with the lowest id starts the commit phase.
 
 use super::Phase;
 use super::commit::Commit;
@@ -16,6 +19,7 @@ use crate::wire::{self, CommitEntry, Header, Join};
 pub(super) struct Gather;
 
 impl Gather {
+    /// Starts the gather phase, or restarts it after a change of the lists, and sends a JOIN.
     pub(super) fn enter(cx: &mut Context, reason: GatherReason) -> Self {
         cx.stats.consensus_timeouts += u64::from(reason == GatherReason::ConsensusTimeout);
         cx.stats.gather_token_lost += u64::from(reason == GatherReason::ConsensusExpired);
@@ -24,7 +28,7 @@ impl Gather {
         cx.event(Event::Gather(reason));
         cx.renumber();
         cx.joins.ring_seq = cx.ring_id.seq;
-        cx.lists.add_proc(cx.me);
+        cx.lists.add_to_join_list(cx.me);
         cx.review_mode();
         cx.observe(Observation::Gather);
         for timer in [
@@ -40,8 +44,9 @@ impl Gather {
         Self
     }
 
+    /// Handles a JOIN: restarts the phase if the lists have changed, and otherwise checks for consensus.
     pub(super) fn on_join(cx: &mut Context, join: &Join) -> Option<Phase> {
-        if let Some(reason) = learn(cx, join) {
+        if let Some(reason) = merge_join(cx, join) {
             return Some(Phase::Gather(Self::enter(cx, reason)));
         }
         if join.system_from != cx.me && cx.lists.equal(&join.proc_list, &join.failed_list) {
@@ -50,7 +55,7 @@ impl Gather {
         Self::commit_if_agreed(cx)
     }
 
-    /// Handles a commit token for the ring that we also proposed.
+    /// Accepts a commit token if it has exactly this node's candidates and a new ring id.
     pub(super) fn on_commit(cx: &mut Context, token: wire::Commit) -> Option<Phase> {
         let same_members = token
             .members
@@ -70,11 +75,13 @@ impl Gather {
         Commit::enter(cx, token)
     }
 
+    /// Creates the commit token if all candidates agree and this node is their representative.
     pub(super) fn commit_if_agreed(cx: &mut Context) -> Option<Phase> {
         let is_agreed = cx.ask(|rules, view| rules.has_consensus(view));
-        if !is_agreed || !cx.reserve(cx.ring_seq_high + 4) {
+        if !is_agreed || !cx.preallocate(cx.ring_seq_high + 4) {
             return None;
         }
+        // A node that has declared itself failed forms a ring of its own, and merges with the other nodes later.
         if cx.failed_to_receive {
             cx.failed_to_receive = false;
             cx.lists.reset(&[cx.me]);
@@ -96,10 +103,10 @@ impl Gather {
 }
 
 /// Merges a JOIN's join list into ours, and lets the detector judge its failed list. Returns the reason if our lists have changed.
-pub(super) fn learn(cx: &mut Context, join: &Join) -> Option<GatherReason> {
+pub(super) fn merge_join(cx: &mut Context, join: &Join) -> Option<GatherReason> {
     let mut has_grown = false;
     for &node in &join.proc_list {
-        if !cx.lists.is_failed(join.system_from) && cx.lists.add_proc(node) {
+        if !cx.lists.is_failed(join.system_from) && cx.lists.add_to_join_list(node) {
             has_grown = true;
             // A node that is only in the sender's nodelist can't be on a ring with this node.
             if !cx.is_known(node) {

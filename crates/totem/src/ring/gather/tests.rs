@@ -15,7 +15,7 @@ impl Source for Silence {
         0
     }
 
-    fn room_for_next(&self) -> Option<usize> {
+    fn next_packet_max(&self) -> Option<usize> {
         None
     }
 
@@ -60,7 +60,7 @@ impl Node {
             for (from, failed) in says {
                 let join = Join {
                     header: Header {
-                        encapsulated: self.ring.cx.detector.modes.stance().encode(),
+                        encapsulated: self.ring.cx.detector.modes.own_advertisement().encode(),
                         ..Header::new(NodeId(*from))
                     },
                     system_from: NodeId(*from),

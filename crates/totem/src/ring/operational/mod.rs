@@ -1,6 +1,9 @@
-//! Operational phase: messages are ordered and delivered.
+//! The operational phase, in which an installed ring orders and delivers messages.
+//!
+//! The handling of the token is in `circulation`, which recovery uses too. This module adds the installation of the ring, delivery, and the
+//! sender lease. The phase ends when the token is lost or another node wants to join.
 
-mod floor;
+mod sender_lease;
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -19,22 +22,30 @@ use crate::event::{Event, GatherReason};
 use crate::wire::{
     Extension, Header, HoldCancel, Join, MCAST_HEADER_LEN, MergeDetect, NORMAL, Token, Writer,
 };
-use floor::Floor;
+use sender_lease::SenderLeaseState;
+/// The state of the operational phase.
 
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Operational {
+    /// The handling of the token.
     pub(super) circulation: Circulation,
-    /// `None` unless all members have agreed to it.
-    floor: Option<Floor>,
-    /// Token visits until all members have installed this ring, and the outsiders that have called meanwhile.
+    /// The sender lease; `None` unless all members have agreed to use it.
+    sender_lease: Option<SenderLeaseState>,
+    /// The number of token visits until all members are known to have installed this ring.
     visits_left: u32,
-    callers: BTreeSet<NodeId>,
+    /// The nodes outside the ring that have asked to join while `visits_left` wasn't 0.
+    waiting_to_join: BTreeSet<NodeId>,
 }
 
 impl Operational {
-    /// Installs the ring: old messages, transitional configuration, the rest of the old messages, regular configuration.
-    pub(super) fn install(cx: &mut Context, recovery: &mut Recovery, has_floor: bool) -> Self {
+    /// Installs the new ring. As extended virtual synchrony requires, this delivers the old ring's messages up to the first gap, the
+    /// transitional configuration, the remaining old messages, and then the regular configuration.
+    pub(super) fn install(
+        cx: &mut Context,
+        recovery: &mut Recovery,
+        has_sender_lease: bool,
+    ) -> Self {
         cx.stats.operational_entered += 1;
         cx.stats.continuous_gather = 0;
         deliver(cx);
@@ -67,33 +78,34 @@ impl Operational {
 
         cx.observe(Observation::Install);
         cx.lists.reset(&members);
-        cx.detector.modes.stances.on_ring(&members);
+        cx.detector.modes.advertised.on_ring(&members);
         let window = core::mem::take(&mut recovery.window);
         cx.installed = Installed {
             ring_id,
             members,
             window,
             delivered: Seq(0),
-            is_native: has_floor,
+            uses_extensions: has_sender_lease,
         };
         cx.review_mode();
         let waits = cx.installed.members.len() > 1;
         let mut circulation = core::mem::take(&mut recovery.circulation);
-        if has_floor {
-            circulation.rest_early();
+        if has_sender_lease {
+            circulation.hold_early();
         }
         Self {
             circulation,
-            floor: has_floor.then(Floor::default),
+            sender_lease: has_sender_lease.then(SenderLeaseState::default),
             visits_left: if waits {
                 cx.timing.visits_to_install
             } else {
                 0
             },
-            callers: BTreeSet::new(),
+            waiting_to_join: BTreeSet::new(),
         }
     }
 
+    /// Handles a token from the network. A node that has the sender lease may delay the token briefly.
     pub(super) fn on_token(
         &mut self,
         cx: &mut Context,
@@ -103,14 +115,14 @@ impl Operational {
         if !self.circulation.is_next(cx, &token) {
             return None;
         }
-        let token = match (&mut self.floor, token.floor) {
+        let token = match (&mut self.sender_lease, token.sender_lease) {
             (None, None) => token,
-            (Some(floor), Some(said)) if said.holder == NodeId(0) || cx.is_member(said.holder) => {
-                let may_send = self.circulation.has_spare() && source.backlog() == 0;
-                floor.on_arrival(cx, token, may_send)?
+            (Some(lease), Some(said)) if said.holder == NodeId(0) || cx.is_member(said.holder) => {
+                let may_send = self.circulation.may_send_more() && source.backlog() == 0;
+                lease.on_arrival(cx, token, may_send)?
             }
             _ => {
-                cx.drop_implausible("floor of a token");
+                cx.drop_implausible("sender lease of a token");
                 return None;
             }
         };
@@ -119,24 +131,24 @@ impl Operational {
 
     /// This node has something to send.
     pub(super) fn wake(&mut self, cx: &mut Context) {
-        match &mut self.floor {
-            Some(floor) => floor.wake(cx, &mut self.circulation),
+        match &mut self.sender_lease {
+            Some(lease) => lease.wake(cx, &mut self.circulation),
             None => self.circulation.wake(cx),
         }
     }
 
     pub(super) fn on_hold_cancel(&mut self, cx: &mut Context, cancel: &HoldCancel) {
-        if !matches!(cancel.extension, Extension::FloorGrant(..)) {
+        if !matches!(cancel.extension, Extension::LeaseGrant(..)) {
             self.circulation.on_hold_cancel(cx);
         }
-        if let Some(floor) = &mut self.floor {
-            floor.on_extension(cx, cancel.header.node, &cancel.extension);
+        if let Some(lease) = &mut self.sender_lease {
+            lease.on_extension(cx, cancel.header.node, &cancel.extension);
         }
     }
 
     pub(super) fn on_message(&mut self, from: NodeId) {
-        if let Some(floor) = &mut self.floor {
-            floor.on_message(from);
+        if let Some(lease) = &mut self.sender_lease {
+            lease.on_message(from);
         }
     }
 
@@ -147,33 +159,35 @@ impl Operational {
         source: &mut dyn Source,
     ) -> Option<Phase> {
         match timer {
-            Timer::Floor => return self.speak(cx, source),
-            Timer::Linger => return self.end_lingering(cx, source),
+            Timer::SenderLease => return self.send_between_visits(cx, source),
+            Timer::TokenDelay => return self.accept_delayed_token(cx, source),
             Timer::Merge => self.announce(cx),
             _ => {}
         }
         None
     }
 
-    /// Sends between two visits, if this node has the floor.
-    fn speak(&mut self, cx: &mut Context, source: &mut dyn Source) -> Option<Phase> {
-        self.floor
+    /// Sends messages between two visits of the token, if this node has the sender lease.
+    fn send_between_visits(&mut self, cx: &mut Context, source: &mut dyn Source) -> Option<Phase> {
+        self.sender_lease
             .as_mut()?
-            .speak(cx, &mut self.circulation, source);
+            .send_between_visits(cx, &mut self.circulation, source);
         deliver(cx);
-        source.room_for_next()?;
-        self.end_lingering(cx, source)
+        // If messages are left, a delayed token is accepted now, as it brings a new allowance.
+        source.next_packet_max()?;
+        self.accept_delayed_token(cx, source)
     }
 
-    /// Accepts the token if it waits here.
-    fn end_lingering(&mut self, cx: &mut Context, source: &mut dyn Source) -> Option<Phase> {
-        let token = self.floor.as_mut()?.take_lingering(cx)?;
+    /// Accepts the token if this node has been delaying it.
+    fn accept_delayed_token(&mut self, cx: &mut Context, source: &mut dyn Source) -> Option<Phase> {
+        let token = self.sender_lease.as_mut()?.take_delayed_token(cx)?;
         self.take_token(cx, token, source)
     }
 
-    /// Announces this ring to other rings, if this node is the representative. Among our own nodes, it doesn't if there can be none.
+    /// Sends a merge detection frame if this node is the representative. A ring of ringwright nodes that has the whole nodelist sends none,
+    /// as there can be no other ring.
     fn announce(&self, cx: &mut Context) {
-        let is_complete = self.floor.is_some() && cx.installed.members == cx.nodes;
+        let is_complete = self.sender_lease.is_some() && cx.installed.members == cx.nodes;
         if cx.ring_id.rep == cx.me && !is_complete {
             cx.stats.memb_merge_detect_tx += 1;
             let frame = MergeDetect {
@@ -187,6 +201,7 @@ impl Operational {
         }
     }
 
+    /// Does the work of a visit, forwards the token, and delivers the messages that are now in order.
     fn take_token(
         &mut self,
         cx: &mut Context,
@@ -199,31 +214,32 @@ impl Operational {
         match visit? {
             Ok(behind) => {
                 self.circulation.forward(cx, token);
-                cx.advance_token(behind);
+                cx.send_token_early(behind);
                 deliver(cx);
                 self.visits_left = self.visits_left.saturating_sub(1);
-                self.admit_callers(cx)
+                self.start_postponed_merge(cx)
             }
             Err(FailedToReceive) => Some(fail_to_receive(cx)),
         }
     }
 
-    /// Returns true if an outsider has to wait until all members have installed this ring. Those that haven't would enter the
-    /// next one from another ring than the rest, and each side would report the other as lost.
-    pub(super) fn puts_off(&mut self, cx: &Context, node: NodeId) -> bool {
+    /// Returns true if a node outside the ring has to wait until all members have installed this ring. Members that haven't would enter the
+    /// next ring from a different old ring than the rest, and each side would report the other side as lost.
+    pub(super) fn postpones_merge(&mut self, cx: &Context, node: NodeId) -> bool {
         let waits = self.visits_left > 0 && !cx.is_member(node);
         if waits {
-            self.callers.insert(node);
+            self.waiting_to_join.insert(node);
         }
         waits
     }
 
-    fn admit_callers(&mut self, cx: &mut Context) -> Option<Phase> {
-        if self.visits_left > 0 || self.callers.is_empty() {
+    /// Starts a gather phase with the nodes whose merge was postponed, once that is safe.
+    fn start_postponed_merge(&mut self, cx: &mut Context) -> Option<Phase> {
+        if self.visits_left > 0 || self.waiting_to_join.is_empty() {
             return None;
         }
-        for node in core::mem::take(&mut self.callers) {
-            cx.lists.add_proc(node);
+        for node in core::mem::take(&mut self.waiting_to_join) {
+            cx.lists.add_to_join_list(node);
         }
         Some(Phase::Gather(Gather::enter(cx, GatherReason::Join)))
     }
@@ -234,14 +250,16 @@ impl Operational {
             return None;
         }
         if join.is_leave() {
-            self.callers.remove(&from);
-        } else if self.puts_off(cx, from) {
+            self.waiting_to_join.remove(&from);
+        } else if self.postpones_merge(cx, from) {
             return None;
         }
-        let reason = gather::learn(cx, join).unwrap_or(GatherReason::JoinWhileOperational);
+        let reason = gather::merge_join(cx, join).unwrap_or(GatherReason::JoinWhileOperational);
         Some(Phase::Gather(Gather::enter(cx, reason)))
     }
 
+    /// Handles one visit of the token, except for forwarding it. Returns `None` if the token is ignored, and otherwise how many messages
+    /// the token may overtake.
     fn visit(
         &mut self,
         cx: &mut Context,
@@ -249,8 +267,8 @@ impl Operational {
         window: &mut Window,
         source: &mut dyn Source,
     ) -> Option<Result<u32, FailedToReceive>> {
-        if let Some(floor) = &self.floor {
-            floor.update(token, window);
+        if let Some(lease) = &self.sender_lease {
+            lease.update(token, window);
         }
         let aru_before = self.circulation.accept(cx, token, window)?;
         let safe = self.circulation.safe;
@@ -262,6 +280,7 @@ impl Operational {
         Some(lowered.map(|()| behind))
     }
 
+    /// Sends and requests messages at a visit. While another node has the sender lease, this node sends no new messages.
     fn exchange(
         &mut self,
         cx: &mut Context,
@@ -270,21 +289,22 @@ impl Operational {
         source: &mut dyn Source,
     ) -> u32 {
         let circulation = &mut self.circulation;
-        let Some(floor) = &mut self.floor else {
+        let Some(lease) = &mut self.sender_lease else {
             return circulation.exchange(cx, token, window, source, NORMAL);
         };
-        floor.learn(token);
+        lease.learn(token);
         let before = token.seq;
-        let behind = if floor.is_open(cx) {
+        let behind = if lease.may_send_at_visit(cx) {
             circulation.exchange(cx, token, window, source, NORMAL)
         } else {
             circulation.exchange(cx, token, window, &mut Muted(source), NORMAL)
         };
-        // The floor must not rest with the token, where nobody could ask for it.
+        // The representative takes the sender lease while it holds the token. A lease that stayed with a held token couldn't be requested
+        // by anybody.
         let rests = cx.ring_id.rep == cx.me && circulation.is_held();
         let wants = self.visits_left == 0 && (token.seq != before || rests);
-        let has_more = source.room_for_next().is_some();
-        floor.end_visit(cx, token, circulation, wants, has_more);
+        let has_more = source.next_packet_max().is_some();
+        lease.end_visit(cx, token, circulation, wants, has_more);
         behind
     }
 }
@@ -299,6 +319,7 @@ pub(super) fn deliver(cx: &mut Context) {
 }
 
 fn deliver_stored(cx: &mut Context, stored: &Stored) {
+    // A wrapped message of an old ring was already delivered when this ring was installed.
     if !stored.encapsulated {
         let packet = stored.datagram.slice(MCAST_HEADER_LEN..);
         cx.output(Output::Deliver {
@@ -332,7 +353,7 @@ pub(super) fn fail_to_receive(cx: &mut Context) -> Phase {
     Phase::Gather(Gather::enter(cx, GatherReason::FailedToReceive))
 }
 
-/// The queue of a node that has the token without the floor: the token only learns how long it is.
+/// The send queue of a node that has the token but not the sender lease. It reports its backlog, but yields no packets.
 struct Muted<'a>(&'a dyn Source);
 
 impl Source for Muted<'_> {
@@ -340,7 +361,7 @@ impl Source for Muted<'_> {
         self.0.backlog()
     }
 
-    fn room_for_next(&self) -> Option<usize> {
+    fn next_packet_max(&self) -> Option<usize> {
         None
     }
 

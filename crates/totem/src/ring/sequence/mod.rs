@@ -5,7 +5,7 @@
 //! cluster. But it repeats its JOIN and is not on a ring with us, while a forged JOIN is contradicted by the real node's next
 //! message.
 
-pub(super) mod reservation;
+pub(super) mod preallocation;
 
 use core::time::Duration;
 
@@ -30,18 +30,22 @@ pub(crate) fn usable(stored: u64) -> u64 {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Claims(VecMap<NodeId, Claim>);
 
+/// One node's claim of a ring sequence number far ahead of ours.
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Claim {
+    /// The ring sequence number that the node has claimed.
     seq: u64,
+    /// When the node first claimed that number.
     since: Instant,
+    /// When the node last repeated the claim.
     last: Instant,
 }
 
 impl Claims {
-    /// Returns true if a JOIN's ring sequence is accepted, given our own ring's sequence `own`. One that is far ahead must be
-    /// repeated consistently for `suspect_timeout`. Between its attempts to form a ring with us the peer is silent, so gaps don't matter up
-    /// to [`REPEATS`] times as long.
+    /// Returns true if a JOIN's ring sequence number is accepted, given the number `own` of our ring. A number that is far ahead must be
+    /// repeated consistently for `suspect_timeout`. The peer is silent between its attempts to form a ring with us, so gaps of up to
+    /// [`REPEATS`] times that timeout don't restart the count.
     pub(super) fn accept(
         &mut self,
         own: u64,
@@ -70,7 +74,7 @@ impl Claims {
         now.since(claim.since) >= suspect_timeout
     }
 
-    /// Drops claims of nodes that are on a ring with us: these were forged.
+    /// Drops the claims of nodes that are on a ring with us. Those claims were forged.
     pub(super) fn drop_members(&mut self, members: impl Fn(NodeId) -> bool) {
         if !self.0.is_empty() {
             self.0.retain(|&node, _| !members(node));

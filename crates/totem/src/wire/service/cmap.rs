@@ -33,7 +33,9 @@ pub const TYPE_ABSENT: u8 = 0;
 /// Value type of an unsigned 64-bit integer.
 pub const TYPE_U64: u8 = 8;
 
+/// The length of a message before its items, in bytes.
 const FIXED_LEN: usize = 48;
+/// The length of an item before its value, in bytes.
 const ITEM_FIXED_LEN: usize = 280;
 
 /// A key name.

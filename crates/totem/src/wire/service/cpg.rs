@@ -22,9 +22,13 @@ use super::{
 use crate::NodeId;
 use crate::wire::{Arena, Malformed, NODES_MAX, Reader, Writer};
 
+/// The length of a join or a leave, in bytes.
 const PROC_LEN: usize = 168;
+/// The length of a join list before its entries, in bytes.
 const JOIN_LIST_FIXED_LEN: usize = 24;
+/// The length of one entry of a join list, in bytes.
 const JOIN_LIST_ENTRY_LEN: usize = 144;
+/// The length of a downlist, in bytes.
 const DOWNLIST_LEN: usize = 1568;
 
 /// Payloads up to this length are copied when encoded, since a short one may keep a much larger buffer allocated.
@@ -216,17 +220,18 @@ impl Message {
         }))
     }
 
-    /// Encodes a message as a head and a tail. A long payload is the tail, to avoid a copy; otherwise that is empty.
+    /// Encodes a message as a head and a tail. A long payload becomes the tail, which avoids a copy. Otherwise the tail is empty.
     ///
     /// # Panics
+    ///
     /// If a list exceeds its documented limit, or the message is 4 GiB or more.
     pub fn encode_in(self, arena: &mut Arena) -> (Bytes, Bytes) {
-        let mut room = |len| arena.writer(len);
+        let mut allocate = |len| arena.writer(len);
         if self.payload().len() <= COPY_MAX {
-            let w = self.write(self.payload(), &mut room);
+            let w = self.write(self.payload(), &mut allocate);
             return (arena.finish(w), Bytes::new());
         }
-        let w = self.write(&[], &mut room);
+        let w = self.write(&[], &mut allocate);
         let tail = match self {
             Self::Mcast { payload, .. } | Self::Partial { payload, .. } => payload,
             _ => Bytes::new(),
@@ -245,18 +250,18 @@ impl Message {
         }
     }
 
-    /// Encodes the message with `data` in place of its payload. Messages that have one use a buffer created by `room`.
-    fn write(&self, data: &[u8], room: &mut dyn FnMut(usize) -> Writer) -> Writer {
+    /// Encodes the message with `data` in place of its payload. For a message that has a payload, `allocate` creates the buffer.
+    fn write(&self, data: &[u8], allocate: &mut dyn FnMut(usize) -> Writer) -> Writer {
         let mut begin = |function, len, payload: &Bytes| {
             let size = usize::saturating_add(len, payload.len());
-            let mut room = |whole: usize| {
-                room(
+            let mut capacity = |whole: usize| {
+                allocate(
                     whole
                         .saturating_sub(payload.len())
                         .saturating_add(data.len()),
                 )
             };
-            begin_in(&mut room, SERVICE_GROUP, CPG << 16 | function, size)
+            begin_in(&mut capacity, SERVICE_GROUP, CPG << 16 | function, size)
         };
         match self {
             Self::ProcJoin { group, pid, reason } => encode_proc(0, group, *pid, *reason),
@@ -306,8 +311,8 @@ fn decode_mcast_head(
     Ok((group, r.padded_u32()?, r.padded_u32()?, Source::decode(r)?))
 }
 
-/// If a complete message is a valid [`Message::Mcast`], cuts it down to its data, and returns the group and the process. Nearly all
-/// messages are, and this spares them the copies of a full decoding.
+/// If `message` is a valid [`Message::Mcast`], cuts it down to its payload, and returns the group and the process id. Nearly all messages
+/// are of this type, and this function saves the copies of a full decoding.
 #[inline]
 pub(crate) fn strip_mcast(message: &mut Bytes) -> Option<(GroupName, u32)> {
     let mut r = Reader::new(service_body(message)?);

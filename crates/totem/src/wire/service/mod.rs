@@ -21,17 +21,17 @@ use crate::{NodeId, RingId};
 
 pub use text::{Text, TooLong};
 
-/// The configuration map, which exchanges the configuration version.
+/// The id of the cmap service, which exchanges the configuration version.
 pub const CMAP: u32 = 0;
-/// Commands to daemons on other nodes.
+/// The id of the cfg service, which sends commands to the daemons on other nodes.
 pub const CFG: u32 = 1;
-/// Process groups.
+/// The id of the cpg service, for process groups.
 pub const CPG: u32 = 2;
-/// Membership and quorum for clients; sends nothing.
+/// The id of the quorum service, which informs clients and sends no messages.
 pub const QUORUM: u32 = 3;
-/// A load generator.
+/// The id of the pload service, corosync's load generator.
 pub const PLOAD: u32 = 4;
-/// Votes and quorum.
+/// The id of the votequorum service.
 pub const VOTEQUORUM: u32 = 5;
 
 /// The totempg group of the services.
@@ -39,7 +39,7 @@ pub const SERVICE_GROUP: &[u8] = b"a";
 /// The totempg group of the sync engine.
 pub const SYNC_GROUP: &[u8] = b"sync";
 /// The totempg group of ringwright nodes. corosync orders its messages, and delivers them to nobody.
-pub const STANCE_GROUP: &[u8] = b"ringwright";
+pub const RINGWRIGHT_GROUP: &[u8] = b"ringwright";
 /// Number of bytes before a body in group `a`.
 pub const SERVICE_PREFIX_LEN: usize = 5;
 /// Maximum number of groups accepted in a message; corosync uses one.
@@ -68,8 +68,8 @@ pub enum Message {
     Cpg(cpg::Message),
     /// Service 5.
     Votequorum(votequorum::Message),
-    /// Group `ringwright`, one byte: what the sender says about the mode of failure detection, as in its JOINs.
-    Stance(u8),
+    /// Group `ringwright`, one byte: the detection mode that the sender advertises, as in its JOINs.
+    AdvertisedMode(u8),
     /// Group `a`, but an unknown service or function. To be ignored.
     Unknown {
         /// The service.
@@ -112,6 +112,10 @@ impl Source {
 
 impl Message {
     /// Decodes a complete message including the group prefix. Data and unknown bodies share its memory.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Malformed`] if the message is too short or too long for its type, or has a field out of range.
     pub fn decode(message: &Bytes) -> Result<Self, Malformed> {
         if let Some(body) = service_body(message) {
             return Self::decode_service(message, body);
@@ -127,8 +131,8 @@ impl Message {
                 r.end()?;
                 Ok(message)
             }
-            [group] if group == STANCE_GROUP && body.len() == 1 => {
-                Ok(Self::Stance(Reader::new(&body).u8()?))
+            [group] if group == RINGWRIGHT_GROUP && body.len() == 1 => {
+                Ok(Self::AdvertisedMode(Reader::new(&body).u8()?))
             }
             _ => Ok(Self::OtherGroups { groups, body }),
         }
@@ -170,7 +174,7 @@ impl Message {
             Self::Cfg(message) => message.encode(),
             Self::Cpg(message) => message.encode(),
             Self::Votequorum(message) => message.encode(),
-            Self::Stance(stance) => encode_groups(&[STANCE_GROUP], &[*stance]),
+            Self::AdvertisedMode(mode) => encode_groups(&[RINGWRIGHT_GROUP], &[*mode]),
             Self::Unknown { body, .. } => encode_groups(&[SERVICE_GROUP], body),
             Self::OtherGroups { groups, body } => encode_groups(groups, body),
         };
@@ -238,9 +242,14 @@ fn begin(group: &[u8], id: u32, size: usize) -> Writer {
     begin_in(&mut Writer::with_capacity, group, id, size)
 }
 
-/// Like [`begin`], but in a buffer created by `room`.
-fn begin_in(room: &mut dyn FnMut(usize) -> Writer, group: &[u8], id: u32, size: usize) -> Writer {
-    let mut w = room(size.saturating_add(group.len()).saturating_add(4));
+/// Like [`begin`], but `allocate` creates the buffer.
+fn begin_in(
+    allocate: &mut dyn FnMut(usize) -> Writer,
+    group: &[u8],
+    id: u32,
+    size: usize,
+) -> Writer {
+    let mut w = allocate(size.saturating_add(group.len()).saturating_add(4));
     w.short_count(1).short_count(group.len()).bytes(group);
     w.padded_u32(id).count(size).zeros(4);
     w

@@ -1,4 +1,4 @@
-//! Short names in fixed-size fields.
+//! The names of groups, keys and quorum devices, which corosync's messages carry in fields of a fixed size.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -22,10 +22,13 @@ pub struct Text<const MAX: usize>(Storage);
 /// Maximum length of a name that is stored inline.
 const INLINE_MAX: usize = 23;
 
-/// Each message clones its group's name several times. That costs no atomic operation for a short one.
+/// The bytes of a name. Each message clones its group's name several times, so a short name is stored inline, where a clone needs no atomic
+/// operation.
 #[derive(Clone)]
 enum Storage {
+    /// A name of at most [`INLINE_MAX`] bytes.
     Inline(Inline),
+    /// A longer name, in a reference-counted buffer.
     Shared(Bytes),
 }
 
@@ -70,8 +73,8 @@ impl Storage {
         let mut inline = Inline([0; INLINE_MAX + 1]);
         let [bytes @ .., own_len] = &mut inline.0;
         match (bytes.get_mut(..name.len()), u8::try_from(name.len())) {
-            (Some(room), Ok(len)) => {
-                room.copy_from_slice(name);
+            (Some(capacity), Ok(len)) => {
+                capacity.copy_from_slice(name);
                 *own_len = len;
                 Self::Inline(inline)
             }
@@ -81,7 +84,8 @@ impl Storage {
 }
 
 /// Error for a name that does not fit its field on the wire.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the name has {have} bytes; the limit is {max}")]
 pub struct TooLong {
     /// Length of the name in bytes.
     pub have: usize,
@@ -94,6 +98,10 @@ impl<const MAX: usize> Text<MAX> {
     pub const MAX: usize = MAX;
 
     /// Creates a name by copying `bytes`.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`TooLong`] if there are more than `MAX` bytes.
     pub fn new(bytes: &[u8]) -> Result<Self, TooLong> {
         if bytes.len() > MAX {
             return Err(TooLong {
@@ -235,18 +243,6 @@ impl<const MAX: usize> fmt::Debug for Text<MAX> {
         write!(f, "\"{}\"", self.as_bytes().escape_ascii())
     }
 }
-
-impl fmt::Display for TooLong {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "the name has {} bytes; the limit is {}",
-            self.have, self.max
-        )
-    }
-}
-
-impl core::error::Error for TooLong {}
 
 #[cfg(test)]
 mod tests {

@@ -1,4 +1,6 @@
-//! An axis: maps values to positions and places the ticks.
+//! The axis of a chart: it maps values to positions, and chooses the ticks.
+//!
+//! The module `draw` creates one axis per measure, so that panels can be compared.
 
 /// The scale of an axis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,14 +16,18 @@ pub enum Spacing {
 /// An axis shared by all panels of a measure.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Axis {
+    /// The kind of scale.
     spacing: Spacing,
+    /// The value at the start of the axis.
     from: f64,
+    /// The value at the end of the axis.
     to: f64,
 }
 
 /// A grid line in a panel.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Tick {
+    /// The value at which the line is drawn.
     pub(super) value: f64,
     /// True if the line has a label.
     pub(super) labelled: bool,
@@ -93,7 +99,7 @@ impl Axis {
     fn logarithmic_ticks(&self, length: f64, apart: f64) -> Vec<Tick> {
         let decades = (self.to / self.from).log10();
         let decade = length / decades;
-        // Label 1, 2 and 5 if there is room, otherwise only 1, otherwise every second 1 and so on.
+        // Label 1, 2 and 5 of each decade if they fit, otherwise only the powers of ten, or only every second power, and so on.
         let digits: &[f64] = if decade * 0.3 >= apart {
             &[1.0, 2.0, 5.0]
         } else {

@@ -1,4 +1,6 @@
-//! Draws a chart as SVG.
+//! Draws a [`Chart`] as SVG text: title, legend, and a grid of panels.
+//!
+//! Text can't be measured here, so its width is estimated from the number of characters.
 
 use std::fmt::Write;
 
@@ -11,19 +13,23 @@ use super::{Chart, Measure, Panel, Point};
 
 const STYLE: &str = include_str!("chart.css");
 
-/// Plot size of a panel in px.
+/// The width of a panel's plot, in px.
 const WIDTH: f64 = 250.0;
+/// The height of a panel's plot, in px.
 const HEIGHT: f64 = 165.0;
-/// Space around a plot in px: for the y labels, the heading and the x axis.
+/// The space left of a plot for the y labels, in px.
 const LEFT: f64 = 58.0;
+/// The space above a plot for its heading, in px.
 const ABOVE: f64 = 26.0;
+/// The space below a plot for the x axis, in px.
 const BELOW: f64 = 42.0;
 /// Margin around the picture in px.
 const MARGIN: f64 = 18.0;
 /// Minimum width of the picture in px, so that title, subtitle and legend fit.
 const WIDTH_MIN: f64 = 680.0;
-/// Width of a character in px, in normal text and in the title.
+/// The estimated width of a character of normal text, in px.
 const LETTER: f64 = 6.4;
+/// The estimated width of a character of the title, in px.
 const LETTER_TITLE: f64 = 10.4;
 /// Length of a line's sample in the legend, in px.
 const SAMPLE: f64 = 26.0;
@@ -129,8 +135,8 @@ fn head(chart: &Chart, width: f64) -> (String, f64) {
     clippy::cast_sign_loss,
     reason = "some hundreds, rounded down"
 )]
-fn letters(room: f64, letter: f64) -> usize {
-    (room / letter) as usize
+fn letters(available: f64, letter: f64) -> usize {
+    (available / letter) as usize
 }
 
 /// Draws the legend from the baseline `y` on, and returns the baseline of its last line.
@@ -190,6 +196,7 @@ fn x_axis(chart: &Chart) -> Axis {
     Axis::around(chart.x.spacing, points.map(|point| point.x))
 }
 
+/// Draws one panel, with its origin at the top left corner of the plot.
 fn draw(svg: &mut String, chart: &Chart, panel: &Panel) {
     let (x, y) = (x_axis(chart), y_axis(chart, panel));
     x_ticks(svg, &chart.x, &x);

@@ -1,13 +1,17 @@
-//! Charts of measurements: panels side by side with lines, points and their spread, in light and dark colours.
+//! Line charts of measurements, drawn as SVG for light and dark backgrounds.
+//!
+//! A [`Chart`] consists of panels side by side, in which each point shows a median and its spread. The benchmarks build charts for their
+//! HTML reports and for the book.
 
 mod axis;
 mod draw;
 
 pub use axis::Spacing;
 
-/// A chart.
+/// A chart: several panels that share a title, a legend and an x axis.
 #[derive(Clone, Debug)]
 pub struct Chart {
+    /// The heading of the whole chart.
     pub title: String,
     /// The conditions of the measurement.
     pub subtitle: String,
@@ -15,13 +19,16 @@ pub struct Chart {
     pub lines: Vec<String>,
     /// Panels in rows.
     pub rows: Vec<Vec<Panel>>,
+    /// The x axis of all panels.
     pub x: Measure,
 }
 
-/// The measure on an axis.
+/// The quantity on an axis, and how the axis is drawn.
 #[derive(Clone, Debug)]
 pub struct Measure {
+    /// The axis title.
     pub name: String,
+    /// Whether the scale is linear or logarithmic.
     pub spacing: Spacing,
     /// Formats a tick label.
     pub label: fn(f64) -> String,
@@ -29,10 +36,12 @@ pub struct Measure {
     pub ticks: Option<Vec<f64>>,
 }
 
-/// A plot. All panels whose y has the same name share the same axis.
+/// One plot of a chart. Panels whose y axes have the same name get the same range.
 #[derive(Clone, Debug)]
 pub struct Panel {
+    /// The text above the plot.
     pub heading: String,
+    /// The y axis.
     pub y: Measure,
     /// Points of each line, in the order of `Chart::lines`.
     pub points: Vec<Vec<Point>>,
@@ -41,9 +50,13 @@ pub struct Panel {
 /// A measured point. A point whose median is infinite is left out.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Point {
+    /// The position on the x axis.
     pub x: f64,
+    /// The median of the measurements, where the mark is drawn.
     pub median: f64,
+    /// The lowest measurement, where the error bar begins.
     pub min: f64,
+    /// The highest measurement, where the error bar ends.
     pub max: f64,
 }
 

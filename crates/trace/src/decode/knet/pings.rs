@@ -1,4 +1,7 @@
-//! Pings and their pongs, for each link and direction.
+//! Pairs knet's pings with their pongs, for each link and direction, and finds the periods without pongs.
+//!
+//! For each such gap it records what the pinged node did meanwhile, which tells a broken path from a node that is off. Both the summary of
+//! `decode` and `ringwright explain` use it.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -10,13 +13,14 @@ use ringwright_totem::NodeId;
 use super::{Kind, Signal};
 use crate::decode::datagram::Carrier;
 
-/// Minimum time without pongs that is reported, and maximum delay of a pong. With `token: 1000`, corosync declares a link down after
-/// half a second.
+/// A gap without pongs is reported from this length on, and a pong that takes longer counts as lost. With `token: 1000`, corosync declares
+/// a link down after half a second.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 
 /// One direction of a link between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Direction {
+    /// The link's number.
     pub link: u8,
     /// The address that pings.
     pub from: IpAddr,
@@ -24,7 +28,7 @@ pub struct Direction {
     pub to: IpAddr,
 }
 
-/// The state of the pinged node while its pongs are missing. Later ones prove more.
+/// What the pinged node did while its pongs were missing. Later variants are stronger evidence that the network is at fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PeerState {
     /// It sent nothing.
@@ -42,50 +46,63 @@ pub enum PeerState {
 pub struct Gap {
     /// Number of pings.
     pub pings: u64,
-    /// Time and frame of the first.
+    /// The time and the frame number of the first ping.
     pub first: (Duration, u64),
     /// Time of the next pong; `None` if the capture has no further one.
     pub until: Option<Duration>,
+    /// What the pinged node did meanwhile.
     pub peer_state: PeerState,
 }
 
 /// When the pinged node was last seen before a ping.
 #[derive(Clone, Copy, Debug, Default)]
 struct LastSeen {
+    /// Its last packet of any kind.
     any: Option<Duration>,
+    /// Its last pong to a third node.
     pong_to_others: Option<Duration>,
+    /// Its last pong to the pinging node, over any link.
     pong_to_me: Option<Duration>,
 }
 
 /// A ping that waits for its pong.
 #[derive(Clone, Copy, Debug)]
 struct Sent {
-    /// Identifies the ping, on its sender's clock.
+    /// The sender's timestamp in the ping, which the pong echoes.
     clock: [u8; 16],
+    /// The time and the frame number of the ping.
     at: (Duration, u64),
+    /// When the pinged node had last been seen at that time.
     last_seen: LastSeen,
 }
 
 /// The pings in one direction, and their pongs.
 #[derive(Clone, Debug, Default)]
 pub struct PingStats {
+    /// The number of pings.
     pub pings: u64,
+    /// The number of pongs that came in time.
     pub pongs: u64,
+    /// The timestamp in the latest ping, to recognise a duplicate.
     newest: [u8; 16],
-    /// Oldest first.
+    /// The unanswered pings, oldest first.
     waiting: VecDeque<Sent>,
+    /// The gaps that have ended.
     gaps: Vec<Gap>,
 }
 
 /// Pairs pings with pongs.
 #[derive(Debug, Default)]
 pub struct Pings {
+    /// The statistics of each direction.
     directions: BTreeMap<Direction, PingStats>,
+    /// The node that each address belongs to.
     nodes: BTreeMap<IpAddr, NodeId>,
     /// When each node was last seen.
     last_seen: BTreeMap<NodeId, Duration>,
     /// Time of each node's last pong to each other node.
     pongs: BTreeMap<NodeId, BTreeMap<NodeId, Duration>>,
+    /// The time of the last packet.
     end: Duration,
 }
 
@@ -197,7 +214,7 @@ impl PingStats {
         let Some(index) = waiting.rposition(|sent| sent.clock == clock) else {
             return;
         };
-        // A resumed process answers everything at once.
+        // A process that resumes after a pause answers all pings at once. These late pongs don't count.
         let late = |sent: &&Sent| now.saturating_sub(sent.at.0) > PAUSE_MIN;
         let late = self.waiting.iter().take_while(late).count();
         let gap = gap(&self.waiting, index.max(late), Some(now), now);

@@ -1,4 +1,4 @@
-//! A map in hiqlite: `hiqlite-map ID ADDRESS,ADDRESS,… DIRECTORY`.
+//! A key-value server on hiqlite, for comparison with ringwright's replicas: `hiqlite-map ID ADDRESS,ADDRESS,… DIRECTORY`.
 //!
 //! Port 7000 takes the lines of ringwright's example `map`, and port 2379 the two HTTP requests that `ringwright bench sick` sends to etcd.
 //! All settings are hiqlite's defaults, except that a write is synced before it is acknowledged, as in the other stores.

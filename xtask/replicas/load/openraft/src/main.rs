@@ -25,7 +25,7 @@ type Answer<T> = Result<T, RPCError<TypeConfig>>;
 
 static NODES: OnceLock<BTreeMap<u64, Raft>> = OnceLock::new();
 
-/// The way to a node.
+/// A connection to the node with this id, made of direct function calls.
 struct Peer(u64);
 
 impl Peer {
@@ -74,8 +74,10 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     }
 }
 
+/// A client of the store.
 #[derive(Clone)]
 struct Caller {
+    /// The node that it sends all requests to.
     leader: &'static Raft,
 }
 

@@ -1,4 +1,6 @@
-//! `ringwright bench sick`: what the writers on healthy hosts notice of a sick host.
+//! `ringwright bench sick`: measures how much one slow, paused or flaky ("sick") host delays the writes on the healthy hosts.
+//!
+//! It compares ringwright's replica with etcd and hiqlite. The module `sickness` applies the faults, and `show` presents the results.
 
 mod show;
 mod sickness;
@@ -28,7 +30,7 @@ const REACTION: f64 = 0.5;
 /// Seconds for a store to have a leader.
 const LEADER_LIMIT: f64 = 20.0;
 
-/// What the first sick host is to the store.
+/// The role of the first sick host in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 enum Role {
@@ -87,9 +89,9 @@ struct Run {
 
 /// One write of a host.
 struct Write {
-    /// When it began.
+    /// When it began, in seconds on the monotonic clock.
     begun: f64,
-    /// When it was answered; `None` if it has failed.
+    /// When it was answered, on the same clock; `None` if it failed.
     answered: Option<f64>,
 }
 
@@ -123,14 +125,15 @@ impl Sick {
             stores.push(("etcd", Box::new(|node| etcd(node, all))));
         }
         if let Some(path) = &self.hiqlite {
-            let named = |error| Failure::new(format!("{}: {error}", path.display()));
-            let server = path.canonicalize().map_err(named)?;
+            let with_path = |error| Failure::new(format!("{}: {error}", path.display()));
+            let server = path.canonicalize().map_err(with_path)?;
             stores.push(("hiqlite", Box::new(move |node| hiqlite(&server, node, all))));
         }
         let cases = self
             .roles
             .iter()
             .flat_map(|role| sicknesses.iter().map(|it| (*it, *role)));
+        // Without a sickness the roles don't differ, so that case is only measured once.
         let is_repeated =
             |case: &_| *case == (Sickness::Well, Role::Leader) && self.roles.len() > 1;
         let cases: Vec<_> = cases.filter(|it| !is_repeated(it)).collect();
@@ -163,11 +166,12 @@ fn leader(site: &Site<'_>) -> Result<u32, Failure> {
         if let Some(leader) = site.hosts.nodes().into_iter().find(leads) {
             return Ok(leader);
         }
-        site.bench.pass(PERIOD)?;
+        site.bench.sleep(PERIOD)?;
     }
     Err(Failure::new("a store has no leader"))
 }
 
+/// Starts a store, and measures the writes of two healthy hosts while other hosts are sick.
 fn measure(
     site: &Site<'_>,
     (store, words): &Store,
@@ -236,7 +240,7 @@ fn write(site: &Site<'_>, node: u32, end: f64) -> Result<Vec<Write>, Failure> {
         while next < end {
             writes.push(scope.spawn(one));
             next += PERIOD;
-            site.bench.pass(next - now())?;
+            site.bench.sleep(next - now())?;
         }
         Ok(writes
             .into_iter()

@@ -1,4 +1,4 @@
-//! The results as text and as a chart.
+//! Presents the results of `bench sick`, as sentences and tables on the terminal and as a chart.
 
 use std::io::Write;
 
@@ -8,11 +8,11 @@ use ringwright_trace::bench::table::{self, Table};
 
 use super::{REACTION, Role, Run};
 
-/// The chart shows the time that one write of so many exceeds: the median, and the 90th and 99th percentile.
+/// The chart shows the latency that one in this many writes exceeds: the median, and the 90th and 99th percentiles.
 const RARITIES: [u32; 3] = [2, 10, 100];
 
 impl Run {
-    /// Returns the time that one write of `rarity` exceeds.
+    /// Returns the latency in seconds that one in `rarity` writes exceeds.
     fn exceeded(&self, rarity: u32) -> f64 {
         let rank = self
             .times

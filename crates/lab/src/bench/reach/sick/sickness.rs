@@ -1,4 +1,6 @@
-//! What the sick hosts suffer from.
+//! The faults of `bench sick`, and how each is applied to a host.
+//!
+//! A [`Sickness`] is what the user selects; it consists of one [`Ailment`] for each sick host.
 
 use std::ops::Range;
 
@@ -11,7 +13,7 @@ use crate::bench::reach::site::{Process, Site, now};
 /// The round trip to a host that is far away, in ms.
 const FAR: u32 = 40;
 
-/// One line of the table.
+/// A fault to measure, which affects up to two hosts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Sickness {
@@ -40,11 +42,13 @@ pub(super) enum Sickness {
 /// What one host suffers from.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Ailment {
-    /// The process stands still and runs in turn, for these numbers of seconds.
+    /// The process is stopped for the first number of seconds, then runs for the second, and so on.
     Stopped(f64, f64),
-    /// The cable is out and in by turns, for these numbers of seconds.
+    /// The cable is disconnected for the first number of seconds, then connected for the second, and so on.
     Cut(f64, f64),
+    /// A fifth of the incoming packets are dropped.
     Lossy,
+    /// All its frames are delayed, for a round trip of [`FAR`].
     Far,
 }
 
@@ -106,9 +110,9 @@ impl Ailment {
         };
         let mut next = time.start;
         while next < time.end {
-            site.bench.pass(next - now())?;
+            site.bench.sleep(next - now())?;
             set(true)?;
-            let passed = site.bench.pass(time.end.min(next + present) - now());
+            let passed = site.bench.sleep(time.end.min(next + present) - now());
             set(false)?;
             passed?;
             next += present + absent;

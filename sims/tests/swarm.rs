@@ -1,0 +1,21 @@
+//! Runs a few seeds of the swarm schedule, in which a healthy majority has to keep serving. The `replay` program runs longer sweeps.
+
+use ringwright_sims::run::{self, Passed};
+use ringwright_sims::schedule::Schedule;
+use ringwright_sims::{Step, Turmoil, World};
+
+fn swarm<W: World>(seed: u64, nodes: Option<u32>) -> Passed {
+    run::seed::<W>(Schedule::Swarm, seed, nodes).unwrap_or_else(|failure| panic!("{failure}"))
+}
+
+#[test]
+fn a_healthy_majority_goes_on_serving() {
+    for seed in 0..12 {
+        swarm::<Step>(seed, Some(3 + u32::from(seed % 3 == 0) * 2));
+    }
+}
+
+#[test]
+fn a_seed_gives_one_run_of_the_production_loop() {
+    assert_eq!(swarm::<Turmoil>(1, Some(3)), swarm::<Turmoil>(1, Some(3)));
+}
