@@ -75,7 +75,7 @@ struct Program {
     load: usize,
     /// True if the cluster has grown from node 1, whose list still has no other node.
     has_lone_founder: bool,
-    /// True if the program gives up calls after a while, and node 1 drops its candidacies for good.
+    /// True if the program gives up calls after a while, and node 1 drops its candidacies permanently.
     drops_futures: bool,
     notes: Rc<RefCell<Observations>>,
 }

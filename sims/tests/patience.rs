@@ -103,7 +103,7 @@ impl Case {
         let first = *rng.pick(&all);
         let mixed = all.iter().filter(|&&it| it == first || rng.chance(200));
         let mixed = mixed.copied().collect();
-        let storm = FaultGenerator {
+        let generator = FaultGenerator {
             // Each rotation is delayed twice.
             delay_max: timing.token(),
             ..FaultGenerator::new(
@@ -113,7 +113,7 @@ impl Case {
                 &[(timing.token() + timing.consensus()) * 5 / 4],
             )
         };
-        let fault = storm.overlapping(&mut rng, 1).remove(0);
+        let fault = generator.overlapping(&mut rng, 1).remove(0);
         let length = match fault.kind {
             FaultKind::Delay => fault.delay,
             _ => fault.time.end.saturating_sub(fault.time.start),

@@ -92,7 +92,7 @@ fn a_seed_is_reproducible_on_the_event_queue() {
 
 #[test]
 fn a_seed_is_reproducible_on_the_production_loop() {
-    // It is slow, and `production_loop.rs` compares more of fewer runs.
+    // turmoil is slow, so only every fourth scenario runs. `production_loop.rs` compares a few runs in more detail.
     let some = scenario::all().into_iter().step_by(4);
     run_twice(some, Engine::Turmoil, 1, &[Implementation::Ringwright]);
 }

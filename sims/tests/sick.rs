@@ -123,7 +123,7 @@ fn downlink_fails(seed: u64) {
         let before = phases(c.start(sick[0], Store::Kept));
         assert!((0..10_000).any(|_| phases(c.pass(millis(1))) > before));
     }
-    // JOINs are under way, or the commit token is.
+    // At this time, either JOINs or the commit token are in flight.
     let latest = *rng.pick(&[delay * 4, delay * u64::from(nodes) * 2 + 60]);
     c.pass(Duration::from_micros(rng.range(0, latest * 1000)));
     for &node in &sick {
@@ -214,7 +214,7 @@ fn a_backlog_on_narrow_links_costs_no_ring() {
     }
 }
 
-/// The queue holds 25 KB. If it shrinks to that after some traffic, longer packets are already under way.
+/// The queue holds 25 KB. If it only shrinks to that size after some traffic, long packets are already in flight.
 #[test]
 fn long_messages_pass_a_short_queue() {
     for (nodes, shared, corosync, bursts_before) in [

@@ -356,7 +356,7 @@ impl NamespaceHosts {
     pub fn sent(&self) -> Sent {
         let table = self.within(HUB, || fs::read_to_string("/proc/thread-self/net/dev"));
         let mut sent = Sent::default();
-        // What a host sends, its port receives. The first two columns count that.
+        // The table's first two columns count what a bridge port receives, which is what its host sends.
         for line in table
             .unwrap()
             .lines()

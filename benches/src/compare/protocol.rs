@@ -48,7 +48,7 @@ pub struct Protocol {
     pub(super) about: String,
     /// The lengths of its timers in the trade-off, in percent of the defaults.
     pub(super) scales: Vec<u32>,
-    /// Its code.
+    /// Which implementation runs the protocol.
     pub(super) kind: Kind,
 }
 

@@ -239,7 +239,7 @@ impl Member {
         self.lose(Loss::Released, |held, _| held == token);
     }
 
-    /// Releases all items for good.
+    /// Releases all items permanently.
     pub fn leave(&mut self) {
         self.is_leaving = true;
         self.wanted.clear();

@@ -135,7 +135,7 @@ pub enum Command {
     AddPeer(u32, String),
     /// A node ceases to be a peer.
     RemovePeer(u32),
-    /// An operator says that all other voters are gone for good.
+    /// An operator says that all other voters are gone permanently.
     Force(BTreeSet<u32>),
     /// Records that one of the program's replicas exists.
     CreateReplica {

@@ -37,7 +37,7 @@ use crate::{ConfigFile, groups, log, peer};
 
 /// How long a client may take to send its request.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
-/// The same limit for a client that will be refused, because there are too many or the daemon isn't ready.
+/// The time limit for a client that will be refused, because there are too many clients or the daemon isn't ready.
 const TIME_LIMIT_WHEN_FULL: Duration = Duration::from_secs(1);
 
 /// Time that a reload waits for a ring that is forming, beyond the token and consensus timeouts.

@@ -50,7 +50,7 @@ impl SocketPair {
 pub(crate) struct DatagramSocket {
     /// The server's socket.
     socket: UnixDatagram,
-    /// The same socket and the client's address, until they are connected.
+    /// A second handle of the socket, and the client's address, until the socket is connected to the client.
     unconnected: Option<(StdDatagram, SocketAddr)>,
 }
 

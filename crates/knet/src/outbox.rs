@@ -61,8 +61,8 @@ impl Outbox {
         self.arena.copy(&self.buffer)
     }
 
-    /// Encrypts a ping or a pong for node `to`, with this node's identity if it has one. `retired` tells the receiver that this disk of it
-    /// has lost its vote.
+    /// Encrypts a ping or a pong for node `to`, with this node's identity if it has one. `retired` tells the receiver that its disk with
+    /// this id has lost its vote.
     pub(crate) fn encrypt_with_identity(
         &mut self,
         body: Body<'_>,

@@ -68,7 +68,7 @@ fn the_time_of_a_late_process_is_not_counted() {
     let mut network = Network::new(3, 1, None);
     network.run(MILLIS * 1000);
     talk(&mut network, 100);
-    // Pings are under way when the machine of all nodes stands still.
+    // Pings are in flight when the machine that runs all nodes is paused.
     network.set_cut(1, 2, 0, true);
     talk(&mut network, 50);
     network.now = network.now + MILLIS * 90;

@@ -72,7 +72,7 @@ const CAPTURES: [(&str, &str); 10] = [
     ("twin", "A- B+ C? D- E? F- G- H-"),
 ];
 
-/// The same over knet, excerpts: the faults, and their signs, are the same.
+/// Excerpts of captures of the same faults over knet. The expected evidence is the same as without knet.
 const KNET_CAPTURES: [(&str, &str); 9] = [
     ("knet_deaf", "A- B- C+ D- E? F- G- H-"),
     ("knet_mute", "A- B- C+ D- E? F- G- H-"),

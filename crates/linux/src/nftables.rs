@@ -208,7 +208,7 @@ impl Meta {
 }
 
 impl Expression<'_> {
-    /// Returns the kernel's expressions for this one.
+    /// Returns the netlink attributes that encode this expression for the kernel.
     fn attributes(self) -> Vec<Attribute> {
         /// `NFT_DYNSET_OP_UPDATE`: also restarts the timeout of an existing element.
         const UPDATE: u32 = 1;

@@ -25,7 +25,8 @@ pub const TOGETHER: f64 = 15.0;
 /// Tells a dead process from an unreachable host by how early knet reported the link as down. A running host refuses packets for a dead
 /// process at once, so the link goes down at least this fraction of the logged token silence before the token warning.
 const REFUSED: f64 = 0.75;
-/// The same fraction for an unreachable host is at most this. Its packets vanish, which knet only notices after a timeout.
+/// For an unreachable host, the corresponding fraction is at most this value. Packets to the host vanish, which knet only notices after a
+/// timeout.
 const DROPPED: f64 = 0.67;
 
 /// A ring of all nodes that lasts for this many seconds separates two outages.

@@ -14,7 +14,7 @@ const FENCED: u8 = 2;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Fence {
-    /// The name of the leadership or shard. A replica remembers each name for good.
+    /// The name of the leadership or shard. A replica remembers each name permanently.
     pub name: Vec<u8>,
     /// A number that is higher for each new holder.
     pub token: u64,

@@ -52,7 +52,7 @@ pub(crate) struct Following {
     pub(crate) durable_index: u64,
     /// The highest index that this member has acknowledged to the sequencer.
     pub(crate) ack_sent_index: u64,
-    /// The read barrier that is under way.
+    /// The read barrier that is in progress.
     pub(crate) barrier: Option<ReadBarrier>,
     /// The number of the last read barrier.
     pub(crate) barriers: u64,

@@ -32,6 +32,6 @@ pub enum Consent {
 pub struct Creation {
     /// The random number that all its logs share.
     pub history: u64,
-    /// Its first voters. Those that were absent have no disk.
+    /// The replica's first voters. A voter that was absent at the creation has no disk id yet.
     pub voters: Voters,
 }

@@ -113,7 +113,7 @@ impl Links {
         outgoing.is_some_and(Outgoing::can_send)
     }
 
-    /// Returns true if a long message is under way from or to a node for which `matters` holds.
+    /// Returns true if a long message is in progress from or to a node for which `matters` holds.
     pub(crate) fn has_long_message(&self, matters: impl Fn(u32) -> bool) -> bool {
         self.links.iter().any(|(node, link)| {
             let unsent = link.outgoing.as_ref().map(|it| it.unsent_bytes);

@@ -114,7 +114,7 @@ impl Entry {
 pub(crate) enum EntryKind {
     /// Commands for the state.
     Commands(Batch),
-    /// These are the voters from this entry on. Each term begins with one.
+    /// The set of voters from this entry on. Each term begins with such an entry.
     Voters(Voters),
     /// The command with this index, in an earlier entry, is not applied, because it has panicked on a majority.
     Skip(u64),
@@ -178,7 +178,7 @@ pub struct Record(pub(crate) Change);
 pub(crate) enum Change {
     /// The log has this identity.
     Disk(DiskId),
-    /// Follow no earlier term than this one.
+    /// A promise not to follow any term that is earlier than the given term.
     Promise(Term),
     /// The log now belongs to this history, and is in this condition.
     Condition(History, LogCondition),

@@ -82,7 +82,7 @@ pub enum Output {
     Diverged,
     /// The given member has the log of another cluster. The two replicas ignore each other.
     Unrelated(u32),
-    /// This replica has lost its vote for good: end it, and keep its log.
+    /// This replica has lost its vote permanently: end it, and keep its log.
     Stop(Stop),
 }
 
@@ -125,7 +125,7 @@ impl fmt::Display for CommandExcerpt {
     }
 }
 
-/// Why a replica has lost its vote for good.
+/// Why a replica has lost its vote permanently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Stop {

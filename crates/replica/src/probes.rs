@@ -102,7 +102,7 @@ struct Round {
 struct Peer {
     /// The number of rounds since its last answer.
     unanswered: u32,
-    /// Its latest round trip, or less if that was far longer than the round trip before.
+    /// The member's latest round-trip time. A sudden increase over the previous round trip is capped.
     round_trip: Duration,
     /// True if it finds the sequencer slow.
     suspects: bool,

@@ -19,7 +19,7 @@ use crate::repeats::{Repeats, Summary};
 /// How many lines of one kind are logged before further lines are only summarised, for events that a peer or a resource can cause any
 /// number of times.
 const REPEATABLE_LINES: u32 = 1;
-/// The same limit for events that follow a change in the cluster.
+/// The limit on log lines for events that follow a change in the cluster.
 const CHANGE_LINES: u32 = 20;
 
 /// How an event is logged: its level, and the limit for similar events.

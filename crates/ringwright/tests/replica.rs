@@ -272,7 +272,7 @@ impl State for Blocking {
 
     fn apply(&mut self, (): ()) {
         if std::thread::current().name() == Some("blocked") {
-            // The gate opens for good when its sender is dropped.
+            // The gate opens permanently when its sender is dropped.
             let _ = GATE.lock().unwrap().as_ref().unwrap().recv();
         }
     }

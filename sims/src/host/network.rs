@@ -524,7 +524,7 @@ impl Network {
         }
     }
 
-    /// Sends a datagram from the socket with the address `source`; without one, a ping.
+    /// Sends a datagram from the socket with the address `source`. If `source` is `None`, sends a ping instead.
     pub fn send_from(
         &mut self,
         now: Instant,

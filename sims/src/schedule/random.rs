@@ -266,7 +266,7 @@ impl ScriptBuilder {
         let kinds = KINDS.map(|(kind, weight)| vec![kind; weight]).concat();
         // Faults last from a moment to longer than a change of membership.
         let lengths = [self.round / 50, self.round / 3, self.round * 3 / 2];
-        let storm = FaultGenerator {
+        let generator = FaultGenerator {
             clustering: (300, self.round / 100),
             delay_max: self.base.jitter * 32,
             ..FaultGenerator::new(settings.nodes, &kinds, Duration::ZERO..length, &lengths)
@@ -277,7 +277,7 @@ impl ScriptBuilder {
             one_link: 600,
             usual: &|_, _| self.base.clone(),
         };
-        for (at, command) in network.script(&storm.overlapping(&mut self.rng, count.max(1))) {
+        for (at, command) in network.script(&generator.overlapping(&mut self.rng, count.max(1))) {
             let at = at.since(Instant::ZERO);
             self.put(at, command.clone());
             match command {

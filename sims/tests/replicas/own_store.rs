@@ -16,7 +16,7 @@ struct Database(Arc<Mutex<Tables>>);
 struct Tables {
     /// The index of the last command, and the texts so far.
     current: (u64, String),
-    /// The same, as far as it would survive a crash.
+    /// The part of the database's contents that would survive a crash.
     durable: (u64, String),
     /// True while the database returns errors.
     is_failing: bool,

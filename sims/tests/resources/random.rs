@@ -136,13 +136,13 @@ impl RandomRun {
             ENDS
         };
         let lengths = [2, 10, 40].map(Duration::from_secs);
-        let storm = FaultGenerator::new(
+        let generator = FaultGenerator::new(
             c.settings().nodes,
             &[INTERRUPTIONS, ends].concat(),
             Duration::ZERO..time,
             &lengths,
         );
-        let faults = storm.overlapping(&mut self.rng, count);
+        let faults = generator.overlapping(&mut self.rng, count);
         self.log
             .extend(faults.iter().map(|fault| format!("{} + {fault}", c.now())));
         c.play(script_of(&faults, c.settings(), &self.link()));

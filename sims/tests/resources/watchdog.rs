@@ -269,16 +269,16 @@ fn no_schedule_runs_a_service_twice() {
         let mut rng = Rng::new(seed);
         let count = *rng.pick(&[3, 3, 5]);
         let mut c = cluster(count, seed, count);
-        let mut storm = FaultGenerator::new(
+        let mut generator = FaultGenerator::new(
             count,
             &KINDS,
             seconds(0)..seconds(70),
             &[TIMEOUT * 2, seconds(60)],
         );
         // The service runs on node 1 at first, and then on node 2.
-        storm.victims.extend([1, 1, 2]);
+        generator.victims.extend([1, 1, 2]);
         c.play(script_of(
-            &storm.overlapping(&mut rng, 6),
+            &generator.overlapping(&mut rng, 6),
             c.settings(),
             &Link::default(),
         ));

@@ -87,9 +87,9 @@ fn main() -> ExitCode {
             let lengths: Vec<_> = lengths.split(',').map(millis).collect();
             let count = u32::try_from(number(count)).expect("few hosts");
             assert!(count >= 2, "faults need at least two hosts");
-            let storm =
+            let generator =
                 FaultGenerator::new(count, &kinds, Duration::ZERO..millis(within), &lengths);
-            print_faults(storm, number(seed) as u64, number(faults) as u64);
+            print_faults(generator, number(seed) as u64, number(faults) as u64);
         }
         _ => {
             eprintln!("{USAGE}");
@@ -99,16 +99,16 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn print_faults(mut storm: FaultGenerator, seed: u64, count: u64) {
+fn print_faults(mut generator: FaultGenerator, seed: u64, count: u64) {
     // Some faults hit several hosts at once.
-    storm.clustering = (300, Duration::from_millis(1));
-    for fault in storm.overlapping(&mut Rng::new(seed), count) {
+    generator.clustering = (300, Duration::from_millis(1));
+    for fault in generator.overlapping(&mut Rng::new(seed), count) {
         let line = serde_json::json!({
             "kind": fault.kind.name(),
             "host": fault.host,
             "start": fault.time.start.as_secs_f64(),
             "end": fault.time.end.as_secs_f64(),
-            "paths": fault.paths(storm.hosts),
+            "paths": fault.paths(generator.hosts),
         });
         println!("{line}");
     }

@@ -20,7 +20,7 @@ struct AttributeNames {
     of_set: &'static str,
     /// The attributes for the first resource: its id, and its role or action.
     first: [&'static str; 2],
-    /// The same for the second resource; empty if the constraint has only one.
+    /// The corresponding attribute names for the constraint's second resource; empty if the constraint has only one resource.
     then: [&'static str; 2],
 }
 

@@ -229,7 +229,7 @@ impl Bundle {
         self
     }
 
-    /// Assigns an address to each container, starting with this one.
+    /// Assigns consecutive IP addresses to the containers, starting with `address`.
     #[must_use]
     pub fn addresses_from(mut self, address: &str) -> Self {
         self.network = Some(Element {

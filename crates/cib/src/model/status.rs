@@ -23,7 +23,7 @@ pub struct Status {
     pub capacity: BTreeMap<Text, Vec<NvSet>>,
 }
 
-/// A `ticket_state` (or the older `instance_attributes` form, converted to this one).
+/// A `ticket_state` element. The older `instance_attributes` form is converted to this type too.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TicketState {
     /// `id`, `granted`, `standby`, `last-granted` …
@@ -37,8 +37,8 @@ pub struct NodeState {
     pub attrs: Attrs,
     /// Attributes that last until the node leaves.
     pub transient: Vec<NvSet>,
-    /// The operation history of each resource on the node. The entries are shared, because successive versions of a status mostly have the
-    /// same.
+    /// The operation history of each resource on the node. The entries are reference-counted, because most of them stay unchanged from one
+    /// version of the status to the next.
     pub history: Vec<Arc<HistoryResource>>,
 }
 

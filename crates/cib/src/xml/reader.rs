@@ -81,7 +81,8 @@ pub(crate) struct Reader<'a> {
     counted_place: Place,
     /// The names of the open elements, outermost first.
     open: Vec<&'a str>,
-    /// The attribute names of recent elements, indexed by the length of the element's name. The next such element usually has the same.
+    /// The attribute names of recent elements, indexed by the length of the element's name. The next element with that name usually has the
+    /// same attributes.
     shapes: [Shape<'a>; SHAPES],
     /// True if the current element is self-closing (`<a/>`), so that the next call returns its `End`.
     empty: bool,

@@ -267,7 +267,7 @@ pub(super) struct Cleanup {
 /// Which members of a group or clone are cleaned up without being named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Members {
-    /// Those with a failed operation or a fail count.
+    /// The resources with a failed operation or a fail count.
     Failed,
     /// All of them.
     All,

@@ -99,7 +99,7 @@ fn error_lines(checked: EditResult) -> Option<String> {
 
 /// Returns the primitives that can be checked.
 fn primitives(cib: &Cib) -> Vec<&Primitive> {
-    // Those that use a template are left out, because the template's parameters are not resolved here.
+    // Primitives that use a template are left out, because the template's parameters are not resolved here.
     let mut all = find::primitives(cib);
     all.retain(|primitive| primitive.attrs.get("template").is_none());
     all

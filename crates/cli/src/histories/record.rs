@@ -122,7 +122,7 @@ enum RawOp {
     },
     /// Some nodes are cut off into a partition of their own.
     Split {
-        /// Their ids.
+        /// The ids of the affected nodes.
         nodes: Vec<u32>,
         /// The number of the new partition.
         partition: u32,
@@ -141,24 +141,24 @@ enum RawOp {
     },
     /// The quorum device starts to poll on some nodes.
     QdeviceOn {
-        /// Their ids.
+        /// The ids of the affected nodes.
         nodes: Vec<u32>,
         /// True if the device casts its votes for them.
         cast: BoolOrNumber,
     },
     /// The quorum device stops polling on some nodes, without unregistering.
     QdeviceDie {
-        /// Their ids.
+        /// The ids of the affected nodes.
         nodes: Vec<u32>,
     },
     /// The quorum device unregisters on some nodes.
     QdeviceOff {
-        /// Their ids.
+        /// The ids of the affected nodes.
         nodes: Vec<u32>,
     },
     /// The quorum device switches its option `master_wins` on some nodes.
     MasterWins {
-        /// Their ids.
+        /// The ids of the affected nodes.
         nodes: Vec<u32>,
         /// True for on.
         allow: BoolOrNumber,

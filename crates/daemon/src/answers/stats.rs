@@ -11,7 +11,7 @@ use super::links::micros;
 
 /// Above this number of consecutive gather phases, corosync suspects a firewall or a broken interface.
 const GATHERS_MAX: u32 = 3;
-/// Above this number of consecutive failed sends, corosync suspects the same.
+/// Above this number of consecutive failed sends, corosync suspects a firewall or a broken network card.
 const FAILED_SENDS_MAX: u32 = 10;
 
 /// Adds the driver's keys to those of node `me`.

@@ -49,7 +49,7 @@ pub(crate) enum UnreadableReason {
     Unknown,
     /// They are encrypted, and no key was given.
     NoKey,
-    /// The key decrypts datagrams of other hosts, but none of this one.
+    /// The key decrypts the datagrams of other hosts, but no datagram of this host.
     OtherKey,
     /// The key decrypts other datagrams of the same host.
     Changed,

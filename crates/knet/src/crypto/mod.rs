@@ -23,7 +23,7 @@ pub use suite::{Cipher, Hash, Suite, Unsupported};
 
 pub(crate) use salt::SALT_LEN;
 
-/// Cipher, hash and key: all nodes of a ring must have the same.
+/// A cipher, a hash and a key. All nodes of a ring must use the same credentials.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Credentials {
     /// Cipher and hash.

@@ -71,7 +71,7 @@ pub struct Knet {
     renumbered: VecDeque<(u16, u32, u32)>,
     /// Present as long as this node waits for its peers to bring up their links.
     joining: Option<Joining>,
-    /// The cluster that this node is joining while its identity has none.
+    /// The cluster id that this node is about to adopt, while the node has no cluster id of its own.
     adoption: Adoption,
 }
 

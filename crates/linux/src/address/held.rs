@@ -515,7 +515,7 @@ impl Shared {
         Ok(true)
     }
 
-    /// Removes the address for good.
+    /// Removes the address permanently.
     pub(super) fn release(&self) -> io::Result<()> {
         let place = {
             let mut state = self.lock();

@@ -231,7 +231,7 @@ pub(super) async fn probe<F: Future<Output = bool>>(
     revoked_hosts: &RevokedHosts,
     may: impl Fn() -> F,
 ) -> Result<(), AddressError> {
-    // The last holder's probe or announcement may still be under way. A host that really wants the address keeps sending.
+    // The last holder's probe or announcement may still be in progress. A host that really wants the address keeps sending.
     let first = OnceLock::new();
     let conflicts = |claim: &Claim| {
         let persists =

@@ -239,7 +239,7 @@ impl AddressExecutor {
             }
         };
         let expired = async {
-            // A renewal that is under way may still move the end.
+            // A renewal that is in progress may still move the end.
             let end = || {
                 lease
                     .as_ref()?

@@ -23,7 +23,7 @@ pub enum NotFencedReason {
     DuplicateName,
     /// Online nodes are fenced one at a time, and another online node comes first.
     AnotherNodeFirst,
-    /// Other nodes are offline, and fencing this one would leave no majority.
+    /// Other nodes are already offline, so fencing this node would leave no majority.
     TooFewLeft,
     /// The last attempt failed. The next one follows after a pause, or when something changes.
     RetryPending,

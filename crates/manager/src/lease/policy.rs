@@ -65,7 +65,8 @@ pub(crate) struct OwnLeasePolicy {
     expects_lease: bool,
     /// The shortest lease that a member may hold; `None` if nothing is leased.
     shortest: Option<Duration>,
-    /// A longer shortest lease that the members have announced, and when this node saw that. They may not be using it yet.
+    /// An increase of the shortest lease that the members have announced, and when this node saw the announcement. The members may not be
+    /// using the longer lease yet.
     pending_shortest: Option<(Instant, Duration)>,
 }
 

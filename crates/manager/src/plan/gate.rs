@@ -34,7 +34,7 @@ pub(crate) struct Blockers {
     leases: Vec<(String, Instant, BTreeSet<NodeId>)>,
     /// Resources whose wait is over, and that only need newer evidence of quorum.
     evidence: Vec<String>,
-    /// Addresses that will start without a lease, once all members have received the announcement of that.
+    /// Addresses that will start without a lease. Each start waits until all members have been told that the address has no lease.
     unleased: Vec<String>,
     /// Starts that wait for a check of the network.
     network: Vec<Action>,

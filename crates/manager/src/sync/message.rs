@@ -52,7 +52,7 @@ pub(crate) struct LeasePolicy {
     /// No lease of the node ends later than this after its evidence of quorum, until the node announces otherwise. It is `None` while
     /// leases of an earlier process may be longer.
     pub(crate) length: Option<Duration>,
-    /// False if this process holds no lease, and will take none before it has announced that.
+    /// False if this process holds no lease. It then takes no lease until it has announced `true` here.
     pub(crate) holds: bool,
     /// The addresses that the node may hold without a lease.
     pub(crate) unleased: BTreeSet<String>,
@@ -378,7 +378,7 @@ mod tests {
         }
     }
 
-    /// If these bytes change, members of the last release no longer understand this one.
+    /// If these bytes change, nodes that run the previous release no longer understand this release.
     #[test]
     fn messages_have_the_recorded_bytes() {
         let lines = messages()

@@ -231,7 +231,7 @@ impl ClusterProcess {
         self.creation_at.take_if(|at| *at <= now).is_some()
     }
 
-    /// Gives up all that this process owns, for good.
+    /// Gives up all that this process owns, permanently.
     pub(super) fn leave(&mut self, now: Duration) {
         self.member.leave();
         self.leaves_at.get_or_insert(now + LEAVE_TIME);

@@ -111,7 +111,7 @@ pub enum ReplicaInput {
     Saved(u64),
     /// A [`replica::Output::Apply`] is done.
     Applied(Box<Applied>),
-    /// A snapshot is made, and this is its file if it needs one.
+    /// The snapshot is complete. Contains its file, unless the snapshot needs no file.
     Compacted(Option<SnapshotFile>),
     /// A snapshot couldn't be made.
     CompactionFailed,

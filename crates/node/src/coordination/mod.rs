@@ -183,7 +183,7 @@ impl Coordinator {
         }
     }
 
-    /// Ends a replica that has lost its vote for good.
+    /// Ends a replica that has lost its vote permanently.
     fn stop(&mut self, id: ReplicaId, why: Stop) {
         let output = Output::Replica(id, replica::Output::Stop(why));
         self.outbox.outputs.push_back(output);

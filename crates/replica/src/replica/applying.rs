@@ -328,7 +328,7 @@ impl Replica {
         }
     }
 
-    /// Empties the log, and forgets the snapshots that are under way.
+    /// Empties the log, and forgets the snapshots that are in progress.
     pub(super) fn drop_log(&mut self) {
         self.rebase(None);
         self.applier.reset(&self.log, self.config.commands);

@@ -53,7 +53,7 @@ impl Replica {
         };
         following.sequencing = Some(Box::new(Sequencer {
             proposal,
-            // Each lease of an earlier term was requested before the last promise for this one was made.
+            // Every read lease of an earlier term was requested before this term began, so it has expired after one lease duration.
             commits_from: Some(self.now + self.config.lease),
             writers: Writers::new(self.now),
             ..Sequencer::default()

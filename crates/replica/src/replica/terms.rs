@@ -344,7 +344,7 @@ impl Replica {
         }
     }
 
-    /// Ends this replica for good, because it has lost its vote.
+    /// Ends this replica permanently, because it has lost its vote.
     pub(super) fn stop(&mut self, why: Stop) {
         self.end_term();
         self.has_stopped = true;

@@ -231,7 +231,7 @@ impl Node {
             .map_err(|_| waiting())?
     }
 
-    /// Makes these nodes the only peers, after a majority of the voters has been lost for good. Each replica needs its own call of
+    /// Makes these nodes the only peers, after a majority of the voters has been lost permanently. Each replica needs its own call of
     /// [`Replica::force`](crate::Replica::force). **If the missing nodes are still running elsewhere, there may be two leaders.**
     ///
     /// If the future is dropped, the node still carries out the call.

@@ -444,7 +444,7 @@ impl HostedReplica {
         self.ends.end.get_or_init(|| Stopped::Retired);
     }
 
-    /// Ends the replica. If it was excluded for good, this first writes a marker file, which keeps the log from being opened again.
+    /// Ends the replica. If it was excluded permanently, this first writes a marker file, which keeps the log from being opened again.
     pub(crate) async fn record_end(self: Box<Self>, why: Stopped) {
         if let Some(path) = self.path.clone() {
             // A failure is harmless: the other nodes then refuse the log again after a restart.

@@ -339,7 +339,7 @@ impl<S: Machine> Replica<S> {
         self.0.change_voter(node, true).await
     }
 
-    /// Removes a voter, for example because its machine is gone for good.
+    /// Removes a voter, for example because its machine is gone permanently.
     ///
     /// If the future is dropped, the change may still be made. The call may be repeated.
     ///

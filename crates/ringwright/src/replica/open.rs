@@ -44,7 +44,7 @@ pub(super) fn mark_stopped(log: &Path, why: &Stopped) -> io::Result<()> {
     files::replace(mark.parent().unwrap_or(&mark), &mark, text.as_bytes()).map(drop)
 }
 
-/// Returns why a log was stopped for good, if it was. If an operator has deleted the log since, the marker file is removed.
+/// Returns why a log was stopped permanently, if it was. If an operator has deleted the log since, the marker file is removed.
 fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Stopped>> {
     let mark = path.with_extension(STOPPED);
     let text = files::read(&mark)?.unwrap_or_default();

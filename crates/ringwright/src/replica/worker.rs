@@ -44,7 +44,7 @@ impl Progress {
         result
     }
 
-    /// Returns the number of the call that is under way; `None` between calls.
+    /// Returns the number of the call that is in progress; `None` between calls.
     pub(crate) fn call(&self) -> Option<u64> {
         Some(self.0.load(Ordering::Relaxed)).filter(|count| count % 2 == 1)
     }

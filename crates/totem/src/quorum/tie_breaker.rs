@@ -8,14 +8,14 @@ use crate::NodeId;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum TieBreaker {
-    /// There is no tie breaker, so half of the votes are not enough. Number 0.
+    /// There is no tie breaker, so half of the votes are not enough (`atb_type` 0).
     #[default]
     Off,
-    /// The node with the lowest id in the last membership that had a majority. Number 1.
+    /// The node with the lowest id in the last membership that had a majority (`atb_type` 1).
     Lowest,
-    /// The node with the highest id in the last membership that had a majority. Number 2.
+    /// The node with the highest id in the last membership that had a majority (`atb_type` 2).
     Highest,
-    /// The first of these nodes that is present, unless an earlier node of the list was in the previous ring. Number 3.
+    /// The first of these nodes that is present, unless an earlier node of the list was in the previous ring (`atb_type` 3).
     List(Vec<NodeId>),
 }
 

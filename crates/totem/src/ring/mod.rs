@@ -109,7 +109,7 @@ pub trait Source {
     fn backlog(&self) -> u32;
     /// Returns the maximum size of the next packet, or `None` if there is none.
     fn next_packet_max(&self) -> Option<usize>;
-    /// Writes the next packet, if there is one, with at most `max` bytes of messages if those can be split.
+    /// Writes the next packet, if there is one. The packet carries at most `max` bytes of messages, unless a message can't be split.
     fn write_next(&mut self, w: &mut Writer, max: usize);
 }
 

@@ -28,7 +28,7 @@ pub(super) struct Links {
 /// The encrypted datagrams from one address to another.
 #[derive(Debug)]
 struct Flow {
-    /// Their number.
+    /// The number of datagrams.
     datagrams: u64,
     /// The length of the shortest, in bytes.
     shortest: usize,

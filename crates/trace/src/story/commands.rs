@@ -44,76 +44,77 @@ fn without_effect(timeline: &Timeline, command: &ScriptCommand) -> String {
     }
 }
 
+/// Describes a script command in one sentence, with the names of the nodes.
+#[expect(clippy::too_many_lines, reason = "one arm for each command")]
 fn words(timeline: &Timeline, command: &ScriptCommand) -> String {
-    use ScriptCommand as C;
     let one = |node: &NodeId| name(timeline, node.0).to_owned();
     let all = |nodes: &[NodeId]| group(timeline, nodes);
     match command {
-        C::Start { node, store } => {
+        ScriptCommand::Start { node, store } => {
             let fresh = match store {
                 Store::Kept => "",
                 Store::Lost => " without its stored ring sequence",
             };
             format!("{} is started{fresh}", one(node))
         }
-        C::Crash(node) => format!("{}'s daemon is killed", one(node)),
-        C::CrashAtStore { node, durable } => {
+        ScriptCommand::Crash(node) => format!("{}'s daemon is killed", one(node)),
+        ScriptCommand::CrashAtStore { node, durable } => {
             let moment = if *durable { "after" } else { "before" };
             let node = one(node);
             format!("{node}'s daemon will die just {moment} it stores its ring sequence")
         }
-        C::When { node, phase, then } => {
+        ScriptCommand::When { node, phase, then } => {
             let then = words(timeline, then);
             format!("once {} is in {phase}: {then}", one(node))
         }
-        C::Leave(node) => format!("{} is shut down", one(node)),
-        C::Restart(node) => format!("{} is restarted", one(node)),
-        C::Pause(node) => format!("{}'s process is paused", one(node)),
-        C::Stall(node) => format!("{}'s whole machine stands still", one(node)),
-        C::Resume(node) => format!("{}'s process resumes", one(node)),
-        C::Disk { node, sync_time } => {
+        ScriptCommand::Leave(node) => format!("{} is shut down", one(node)),
+        ScriptCommand::Restart(node) => format!("{} is restarted", one(node)),
+        ScriptCommand::Pause(node) => format!("{}'s process is paused", one(node)),
+        ScriptCommand::Stall(node) => format!("{}'s whole machine stands still", one(node)),
+        ScriptCommand::Resume(node) => format!("{}'s process resumes", one(node)),
+        ScriptCommand::Disk { node, sync_time } => {
             format!("{}'s disk takes up to {sync_time:?}", one(node))
         }
-        C::Install {
+        ScriptCommand::Install {
             node,
             implementation: program,
         } => format!("{} is installed on {}", implementation(*program), one(node)),
-        C::Link { from, to, link } => {
+        ScriptCommand::Link { from, to, link } => {
             format!("from {} to {}: {}", all(from), all(to), path(link))
         }
-        C::Heal => "all paths are open again".into(),
-        C::DropNext { to, kind, count } => {
+        ScriptCommand::Heal => "all paths are open again".into(),
+        ScriptCommand::DropNext { to, kind, count } => {
             format!("the next {count} {kind:?} to {} get lost", one(to))
         }
-        C::Down(node) => format!("{}'s interface goes down", one(node)),
-        C::Flush(node) => format!("{}'s interface loses its addresses", one(node)),
-        C::Up(node) => format!("{}'s interface is up with its addresses", one(node)),
-        C::Twin { of, on: true } => {
+        ScriptCommand::Down(node) => format!("{}'s interface goes down", one(node)),
+        ScriptCommand::Flush(node) => format!("{}'s interface loses its addresses", one(node)),
+        ScriptCommand::Up(node) => format!("{}'s interface is up with its addresses", one(node)),
+        ScriptCommand::Twin { of, on: true } => {
             format!("another machine owns {}'s address, too", one(of))
         }
-        C::Twin { of, on: false } => {
+        ScriptCommand::Twin { of, on: false } => {
             format!("the other owner of {}'s address is gone", one(of))
         }
-        C::Forget(nodes) => {
+        ScriptCommand::Forget(nodes) => {
             format!("the neighbour tables of {} are emptied", all(nodes))
         }
-        C::Key { node, key } => format!("{}'s key file becomes key {key}", one(node)),
-        C::File { node, name } => {
+        ScriptCommand::Key { node, key } => format!("{}'s key file becomes key {key}", one(node)),
+        ScriptCommand::File { node, name } => {
             format!("{}'s corosync.conf becomes {name}", one(node))
         }
-        C::Reload(node) => {
+        ScriptCommand::Reload(node) => {
             format!("all members of {}'s ring reload their files", one(node))
         }
-        C::Inject { to, bytes } => {
+        ScriptCommand::Inject { to, bytes } => {
             format!("{} foreign bytes reach {}", bytes.len(), one(to))
         }
-        C::Join { node, pid, group } => {
+        ScriptCommand::Join { node, pid, group } => {
             format!("process {pid} of {} joins {group}", one(node))
         }
-        C::Quit { node, pid, group } => {
+        ScriptCommand::Quit { node, pid, group } => {
             format!("process {pid} of {} leaves {group}", one(node))
         }
-        C::Send {
+        ScriptCommand::Send {
             node,
             pid,
             group,

@@ -337,14 +337,14 @@ impl ScriptBuilder<'_> {
             self.swarm(&[HARMLESS, outages]),
             *self.rng.pick(&settings.ids()),
         );
-        let storm = FaultGenerator {
+        let generator = FaultGenerator {
             victims: vec![victim.0],
             delay_max: longest,
             ..FaultGenerator::new(settings.nodes, &kinds, Duration::ZERO..length, &[longest])
         };
         let mut at = self.rng.duration(round);
         while !kinds.is_empty() && at + round < length {
-            let mut fault = storm.one(&mut self.rng, at);
+            let mut fault = generator.one(&mut self.rng, at);
             match fault.kind {
                 // These faults don't stop the token, so they may last for a whole round.
                 K::SlowDisk | K::FilteredPings | K::OneLink => fault.time.end = at + round,
@@ -374,7 +374,7 @@ impl ScriptBuilder<'_> {
         let has_relays = self.world.links > 0 && self.world.rotation() <= RELAY_ROTATION_MAX;
         kinds.retain(|it| it.hits_one_host() || has_relays || most == all.len());
         let lengths = [round / 30, round / 3, round, round * 5];
-        let storm = FaultGenerator {
+        let generator = FaultGenerator {
             victims: victims.iter().map(|it| it.0).collect(),
             // The token still has to circulate within its timeout. Neither corosync nor ringwright excludes a node that answers but delays
             // the token for longer.
@@ -383,7 +383,7 @@ impl ScriptBuilder<'_> {
             clustering: (600, Duration::from_millis(400)),
             ..FaultGenerator::new(settings.nodes, &kinds, Duration::ZERO..length, &lengths)
         };
-        self.faults = storm.in_turn(&mut self.rng, &[round / 10, round * 2]);
+        self.faults = generator.in_turn(&mut self.rng, &[round / 10, round * 2]);
         victims.into_iter().collect()
     }
 

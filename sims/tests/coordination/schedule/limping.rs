@@ -68,12 +68,12 @@ impl Run {
         let count = u32::try_from(all.len()).expect("few nodes");
         let sick: BTreeSet<u32> = minority(&mut self.rng, count).into_iter().collect();
         for &node in &sick {
-            let storm = FaultGenerator {
+            let generator = FaultGenerator {
                 victims: vec![node],
                 intermittent_permille: 500,
                 ..FaultGenerator::new(count, SICKNESSES, PERIOD * 2..PERIOD * 3, &[LENGTH])
             };
-            for mut fault in storm.overlapping(&mut self.rng, 1) {
+            for mut fault in generator.overlapping(&mut self.rng, 1) {
                 // A sequencer with a milder fault isn't replaced, and may slow the calls a little.
                 let delay = if fault.kind == Kind::Delay {
                     DISTANCE

@@ -317,7 +317,7 @@ impl Run {
         if damaged_max > 0 && rng.chance(750) {
             kinds.extend(swarm(rng, DISK_FAULTS, 3));
         }
-        let storm = FaultGenerator {
+        let generator = FaultGenerator {
             delay_max: DELAY_MAX,
             intermittent_permille: 500,
             damaged_max,
@@ -329,7 +329,7 @@ impl Run {
             )
         };
         let number = rng.range(1, 8);
-        self.faults = storm.overlapping(rng, number);
+        self.faults = generator.overlapping(rng, number);
         for resize in self.faults.iter_mut().filter(|it| it.kind == Kind::Resize) {
             resize.host = count;
         }

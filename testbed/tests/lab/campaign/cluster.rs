@@ -315,7 +315,7 @@ impl CampaignCluster {
         if self.lab.is_alive(host) {
             return;
         }
-        // One that has ended by itself is started a second later, as by systemd.
+        // A daemon that has exited by itself is restarted a second later, as systemd would do.
         if *health.starts_at.get_or_insert(now + Duration::from_secs(1)) <= now {
             (health.starts_at, health.is_paused, health.well_since) = (None, false, now);
             let dir = self.lab.dir(host);

@@ -107,7 +107,7 @@ fn round(cluster: &CampaignCluster, number: u64, rng: &mut Rng) -> bool {
         Duration::from_secs(count * 2),
         [1500, 6000, 6000].map(Duration::from_millis),
     );
-    let storm = FaultGenerator::new(nodes, &kinds, Duration::ZERO..time, &lengths);
+    let generator = FaultGenerator::new(nodes, &kinds, Duration::ZERO..time, &lengths);
     let (mut lines, mut lasting) = (Vec::new(), Vec::new());
     let end_due = |lasting: &mut Vec<Lasting<'_>>| {
         lasting
@@ -116,7 +116,7 @@ fn round(cluster: &CampaignCluster, number: u64, rng: &mut Rng) -> bool {
         lasting.is_empty()
     };
     let began = Instant::now();
-    for fault in storm.overlapping(rng, count) {
+    for fault in generator.overlapping(rng, count) {
         wait(fault.time.start.saturating_sub(began.elapsed()), || {
             end_due(&mut lasting);
             false

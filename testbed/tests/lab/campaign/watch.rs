@@ -30,7 +30,7 @@ const MOVE: Duration = Duration::from_millis(4);
 const ME4: [u8; 4] = [192, 168, 56, 250];
 const ME6: Ipv6Addr = Ipv6Addr::new(0xfd00, 0x56, 0, 0, 0, 0, 0, 0x250);
 const PING: [u8; 2] = [0x57; 2];
-/// Probes are numbered in a circle. An ARP request has its number in an unused sender's address, from this one on.
+/// Probe numbers wrap around after this many. An ARP request encodes its number in an unused sender address, counting from `ASKER`.
 const NUMBERS: usize = 50;
 const ASKER: u8 = 200;
 

@@ -69,7 +69,7 @@ pub(crate) fn no_path(case: &Case) -> Option<Answer> {
             )
         }
     };
-    // Random loss can do that, too; then links go down and up, or the log has no links.
+    // Random packet loss can also keep a node out of the ring. In that case links go down and up, or the log says nothing about links.
     let is_clear =
         has_ends && !outside.is_empty() && !case.is_truncated && !case.hosts.iter().any(came_back);
     Some(Answer {

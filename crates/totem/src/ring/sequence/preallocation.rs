@@ -55,7 +55,7 @@ impl Preallocation {
         (is_short && self.writing.is_none()).then(|| self.writing.insert((next, now)).0)
     }
 
-    /// Records a completed write. Returns the highest wanted sequence, or `None` if no such write was under way.
+    /// Records a completed write. Returns the highest wanted sequence, or `None` if no such write was in progress.
     pub(in crate::ring) fn on_written(&mut self, seq: u64) -> Option<u64> {
         self.writing.take_if(|(writing, _)| *writing == seq)?;
         self.stored = seq;

@@ -31,13 +31,13 @@ pub struct Direction {
 /// What the pinged node did while its pongs were missing. Later variants are stronger evidence that the network is at fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PeerState {
-    /// It sent nothing.
+    /// The pinged node sent nothing.
     Silent,
-    /// It sends.
+    /// The pinged node sends packets.
     Sends,
-    /// It answers other nodes.
+    /// The pinged node answers other nodes.
     AnswersOthers,
-    /// It answers the same node over another link.
+    /// The pinged node answers the pinging node over another link.
     OtherLink,
 }
 
