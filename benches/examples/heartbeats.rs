@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use ringwright_benches::compare::{self, Input, Member, NodeId, Outbox, Protocol, Start};
+use ringwright_benches::compare::{self, Input, Member, NodeId, Outbox, Protocol, StartParameters};
 
 /// The default time between two heartbeats.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -58,12 +58,12 @@ impl Member for Heartbeats {
     }
 }
 
-fn start(start: &Start) -> Box<dyn Member> {
+fn start(start: &StartParameters) -> Box<dyn Member> {
     Box::new(Heartbeats {
         me: start.me,
         peers: start.peers().collect(),
         // The comparison scales the timers to find the trade-off between speed and false exclusions.
-        interval: start.scaled(INTERVAL),
+        interval: start.scaled_timer(INTERVAL),
         heard: BTreeMap::new(),
     })
 }

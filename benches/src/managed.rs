@@ -12,7 +12,7 @@ use ringwright_node::resource::{Action, ExitCode, Operation, Outcome, Renewal};
 use ringwright_node::{Config, Event, Input, Instant, Node, NodeId, Output, Stable, Target};
 
 /// Nodes 1 to n, and resources that they share.
-pub struct Managed {
+pub struct ManagedCluster {
     /// The virtual time.
     now: Instant,
     /// The nodes, by index; `None` while a node is dead.
@@ -35,7 +35,7 @@ pub struct Managed {
     starts: usize,
 }
 
-impl std::fmt::Debug for Managed {
+impl std::fmt::Debug for ManagedCluster {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             f,
@@ -46,7 +46,7 @@ impl std::fmt::Debug for Managed {
     }
 }
 
-impl Managed {
+impl ManagedCluster {
     /// Creates an idle cluster that runs this many addresses, without leases and fencing, which would add waiting times.
     ///
     /// # Panics
@@ -97,7 +97,7 @@ impl Managed {
         };
         let id = self.changes;
         self.answered = None;
-        let begun = clock();
+        let begun = thread_cpu_time();
         self.input(0, Input::Resource(manager::Input::Change { id, change }));
         self.settle();
         while self.answered.is_none() {
@@ -139,14 +139,14 @@ impl Managed {
             resource,
             node: None,
         };
-        let begun = clock();
+        let begun = thread_cpu_time();
         self.input(0, Input::Resource(manager::Input::Change { id, change }));
         self.settle();
         self.wait_until_idle();
         let nodes = u32::try_from(self.nodes.len()).expect("few");
         let held: usize = self.held.iter().map(BTreeSet::len).sum();
         assert_eq!(held, self.resources, "all run");
-        clock().saturating_sub(begun) / nodes
+        thread_cpu_time().saturating_sub(begun) / nodes
     }
 
     /// Waits until all running nodes are in one ring and idle.
@@ -186,7 +186,7 @@ impl Managed {
         while let Some(output) = self.nodes[node].as_mut().and_then(Node::poll_output) {
             match output {
                 Output::Transmit { to, bytes } => self.transmit(node, to, &bytes),
-                Output::Event(Event::Regular(_)) => self.ring = Some(clock()),
+                Output::Event(Event::Regular(_)) => self.ring = Some(thread_cpu_time()),
                 Output::Resource(request) => self.manage(node, *request),
                 _ => {}
             }
@@ -208,7 +208,7 @@ impl Managed {
             manager::Output::Store(base) => manager::Input::Stored(base.mark()),
             manager::Output::Act(action) => {
                 if action.operation == Operation::Start {
-                    self.started = Some(clock());
+                    self.started = Some(thread_cpu_time());
                     self.starts += 1;
                 }
                 let outcome = self.act(node, &action);
@@ -222,7 +222,7 @@ impl Managed {
             },
             manager::Output::Changed { result, .. } => {
                 result.expect("an accepted change");
-                self.answered = Some(clock());
+                self.answered = Some(thread_cpu_time());
                 return;
             }
             _ => return,
@@ -249,7 +249,7 @@ impl Managed {
 }
 
 /// Returns the CPU time of this thread, which hardly depends on the machine's load.
-fn clock() -> Duration {
+fn thread_cpu_time() -> Duration {
     let clock = ClockId::CLOCK_THREAD_CPUTIME_ID;
     clock_gettime(clock)
         .expect("a clock that Linux provides")
@@ -287,11 +287,11 @@ fn configuration(resources: usize, version: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{BTreeSet, Managed};
+    use super::{BTreeSet, ManagedCluster};
 
     #[test]
     fn resources_of_lost_node_are_recovered() {
-        let mut cluster = Managed::new(3, 6);
+        let mut cluster = ManagedCluster::new(3, 6);
         for _ in 0..2 {
             cluster.fail_over();
             let held: usize = cluster.held.iter().map(BTreeSet::len).sum();

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use ringwright_benches::managed::Managed;
+use ringwright_benches::managed::ManagedCluster;
 
-type Work = fn(&mut Managed) -> Duration;
+type Work = fn(&mut ManagedCluster) -> Duration;
 
 /// Counts the allocations of `work` in a cluster of three nodes.
 fn allocations(resources: usize, work: Work) -> u64 {
-    let mut cluster = Managed::new(3, resources);
+    let mut cluster = ManagedCluster::new(3, resources);
     let counted = allocation_counter::measure(|| {
         work(&mut cluster);
     });
@@ -18,9 +18,9 @@ fn allocations(resources: usize, work: Work) -> u64 {
 #[test]
 fn work_is_linear_in_resources() {
     let cases: [(&str, Work); 3] = [
-        ("change", Managed::change),
-        ("cleanup", Managed::clean_up),
-        ("fail-over", Managed::fail_over),
+        ("change", ManagedCluster::change),
+        ("cleanup", ManagedCluster::clean_up),
+        ("fail-over", ManagedCluster::fail_over),
     ];
     for (name, work) in cases {
         let (few, many) = (allocations(50, work), allocations(400, work));

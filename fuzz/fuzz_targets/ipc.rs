@@ -15,8 +15,8 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
             let _ = cmap::next(Ok((&key, &value)));
             let _ = cmap::changed(1, &key, Some(&value), None);
         }
-        Ok(cmap::Request::Get(_, room)) => {
-            let _ = cmap::got(Some(&ringwright_totem::cmap::Value::U8(1)), room);
+        Ok(cmap::Request::Get(_, buffer_len)) => {
+            let _ = cmap::got(Some(&ringwright_totem::cmap::Value::U8(1)), buffer_len);
         }
         _ => {}
     }

@@ -14,7 +14,7 @@ use ringwright_node::manager;
 use ringwright_node::{Event, GroupName, Instant, NodeId, RingId};
 
 use crate::digest::Digest;
-use crate::host::{Exit, Held};
+use crate::host::{Exit, HeldResource};
 use crate::script::{ScriptCommand, Store};
 
 /// One run of a node's process, from its start to its end. It is printed as `n2`, with one `'` for each restart.
@@ -45,7 +45,7 @@ pub struct MessageId(pub u32);
 
 /// A message that a node accepted for sending.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sent {
+pub struct SentMessage {
     /// The incarnation of the node on which the message was sent.
     pub incarnation: Incarnation,
     /// The id of the client process that sent the message.
@@ -146,7 +146,7 @@ pub struct History {
     /// The events of all nodes.
     pub records: Vec<Record>,
     /// Every accepted message, indexed by [`MessageId`].
-    pub sent: Vec<Sent>,
+    pub sent: Vec<SentMessage>,
     /// The script commands that were applied to the cluster, in order.
     pub applied: Vec<AppliedCommand>,
     /// The hash of all records, of every datagram, and of every stored ring sequence.
@@ -223,7 +223,7 @@ impl History {
         &mut self,
         at: Instant,
         incarnation: Incarnation,
-        [before, after]: [&BTreeMap<String, Held>; 2],
+        [before, after]: [&BTreeMap<String, HeldResource>; 2],
         true_time: impl Fn(Instant) -> Instant,
     ) {
         let alone = after.iter().filter(|(_, held)| !held.is_clone);

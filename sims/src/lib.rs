@@ -35,7 +35,8 @@ mod world;
 pub use cluster::ScriptedCluster;
 pub use digest::Digest;
 pub use history::{
-    AppliedCommand, History, Incarnation, MessageId, PAYLOAD_MIN, Record, RecordKind, Sent, payload,
+    AppliedCommand, History, Incarnation, MessageId, PAYLOAD_MIN, Record, RecordKind, SentMessage,
+    payload,
 };
 pub use implementation::{Implementation, UnknownImplementation};
 pub use ringwright_faults::Rng;

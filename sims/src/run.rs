@@ -29,7 +29,7 @@ const WARM_UP: Duration = Duration::from_secs(5);
 
 /// A run without a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Passed {
+pub struct PassedRun {
     /// The digest of everything that happened.
     pub digest: Digest,
     /// Time from the last fault until all nodes are in one ring with the right quorum verdict.
@@ -44,14 +44,14 @@ pub struct Passed {
 
 /// A run that violated a property, or panicked.
 #[derive(Clone, Debug)]
-pub struct Failed {
+pub struct FailedRun {
     /// A description of the failure.
     pub details: String,
     /// The command that replays it.
     pub replay: String,
 }
 
-impl fmt::Display for Failed {
+impl fmt::Display for FailedRun {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "FAILED {}\nreplay: {}", self.details, self.replay)
     }
@@ -95,7 +95,11 @@ pub fn rounds(plan: &Plan, time: Duration) -> u32 {
 }
 
 /// Draws a plan from `seed`, runs it on an engine and checks it.
-pub fn seed<W: World>(schedule: Schedule, seed: u64, nodes: Option<u32>) -> Result<Passed, Failed> {
+pub fn seed<W: World>(
+    schedule: Schedule,
+    seed: u64,
+    nodes: Option<u32>,
+) -> Result<PassedRun, FailedRun> {
     let plan = schedule.draw(seed, nodes);
     let run = || run(&mut W::new(&plan.settings), &plan);
     let mut details = match catch_unwind(AssertUnwindSafe(run)) {
@@ -105,11 +109,11 @@ pub fn seed<W: World>(schedule: Schedule, seed: u64, nodes: Option<u32>) -> Resu
     };
     details.extend(plan.service.map(|it| format!("\nworld: {}", it.world)));
     let replay = replay_line::<W>(schedule, seed, nodes);
-    Err(Failed { details, replay })
+    Err(FailedRun { details, replay })
 }
 
 /// Runs a plan to the end of its faults, then until the world has settled, and checks the history.
-pub fn run<W: World>(world: &mut W, plan: &Plan) -> Result<Passed, Violation> {
+pub fn run<W: World>(world: &mut W, plan: &Plan) -> Result<PassedRun, Violation> {
     let budget = &mut (STEPS_MAX * u64::from(plan.settings.nodes.div_ceil(8)).pow(3));
     let Some(service) = &plan.service else {
         return run_script(world, plan, budget);
@@ -169,13 +173,17 @@ fn wait_for_resources<W: World>(
 }
 
 /// Plays the plan's faults, waits for the cluster to settle, and checks the safety properties.
-fn run_script<W: World>(world: &mut W, plan: &Plan, budget: &mut u64) -> Result<Passed, Violation> {
+fn run_script<W: World>(
+    world: &mut W,
+    plan: &Plan,
+    budget: &mut u64,
+) -> Result<PassedRun, Violation> {
     play(world, &plan.script, budget)?;
     let settled = settle(world, plan, budget);
     // A safety violation is reported first, because it may be the reason why the cluster didn't settle.
     check::safety(world.history(), &plan.settings)?;
     let (together_after, settled_after) = settled?;
-    Ok(Passed {
+    Ok(PassedRun {
         together_after,
         rounds: rounds(plan, together_after),
         settled_after,

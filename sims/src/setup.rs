@@ -150,7 +150,7 @@ impl Setup {
         hosts: &BTreeMap<String, Vec<IpAddr>>,
     ) -> Result<Self, SetupError> {
         let mut hosts = hosts.clone();
-        let config = resolved(text, &mut hosts);
+        let config = parse_and_resolve(text, &mut hosts);
         let conf: Arc<str> = text.into();
         let mut machines = BTreeMap::new();
         for node in &config.nodes {
@@ -186,11 +186,11 @@ impl Setup {
 
     /// Returns the machines in the order of the nodelist in the first machine's file.
     #[must_use]
-    pub fn listed(&self) -> Vec<NodeId> {
+    pub fn in_nodelist_order(&self) -> Vec<NodeId> {
         let Some(machine) = self.machines.values().next() else {
             return Vec::new();
         };
-        let config = resolved(&machine.conf, &mut machine.hosts.clone());
+        let config = parse_and_resolve(&machine.conf, &mut machine.hosts.clone());
         let ids = config.nodes.iter().filter_map(|node| node.id);
         ids.filter(|id| self.machines.contains_key(id)).collect()
     }
@@ -238,7 +238,7 @@ fn addresses(node: &Node, config: &Config, hosts: &BTreeMap<String, Vec<IpAddr>>
 }
 
 /// Parses a file and resolves its names. Unknown names are added to `hosts`.
-fn resolved(text: &str, hosts: &mut BTreeMap<String, Vec<IpAddr>>) -> Config {
+fn parse_and_resolve(text: &str, hosts: &mut BTreeMap<String, Vec<IpAddr>>) -> Config {
     let Parsed { mut config, .. } = ringwright_config::parse("corosync.conf", text);
     invent_addresses(&config, hosts);
     // Nodes whose names can't be resolved have no machine.

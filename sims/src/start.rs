@@ -57,7 +57,7 @@ pub(crate) fn start_on(machine: &Machine, interface: &Interface) -> Start {
     if resolved.is_err() && !implementation.falls_back_to_loopback() {
         return refused;
     }
-    let assigned: Vec<IpAddr> = present(machine, interface);
+    let assigned: Vec<IpAddr> = present_addresses(machine, interface);
     let Some(me) = own_entry(machine, &config, &assigned) else {
         return match implementation {
             Implementation::Ringwright => Start::Waits,
@@ -92,7 +92,7 @@ pub(crate) fn normal_boot(machine: &Machine) -> Option<Boot> {
 }
 
 /// Returns the machine's current addresses.
-fn present(machine: &Machine, interface: &Interface) -> Vec<IpAddr> {
+fn present_addresses(machine: &Machine, interface: &Interface) -> Vec<IpAddr> {
     let lo = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let others = machine.other_addresses.iter().copied();
     [lo].into_iter()

@@ -1,13 +1,13 @@
 //! Clusters under faults drawn from seeds.
 
 use ringwright_sims::Step;
-use ringwright_sims::run::{self, Failed, Passed};
+use ringwright_sims::run::{self, FailedRun, PassedRun};
 use ringwright_sims::schedule::Schedule;
 
 /// Number of seeds that `cargo test` runs; the `replay` binary's `--seeds` runs longer sweeps.
 const SEEDS: u64 = 50;
 
-fn random(seed: u64) -> Result<Passed, Failed> {
+fn random(seed: u64) -> Result<PassedRun, FailedRun> {
     run::seed::<Step>(Schedule::Random, seed, None)
 }
 

@@ -1,10 +1,10 @@
 //! Runs a few seeds of the swarm schedule, in which a healthy majority has to keep serving. The `replay` program runs longer sweeps.
 
-use ringwright_sims::run::{self, Passed};
+use ringwright_sims::run::{self, PassedRun};
 use ringwright_sims::schedule::Schedule;
 use ringwright_sims::{Step, Turmoil, World};
 
-fn swarm<W: World>(seed: u64, nodes: Option<u32>) -> Passed {
+fn swarm<W: World>(seed: u64, nodes: Option<u32>) -> PassedRun {
     run::seed::<W>(Schedule::Swarm, seed, nodes).unwrap_or_else(|failure| panic!("{failure}"))
 }
 

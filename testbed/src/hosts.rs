@@ -76,7 +76,7 @@ impl NamespaceHosts {
     /// Creates hosts 1 to `count`, in place of what is left of an earlier set with this name.
     pub fn up(&self, count: usize) {
         self.down();
-        must("ip", &["netns", "add", &self.namespace(HUB)]);
+        checked_output("ip", &["netns", "add", &self.namespace(HUB)]);
         self.ip(HUB, "link set lo up");
         self.ip(HUB, "link add br0 up type bridge");
         (1..=count).for_each(|host| self.power_on(host));
@@ -91,7 +91,7 @@ impl NamespaceHosts {
             };
             if set == self.name {
                 self.signal_all(host.parse().unwrap_or(HUB), Signal::SIGKILL);
-                must("ip", &["netns", "del", &name]);
+                checked_output("ip", &["netns", "del", &name]);
             }
         }
         // There may be none.
@@ -101,7 +101,7 @@ impl NamespaceHosts {
     /// Creates a host with the files that it had before, if any.
     pub fn power_on(&self, host: usize) {
         let namespace = self.namespace(host);
-        must("ip", &["netns", "add", &namespace]);
+        checked_output("ip", &["netns", "add", &namespace]);
         self.ip(host, "link set lo up");
         self.plug(host, "eth0", &format!("{}/24", address(host)), "br0");
         fs::create_dir_all(self.dir(host)).unwrap();
@@ -132,7 +132,7 @@ impl NamespaceHosts {
             "host {host}: {}",
             self.output(host, "init")
         );
-        self.remember(host, "init", init);
+        self.track_process(host, "init", init);
     }
 
     /// Cuts a host's power: it sends nothing more, and only its files are left.
@@ -140,7 +140,7 @@ impl NamespaceHosts {
         self.ip(HUB, &format!("link del p{host}"));
         self.signal_all(host, Signal::SIGKILL);
         self.end(host, "init", "KILL");
-        must("ip", &["netns", "del", &self.namespace(host)]);
+        checked_output("ip", &["netns", "del", &self.namespace(host)]);
     }
 
     /// Gives a host an interface with this address and prefix length, on a bridge of the hub. The port of `eth0` is `p` and the host's
@@ -249,7 +249,7 @@ impl NamespaceHosts {
             host,
             command(words).stdout(log.try_clone().unwrap()).stderr(log),
         );
-        self.remember(host, name, child);
+        self.track_process(host, name, child);
     }
 
     fn log_file(&self, host: usize, name: &str) -> File {
@@ -258,7 +258,7 @@ impl NamespaceHosts {
     }
 
     /// Records a process's id under a name, and reaps the process when it ends.
-    fn remember(&self, host: usize, name: &str, mut child: Child) {
+    fn track_process(&self, host: usize, name: &str, mut child: Child) {
         fs::write(
             self.dir(host).join(format!("{name}.pid")),
             child.id().to_string(),
@@ -334,7 +334,7 @@ impl NamespaceHosts {
 
     /// Sends a signal to all processes in a host's network.
     pub fn signal_all(&self, host: usize, signal: Signal) {
-        for id in must("ip", &["netns", "pids", &self.namespace(host)]).lines() {
+        for id in checked_output("ip", &["netns", "pids", &self.namespace(host)]).lines() {
             // It may have ended meanwhile.
             let _ = kill(Pid::from_raw(id.parse().unwrap()), signal);
         }
@@ -343,7 +343,7 @@ impl NamespaceHosts {
     /// Runs `ip` in a host's network, with arguments that are separated by single spaces. Returns its output.
     pub fn ip(&self, host: usize, arguments: &str) -> String {
         let namespace = self.namespace(host);
-        must(
+        checked_output(
             "ip",
             &["-n", &namespace]
                 .into_iter()
@@ -429,7 +429,7 @@ fn command(words: &[&str]) -> Command {
 }
 
 /// Returns the output of a command on this machine, which must succeed.
-fn must(program: &str, arguments: &[&str]) -> String {
+fn checked_output(program: &str, arguments: &[&str]) -> String {
     let output = Command::new(program)
         .args(arguments)
         .stdin(Stdio::null())

@@ -13,7 +13,7 @@ use tokio::net::UdpSocket;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep_until};
 
-use super::member::{Input, Member, Outbox, Start, address, node_at};
+use super::member::{Input, Member, Outbox, StartParameters, address, node_at};
 use super::protocol::{Kind, Protocol};
 
 /// The beginning of each line that an agent prints for a view.
@@ -46,7 +46,7 @@ impl Agent {
             )));
         };
         let generation = u64::try_from(SystemTime::UNIX_EPOCH.elapsed()?.as_millis())?;
-        let start = Start {
+        let start = StartParameters {
             me: NodeId(self.me),
             nodes: self.nodes,
             generation,

@@ -27,7 +27,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::agent::print_view;
-use super::member::{Input, Member, Outbox, Start, address, node_at};
+use super::member::{Input, Member, Outbox, StartParameters, address, node_at};
 use super::protocol::Protocol;
 
 /// The time between two rounds of gossip. The crate has no public default; this is the one in its own tests.
@@ -54,7 +54,7 @@ pub(super) fn protocol() -> Protocol {
 
 /// Starts chitchat on the current runtime.
 async fn spawn(
-    start: &Start,
+    start: &StartParameters,
     transport: &dyn Transport,
 ) -> anyhow::Result<(ChitchatHandle, LiveNodes)> {
     let detector = FailureDetectorConfig::default();
@@ -65,15 +65,15 @@ async fn spawn(
             address(start.me),
         ),
         cluster_id: "bench".into(),
-        gossip_interval: start.scaled(GOSSIP_INTERVAL),
+        gossip_interval: start.scaled_timer(GOSSIP_INTERVAL),
         listen_addr: address(start.me),
         seed_nodes: start
             .peers()
             .map(|peer| address(peer).to_string())
             .collect(),
         failure_detector_config: FailureDetectorConfig {
-            max_interval: start.scaled(detector.max_interval),
-            initial_interval: start.scaled(detector.initial_interval),
+            max_interval: start.scaled_timer(detector.max_interval),
+            initial_interval: start.scaled_timer(detector.initial_interval),
             ..detector
         },
         marked_for_deletion_grace_period: Duration::from_mins(15),
@@ -100,7 +100,7 @@ fn view(live: &mut LiveNodes) -> Vec<NodeId> {
 }
 
 /// Runs a node with chitchat's own UDP transport and a real clock, until a signal ends the process. chitchat has no leave message.
-fn run_natively(start: &Start) -> io::Result<()> {
+fn run_natively(start: &StartParameters) -> io::Result<()> {
     Builder::new_current_thread()
         .enable_all()
         .build()?
@@ -137,7 +137,7 @@ impl Placeholder {
     }
 
     /// Returns the message of a placeholder that has arrived. The network neither copies nor duplicates datagrams.
-    fn redeem(bytes: &[u8]) -> RecvOutcome {
+    fn take_message(bytes: &[u8]) -> RecvOutcome {
         let message = IN_FLIGHT.with_borrow_mut(|all| all.remove(&bytes.as_ptr()));
         message.expect("every datagram is a placeholder")
     }
@@ -220,7 +220,7 @@ struct Node {
 }
 
 impl Node {
-    fn new(start: &Start) -> Self {
+    fn new(start: &StartParameters) -> Self {
         let runtime = Builder::new_current_thread()
             .enable_time()
             .start_paused(true)
@@ -244,7 +244,7 @@ impl Node {
             live,
             incoming,
             outgoing,
-            interval: start.scaled(GOSSIP_INTERVAL),
+            interval: start.scaled_timer(GOSSIP_INTERVAL),
             origin: None,
         }
     }
@@ -256,7 +256,7 @@ impl Member for Node {
             Input::Timeout => {}
             Input::Datagram { bytes, .. } => {
                 self.incoming
-                    .send(Placeholder::redeem(bytes))
+                    .send(Placeholder::take_message(bytes))
                     .expect("chitchat runs");
             }
             // chitchat has no leave message, so the others find out as they do after a crash.

@@ -13,7 +13,7 @@ use rand::rngs::SmallRng;
 use ringwright_sims::convergence::Waits;
 use serde::{Deserialize, Serialize};
 
-use super::member::{Input, Member, Outbox, Start, address, node_at};
+use super::member::{Input, Member, Outbox, StartParameters, address, node_at};
 use super::protocol::Protocol;
 
 /// The default time between two attempts of a new node to join.
@@ -84,11 +84,11 @@ struct Node {
     /// The time between two such attempts.
     announce_interval: Duration,
     /// How the node was started.
-    start: Start,
+    start: StartParameters,
 }
 
 impl Node {
-    fn new(start: &Start) -> Self {
+    fn new(start: &StartParameters) -> Self {
         let mut config = config(start.nodes);
         let periodic = [
             &mut config.periodic_announce,
@@ -102,7 +102,7 @@ impl Node {
             &mut config.suspect_to_down_after,
         ];
         for timer in periods.chain(others) {
-            *timer = start.scaled(*timer);
+            *timer = start.scaled_timer(*timer);
         }
         let identity = Identity {
             address: address(start.me),
@@ -118,7 +118,7 @@ impl Node {
             runtime: AccumulatingRuntime::new(),
             timers: BTreeMap::new(),
             next_announce: Some(Duration::ZERO),
-            announce_interval: start.scaled(ANNOUNCE_INTERVAL),
+            announce_interval: start.scaled_timer(ANNOUNCE_INTERVAL),
             start: *start,
         }
     }
@@ -169,7 +169,7 @@ impl Member for Node {
             out.set_view(others.chain([self.start.me]));
             if self.foca.num_members() > 0 {
                 (self.next_announce, self.announce_interval) =
-                    (None, self.start.scaled(REANNOUNCE_INTERVAL));
+                    (None, self.start.scaled_timer(REANNOUNCE_INTERVAL));
             } else {
                 // foca stops its timers once it has lost all members. If every node did, nobody would ever look for the others.
                 self.next_announce

@@ -84,7 +84,7 @@ impl Outbox {
 
 /// What a node knows when its process starts.
 #[derive(Clone, Copy, Debug)]
-pub struct Start {
+pub struct StartParameters {
     /// This node.
     pub me: NodeId,
     /// The number of nodes in the cluster, whose ids are 1 to `nodes`. Every protocol knows them all, as Totem does from its nodelist.
@@ -97,7 +97,7 @@ pub struct Start {
     pub(super) scale: u32,
 }
 
-impl Start {
+impl StartParameters {
     /// Returns the other nodes.
     pub fn peers(&self) -> impl Iterator<Item = NodeId> + use<> {
         let me = self.me;
@@ -107,7 +107,7 @@ impl Start {
     /// Returns the length that a timer with this default has in this run. Pass every timer through it, so that the comparison can
     /// sweep them.
     #[must_use]
-    pub fn scaled(&self, default: Duration) -> Duration {
+    pub fn scaled_timer(&self, default: Duration) -> Duration {
         default * self.scale / 100
     }
 }
@@ -131,4 +131,4 @@ pub(super) fn node_at(address: SocketAddr) -> NodeId {
 }
 
 /// Creates a node of a library.
-pub(super) type NewMember = fn(&Start) -> Box<dyn Member>;
+pub(super) type NewMember = fn(&StartParameters) -> Box<dyn Member>;

@@ -25,11 +25,11 @@ use ringwright_trace::bench::parallel;
 use ringwright_trace::bench::shard::{Part, Shard};
 use ringwright_trace::html;
 
-pub use member::{Input, Member, Outbox, Start};
+pub use member::{Input, Member, Outbox, StartParameters};
 pub use protocol::Protocol;
 pub use ringwright_node::NodeId;
 
-use plan::{Job, Plan, Results, Run, Study};
+use plan::{Job, PlanOptions, Results, Run, Study};
 
 /// The clusters of real processes that run at the same time by default. They are mostly idle.
 const REAL_JOBS: NonZeroUsize = NonZeroUsize::new(8).unwrap();
@@ -69,7 +69,7 @@ struct CommandLine {
     #[arg(long, value_name = "N")]
     jobs: Option<NonZeroUsize>,
     #[command(flatten)]
-    plan: Plan,
+    plan: PlanOptions,
 }
 
 #[derive(Debug, Subcommand)]
@@ -88,7 +88,7 @@ enum Command {
 /// Returns the built-in protocols: ringwright's two modes, the model of corosync, foca and chitchat.
 #[must_use]
 pub fn protocols() -> Vec<Protocol> {
-    let mut all = Protocol::rings().to_vec();
+    let mut all = Protocol::totem_protocols().to_vec();
     all.extend([foca::protocol(), chitchat::protocol()]);
     all
 }
@@ -106,7 +106,7 @@ pub fn main(more: Vec<Protocol>) -> ExitCode {
 }
 
 fn measure(line: &CommandLine, all: &[Protocol]) -> Result<Results, Failure> {
-    let chosen = line.plan.choose(all)?;
+    let chosen = line.plan.selected_protocols(all)?;
     let part = line.shard.map_or(Ok(Part::WHOLE), |it| {
         it.resolve(|name| std::env::var(name).ok())
     })?;

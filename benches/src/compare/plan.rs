@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use ringwright_sims::convergence::{Measurement, Profile, Scenario, Trial, Waits};
 use ringwright_term::Failure;
-use ringwright_trace::bench::convergence::{NetworkOptions, hours, trade_off_trials};
+use ringwright_trace::bench::convergence::{NetworkOptions, parse_hours, trade_off_trials};
 use ringwright_trace::bench::shard::Part;
 use serde::{Deserialize, Serialize};
 
@@ -41,7 +41,7 @@ pub(super) enum Study {
 
 /// The options that choose what is measured.
 #[derive(Debug, Args)]
-pub(super) struct Plan {
+pub(super) struct PlanOptions {
     /// The parts of the comparison, separated by commas
     #[arg(
         long,
@@ -66,7 +66,7 @@ pub(super) struct Plan {
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
     /// Simulated hours for each point of the trade-off; a sixth of it without stalls. Rounded up to ten minutes
-    #[arg(long, default_value = "0.6", value_parser = hours)]
+    #[arg(long, default_value = "0.6", value_parser = parse_hours)]
     hours: f64,
     #[command(flatten)]
     network: NetworkOptions,
@@ -105,9 +105,12 @@ impl Job {
     }
 }
 
-impl Plan {
+impl PlanOptions {
     /// Returns the protocols that the options name.
-    pub(super) fn choose<'a>(&self, all: &'a [Protocol]) -> Result<Vec<&'a Protocol>, Failure> {
+    pub(super) fn selected_protocols<'a>(
+        &self,
+        all: &'a [Protocol],
+    ) -> Result<Vec<&'a Protocol>, Failure> {
         let names: Vec<_> = all.iter().map(Protocol::name).collect();
         for (index, name) in names.iter().enumerate() {
             if names[..index].contains(name) {
@@ -164,7 +167,7 @@ impl Plan {
             for &nodes in self
                 .sizes_of(study)
                 .iter()
-                .filter(|it| protocol.allows(**it))
+                .filter(|it| protocol.supports_size(**it))
             {
                 for trial in self.trials(study, nodes) {
                     let protocol = protocol.name();

@@ -10,7 +10,7 @@ use ringwright_node::ring::timing::Timing;
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::{Driver, Measurement, TotemCluster, Trial, Waits, default_conf};
 
-use super::member::{Member, NewMember, Start};
+use super::member::{Member, NewMember, StartParameters};
 use super::simulated::Simulation;
 
 /// The most nodes of a Totem ring: corosync's `PROCESSOR_COUNT_MAX`.
@@ -33,7 +33,7 @@ pub(super) enum Kind {
         /// Creates a node.
         new: NewMember,
         /// Runs a real node with the library's own sockets and clock. With `None`, a real node is a [`Member`] too.
-        run_natively: Option<fn(&Start) -> io::Result<()>>,
+        run_natively: Option<fn(&StartParameters) -> io::Result<()>>,
         /// How long trials wait at the default timers.
         waits: Waits,
     },
@@ -60,7 +60,7 @@ impl Protocol {
     /// Its clusters warm up for 10 s, and count as never converging after five minutes. The trade-off sweeps its timers from a fifth
     /// to twice their defaults.
     #[must_use]
-    pub fn new(name: &str, about: &str, new: fn(&Start) -> Box<dyn Member>) -> Self {
+    pub fn new(name: &str, about: &str, new: fn(&StartParameters) -> Box<dyn Member>) -> Self {
         Self::library(name, about, new, Waits::default(), None)
     }
 
@@ -69,7 +69,7 @@ impl Protocol {
         about: &str,
         new: NewMember,
         waits: Waits,
-        run_natively: Option<fn(&Start) -> io::Result<()>>,
+        run_natively: Option<fn(&StartParameters) -> io::Result<()>>,
     ) -> Self {
         Self {
             name: name.into(),
@@ -84,7 +84,7 @@ impl Protocol {
     }
 
     /// Returns ringwright's two modes and the model of corosync.
-    pub(super) fn rings() -> [Self; 3] {
+    pub(super) fn totem_protocols() -> [Self; 3] {
         let ring = |name: &str, about: &str, implementation, is_fast| Self {
             name: name.into(),
             about: about.into(),
@@ -144,7 +144,7 @@ impl Protocol {
     }
 
     /// Returns true if the protocol can have this many nodes.
-    pub(super) fn allows(&self, nodes: u32) -> bool {
+    pub(super) fn supports_size(&self, nodes: u32) -> bool {
         !self.is_ring() || nodes <= RING_NODES_MAX
     }
 

@@ -48,7 +48,7 @@ fn wait_for_turn() -> MutexGuard<'static, ()> {
 }
 
 /// A view from a log: when it was read, its node, and its content.
-type Logged = (Instant, NodeId, Change);
+type LoggedView = (Instant, NodeId, Change);
 
 /// Checks that this machine can run clusters of these protocols and sizes, `at_once` at a time.
 pub(super) fn check<'a>(
@@ -112,9 +112,9 @@ struct RealCluster<'a> {
     /// The cluster's turn, if it has it, and when that turn ends.
     turn: Option<(MutexGuard<'static, ()>, Instant)>,
     /// The threads that read the processes' logs send their reports here.
-    sender: Sender<Logged>,
+    sender: Sender<LoggedView>,
     /// The reports that the trial hasn't taken yet.
-    reports: Receiver<Logged>,
+    reports: Receiver<LoggedView>,
     /// Set by Ctrl-C. Every wait then ends at once.
     stop: &'a AtomicBool,
 }

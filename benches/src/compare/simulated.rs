@@ -9,10 +9,10 @@ use std::time::Duration;
 use ringwright_node::{Instant, NodeId};
 use ringwright_sims::Rng;
 use ringwright_sims::convergence::{Change, Driver, Report};
-use ringwright_sims::host::{Arrival, Bound, Encryption, Flights, Network, Socket};
+use ringwright_sims::host::{Arrival, Bound, Encryption, Network, PacketsInFlight, Socket};
 use ringwright_sims::script::ScriptCommand;
 
-use super::member::{Input, Member, NewMember, Outbox, PORT, Start, ip};
+use super::member::{Input, Member, NewMember, Outbox, PORT, StartParameters, ip};
 
 /// The time from the start of a process until its node runs. Source: the agents of foca and chitchat on the testbed.
 const START_TIME: Duration = Duration::from_millis(5);
@@ -42,7 +42,7 @@ pub(super) struct Simulation {
     /// The links between the hosts.
     network: Network,
     /// The datagrams on their way.
-    flights: Flights,
+    flights: PacketsInFlight,
     /// The processes that run.
     processes: BTreeMap<NodeId, Process>,
     /// The next timeout of each process that isn't stalled.
@@ -67,7 +67,7 @@ impl Simulation {
             scale,
             now: Duration::ZERO,
             network: Network::new(machines, rng.bits()),
-            flights: Flights::default(),
+            flights: PacketsInFlight::default(),
             processes: BTreeMap::new(),
             timeouts: BTreeSet::new(),
             timeouts_at_once: 0,
@@ -100,7 +100,7 @@ impl Simulation {
             bound: Bound::Address,
         };
         self.network.set_sockets(me, [socket]);
-        (self.new)(&Start {
+        (self.new)(&StartParameters {
             me,
             nodes: self.nodes,
             generation: EPOCH_MS + u64::try_from(self.now.as_millis()).unwrap_or_default(),

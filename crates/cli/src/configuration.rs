@@ -61,7 +61,7 @@ impl Configuration {
     pub(crate) fn read(&self) -> Result<Cib, Failure> {
         match &self.file {
             Some(path) => input::cib(path).map(|(_, cib)| cib),
-            None => parsed(&self.fetch()?),
+            None => parse_cib(&self.fetch()?),
         }
     }
 
@@ -70,10 +70,10 @@ impl Configuration {
     pub(crate) fn change<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
         let warnings = RefCell::new(Vec::new());
         let edit = |cib: &mut Cib| {
-            let before = ineffective(cib);
+            let before = ineffective_warnings(cib);
             let answer = edit(cib)?;
             warnings.replace(
-                ineffective(cib)
+                ineffective_warnings(cib)
                     .into_iter()
                     .filter(|it| !before.contains(it))
                     .collect(),
@@ -94,7 +94,7 @@ impl Configuration {
     fn change_cluster<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
         let mut current = self.fetch()?;
         for _ in 0..ATTEMPTS {
-            let before = parsed(&current)?;
+            let before = parse_cib(&current)?;
             let mut cib = before.clone();
             let answer = edit(&mut cib)?;
             if cib == before {
@@ -125,7 +125,7 @@ impl Configuration {
         // The nodes maintain the status themselves.
         cib.status = Status::default();
         cib.unknown.retain(|unknown| unknown.node.is_empty());
-        let xml = readable(&cib)?;
+        let xml = to_checked_xml(&cib)?;
         if xml.len() > CIB_MAX {
             return Err(Failure::new(ChangeError::TooLong { len: xml.len() }));
         }
@@ -134,7 +134,7 @@ impl Configuration {
     }
 
     /// Returns the connection to the daemon, for requests that a file can't answer. Fails if `-f FILE` was given.
-    pub(crate) fn cluster(&self) -> Result<&Control, Failure> {
+    pub(crate) fn require_cluster(&self) -> Result<&Control, Failure> {
         match &self.file {
             None => Ok(&self.control),
             Some(_) => Err(Failure::new("this needs a running cluster, not a file")),
@@ -170,7 +170,7 @@ impl Target {
         let Some(seconds) = self.wait else {
             return self.configuration.change(edit);
         };
-        let cluster = self.configuration.cluster()?;
+        let cluster = self.configuration.require_cluster()?;
         let before = cluster.resources()?.failures;
         let answer = self.configuration.change(edit)?;
         let after = cluster.wait_idle(Duration::from_secs(seconds))?.failures;
@@ -196,7 +196,7 @@ impl Target {
 }
 
 /// Returns a warning for each setting that has no effect, and for each clone that lacks notifications which its agent needs.
-fn ineffective(cib: &Cib) -> Vec<String> {
+fn ineffective_warnings(cib: &Cib) -> Vec<String> {
     // An agent with the action `notify` is assumed to need it, except Pacemaker's own agents, which only have the action for tests.
     let needs = |agent: &Agent| {
         let described = || {
@@ -215,7 +215,7 @@ fn ineffective(cib: &Cib) -> Vec<String> {
 }
 
 /// Returns the document as XML, after checking that the XML can be parsed again.
-fn readable(cib: &Cib) -> Result<String, Failure> {
+fn to_checked_xml(cib: &Cib) -> Result<String, Failure> {
     let xml = cib.to_xml();
     match Cib::parse("the changed configuration", &xml) {
         Ok(_) => Ok(xml),
@@ -241,7 +241,7 @@ fn record_change(cib: &mut Cib) {
 }
 
 /// Parses the daemon's configuration.
-pub(crate) fn parsed(current: &resources::Cib) -> Result<Cib, Failure> {
+pub(crate) fn parse_cib(current: &resources::Cib) -> Result<Cib, Failure> {
     let parsed = Cib::parse("cib.xml", &current.xml);
     parsed.map(|parsed| parsed.cib).map_err(Failure::new)
 }
@@ -256,7 +256,7 @@ fn change_file<T>(path: &Path, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Resu
         let epoch: u64 = epoch.unwrap_or(0) + 1;
         cib.attrs.set("epoch", &epoch.to_string());
         cib.attrs.set("num_updates", "0");
-        let xml = readable(&cib)?;
+        let xml = to_checked_xml(&cib)?;
         let directory = path
             .parent()
             .filter(|parent| !parent.as_os_str().is_empty());

@@ -25,7 +25,7 @@ fn main() -> ExitCode {
     let words: Vec<OsString> = words
         .next()
         .into_iter()
-        .chain(command::pcs_order::reordered(words.collect()))
+        .chain(command::pcs_order::reorder_options(words.collect()))
         .collect();
     let line = words.iter().skip(1).map(|word| word.to_string_lossy());
     // A pcs or crmsh command that doesn't exist here gets a hint to its equivalent, in place of clap's "unrecognized subcommand".

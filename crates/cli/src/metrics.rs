@@ -41,9 +41,9 @@ pub(crate) fn text(snapshot: Option<&Snapshot>) -> String {
         up,
     );
     if let Some(snapshot) = snapshot {
-        quorum(&mut registry, &snapshot.quorum);
-        links(&mut registry, &snapshot.links);
-        ring(&mut registry, &snapshot.stats);
+        export_quorum(&mut registry, &snapshot.quorum);
+        export_links(&mut registry, &snapshot.links);
+        export_ring(&mut registry, &snapshot.stats);
         registry.register(
             "ringwright_log_lines_dropped",
             "Log lines that a blocked or failing output has lost",
@@ -52,7 +52,7 @@ pub(crate) fn text(snapshot: Option<&Snapshot>) -> String {
         snapshot
             .resources
             .iter()
-            .for_each(|status| resources(&mut registry, status));
+            .for_each(|status| export_resources(&mut registry, status));
     }
     let mut text = String::new();
     encode(&mut text, &registry).expect("writing to a string succeeds");
@@ -83,7 +83,7 @@ fn gauge(
 }
 
 /// Exports whether the partition is quorate, and its votes.
-fn quorum(registry: &mut Registry, quorum: &Quorum) {
+fn export_quorum(registry: &mut Registry, quorum: &Quorum) {
     let quorate = [(Vec::new(), f64::from(quorum.quorate))];
     gauge(
         registry,
@@ -123,7 +123,7 @@ fn quorum(registry: &mut Registry, quorum: &Quorum) {
 }
 
 /// Exports the state and the latency of each link.
-fn links(registry: &mut Registry, links: &Links) {
+fn export_links(registry: &mut Registry, links: &Links) {
     let all = || {
         links
             .nodes
@@ -167,7 +167,7 @@ fn links(registry: &mut Registry, links: &Links) {
 }
 
 /// Exports the ring's counters: rings formed, tokens and messages sent and received, retransmissions, token rotation.
-fn ring(registry: &mut Registry, stats: &[CmapEntry]) {
+fn export_ring(registry: &mut Registry, stats: &[CmapEntry]) {
     for key in stats {
         let (Some(name), Ok(value)) = (
             key.path.strip_prefix("stats.srp."),
@@ -186,7 +186,7 @@ fn ring(registry: &mut Registry, stats: &[CmapEntry]) {
 }
 
 /// Exports the nodes, where each resource runs, and this node's leases.
-fn resources(registry: &mut Registry, status: &Resources) {
+fn export_resources(registry: &mut Registry, status: &Resources) {
     nodes(registry, &status.nodes);
     let all = status.resources.iter().flat_map(|resource| {
         let labels = |node: &str, status: &str| {

@@ -44,7 +44,7 @@ impl Grants {
     }
 
     /// Returns when this voter's grants to a process end, including any grant from before a restart.
-    fn end(&self, number: u64, process: &Process) -> Duration {
+    fn grants_end(&self, number: u64, process: &Process) -> Duration {
         let granted = self.ends.get(&number).copied().unwrap_or_default();
         granted.max(self.started + process.lease)
     }
@@ -65,7 +65,7 @@ impl Grants {
             let ends = registry
                 .processes
                 .iter()
-                .map(|(number, it)| self.end(*number, it));
+                .map(|(number, it)| self.grants_end(*number, it));
             self.epoch = Some((registry.epoch, ends.max().unwrap_or_default()));
         }
     }
@@ -76,11 +76,11 @@ impl Grants {
         registry: &'a Registry,
     ) -> impl Iterator<Item = (u32, Duration)> + 'a {
         let owners = self.owners.iter();
-        owners.map(|(number, node)| (*node, self.end(*number, &registry.processes[number])))
+        owners.map(|(number, node)| (*node, self.grants_end(*number, &registry.processes[number])))
     }
 
     /// Returns the grant for a lease request from node `from`; `None` if the request is refused.
-    pub(crate) fn answer(
+    pub(crate) fn answer_request(
         &mut self,
         now: Duration,
         from: u32,
@@ -112,7 +112,12 @@ impl Grants {
                 Some(reporters) => !reporters.contains(&by),
                 None => !members.contains(&it.node) || self.closed.contains(&process),
             };
-            is_due.then(|| (self.end(process, it), Command::Lapsed { process, by, disk }))
+            is_due.then(|| {
+                (
+                    self.grants_end(process, it),
+                    Command::Lapsed { process, by, disk },
+                )
+            })
         });
         let seen = self
             .epoch
@@ -139,7 +144,7 @@ impl Grants {
     }
 
     /// Returns the reports that are due now. A process that is reported as lapsed gets no further grant.
-    pub(crate) fn reports(
+    pub(crate) fn due_reports(
         &mut self,
         now: Duration,
         registry: &Registry,

@@ -150,7 +150,7 @@ impl Group {
 
     /// Rebalances the group among the candidates for which `may_own` is true. Recalls the items that are on the wrong node, and gives each
     /// free item to its target. `token` is the counter of fencing tokens.
-    pub(crate) fn settle(&mut self, may_own: impl Fn(u32) -> bool, token: &mut u64) {
+    pub(crate) fn rebalance(&mut self, may_own: impl Fn(u32) -> bool, token: &mut u64) {
         self.items
             .retain(|_, it| !it.nodes.is_empty() || it.owner.is_some());
         let able = self.candidates.iter().filter(|(node, _)| may_own(**node));

@@ -123,7 +123,7 @@ impl Lease {
     }
 
     /// Returns the next request if it is due. `granted` is the longest lease that the voters grant to this process.
-    pub(crate) fn ask(&mut self, now: Duration, granted: Duration) -> Option<Span> {
+    pub(crate) fn next_request(&mut self, now: Duration, granted: Duration) -> Option<Span> {
         if now < self.due {
             return None;
         }

@@ -82,7 +82,7 @@ struct WantedGroup {
 /// An item that the program may use.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-struct Held {
+struct HeldItem {
     /// The item's group.
     group: String,
     /// When the item is taken from the program; `None` unless the item has been recalled.
@@ -120,7 +120,7 @@ pub struct Member {
     /// The fencing tokens of the items that the registry assigns to this process, each with true if the item is recalled.
     owned: VecMap<u64, bool>,
     /// The items that the program may use now, by fencing token.
-    held: VecMap<u64, Held>,
+    held: VecMap<u64, HeldItem>,
     /// The highest fencing token that has been considered for the program. No token is given to the program twice.
     issued: u64,
     /// This process's own lease.
@@ -177,7 +177,7 @@ impl Member {
         self.lose(Loss::Hung, |_, _| is_hung);
     }
 
-    /// Returns the last value of [`Member::set_hung`].
+    /// Returns true while the local program hangs, as last reported through [`Member::set_hung`].
     pub fn is_hung(&self) -> bool {
         self.is_hung
     }
@@ -298,7 +298,7 @@ impl Member {
     pub fn on_datagram(&mut self, now: Duration, from: u32, datagram: Datagram) {
         self.expire(now);
         self.receive(now, from, datagram);
-        self.issue(now);
+        self.issue_assigned_items(now);
     }
 
     /// Handles a grant for this process, or answers another process's request.
@@ -314,7 +314,7 @@ impl Member {
                 self.lease.on_grant(now, from, datagram.span, &self.voters);
             }
         } else if self.members.as_ref().is_none_or(|it| it.contains(&from))
-            && let Some(grant) = self.grants.answer(now, from, datagram, registry)
+            && let Some(grant) = self.grants.answer_request(now, from, datagram, registry)
         {
             self.send(now, from, grant);
         }
@@ -352,7 +352,9 @@ impl Member {
         }
         if let (Some(registry), Some(process)) = (&self.registry, self.process)
             && !self.owned.is_empty()
-            && let Some(span) = self.lease.ask(now, registry.processes[&process].lease)
+            && let Some(span) = self
+                .lease
+                .next_request(now, registry.processes[&process].lease)
         {
             let epoch = registry.epoch;
             for voter in self.voters.clone() {
@@ -368,7 +370,7 @@ impl Member {
                 );
             }
         }
-        self.issue(now);
+        self.issue_assigned_items(now);
     }
 
     /// Takes from the program all items if the lease has ended, and the recalled items whose grace period is over.
@@ -382,7 +384,7 @@ impl Member {
         });
     }
 
-    fn lose(&mut self, why: Loss, is_lost: impl Fn(u64, &Held) -> bool) {
+    fn lose(&mut self, why: Loss, is_lost: impl Fn(u64, &HeldItem) -> bool) {
         self.held.retain(|token, held| {
             let is_lost = is_lost(*token, held);
             if is_lost {
@@ -393,7 +395,7 @@ impl Member {
     }
 
     /// Gives the program its newly assigned items, provided that the lease is likely to last.
-    fn issue(&mut self, now: Duration) {
+    fn issue_assigned_items(&mut self, now: Duration) {
         let is_news = self
             .owned
             .keys()
@@ -422,7 +424,7 @@ impl Member {
             {
                 self.held.insert(
                     owner.token,
-                    Held {
+                    HeldItem {
                         group: group.into(),
                         deadline: None,
                     },
@@ -465,7 +467,7 @@ impl Member {
         let (Some(registry), Some(members)) = (&self.registry, &self.members) else {
             return Vec::new();
         };
-        let mut commands = self.grants.reports(now, registry, members);
+        let mut commands = self.grants.due_reports(now, registry, members);
         if self.is_leaving {
             commands.extend(self.process.map(Command::Leave));
             return commands;

@@ -306,7 +306,7 @@ impl Registry {
                     lapsed: None,
                 });
             }
-            Command::Leave(process) => self.forget(process),
+            Command::Leave(process) => self.remove_process(process),
             Command::Lapsed { by, disk, .. } | Command::EarlierGrantsEnded { by, disk, .. }
                 if !self.has_vote(by, disk) => {}
             Command::Lapsed { process, by, .. } => {
@@ -399,7 +399,7 @@ impl Registry {
     }
 
     /// Removes a process, and frees its items.
-    fn forget(&mut self, process: u64) {
+    fn remove_process(&mut self, process: u64) {
         self.processes.remove(&process);
         for group in self.groups.values_mut() {
             group.release(|owner| owner.process == process);
@@ -529,7 +529,7 @@ impl Registry {
             .map(|(number, _)| *number)
             .collect();
         for process in over {
-            self.forget(process);
+            self.remove_process(process);
         }
         let running: BTreeSet<u64> = self.running().map(|(number, ..)| number).collect();
         let may_own = |node| {
@@ -548,7 +548,7 @@ impl Registry {
             {
                 group.set_candidacy(node, process, None);
             }
-            group.settle(may_own, &mut self.token);
+            group.rebalance(may_own, &mut self.token);
             !group.items.is_empty() || !group.candidates.is_empty()
         });
     }

@@ -49,17 +49,17 @@ struct Pair {
 }
 
 /// A section that has been opened but not closed yet.
-struct Scope {
+struct OpenSection {
     /// The dotted path of the section.
     path: String,
     /// The location of the section's name.
     name: Span,
     /// How the keys in the section are stored.
-    role: Role,
+    role: SectionKind,
 }
 
 /// The kind of a section, which determines the paths under which its keys are stored.
-enum Role {
+enum SectionKind {
     /// An ordinary section. Its keys are stored under the section's path.
     Plain,
     /// The section `nodelist`. Its own keys are stored as for `Plain`.
@@ -98,7 +98,7 @@ struct Store<'a> {
     /// The keys stored so far.
     cmap: Cmap,
     /// The stack of open sections, outermost first.
-    open: Vec<Scope>,
+    open: Vec<OpenSection>,
     /// The look-alike characters in the names of open sections, each with the section's depth. They are only reported at the first key
     /// inside, because corosync accepts such a section but rejects its keys.
     lookalike_sections: Vec<(usize, lookalike::Lookalikes)>,
@@ -116,23 +116,26 @@ impl Store<'_> {
             self.lookalike_sections.push((self.open.len(), lookalikes));
         }
         let (outer, is_in_dropped_section) = match self.open.last() {
-            Some(scope) => (scope.path.as_str(), matches!(scope.role, Role::Dropped)),
+            Some(scope) => (
+                scope.path.as_str(),
+                matches!(scope.role, SectionKind::Dropped),
+            ),
             None => ("", false),
         };
         if is_in_dropped_section || outer.len() + text.len() + 1 >= PATH_BYTES_LIMIT {
             if !is_in_dropped_section {
                 self.path_too_long(name);
             }
-            return self.open.push(Scope {
+            return self.open.push(OpenSection {
                 path: String::new(),
                 name,
-                role: Role::Dropped,
+                role: SectionKind::Dropped,
             });
         }
         let path = join(outer, &text);
         let role = self.role(&path, name);
         self.cmap.record_section(path.clone(), name);
-        self.open.push(Scope { path, name, role });
+        self.open.push(OpenSection { path, name, role });
     }
 
     /// Records a section whose content could not be read.
@@ -146,40 +149,40 @@ impl Store<'_> {
     }
 
     /// Determines the role of the section that is being opened, from its path and the enclosing section.
-    fn role(&mut self, path: &str, name: Span) -> Role {
+    fn role(&mut self, path: &str, name: Span) -> SectionKind {
         let outer = self.open.last().map(|scope| &scope.role);
         match (path, outer) {
-            (_, Some(Role::Subsys(_) | Role::Daemon(_))) => {
+            (_, Some(SectionKind::Subsys(_) | SectionKind::Daemon(_))) => {
                 let message = "only keys are allowed here, not sections";
                 self.report.error("section-in-logger", name, message);
-                Role::Plain
+                SectionKind::Plain
             }
-            ("nodelist", _) => Role::Nodelist { nodes: 0 },
+            ("nodelist", _) => SectionKind::Nodelist { nodes: 0 },
             ("nodelist.node", _) => {
                 let position = self.node_count().map_or(0, |nodes| *nodes);
                 self.warn_if_second_nodelist(position);
                 self.cmap
                     .record_section(format!("nodelist.node.{position}"), name);
-                Role::Node
+                SectionKind::Node
             }
-            ("totem.interface", _) => Role::Interface {
+            ("totem.interface", _) => SectionKind::Interface {
                 pairs: Vec::new(),
                 members: Vec::new(),
             },
-            ("logging.logger_subsys", _) => Role::Subsys(Vec::new()),
-            ("logging.logging_daemon", _) => Role::Daemon(Vec::new()),
-            (_, Some(Role::Node)) => Role::Node,
-            ("totem.interface.member", _) | (_, Some(Role::Member)) => Role::Member,
-            ("uidgid", _) | (_, Some(Role::Uidgid)) => Role::Uidgid,
-            _ => Role::Plain,
+            ("logging.logger_subsys", _) => SectionKind::Subsys(Vec::new()),
+            ("logging.logging_daemon", _) => SectionKind::Daemon(Vec::new()),
+            (_, Some(SectionKind::Node)) => SectionKind::Node,
+            ("totem.interface.member", _) | (_, Some(SectionKind::Member)) => SectionKind::Member,
+            ("uidgid", _) | (_, Some(SectionKind::Uidgid)) => SectionKind::Uidgid,
+            _ => SectionKind::Plain,
         }
     }
 
     /// Warns once about a second nodelist, whose nodes overwrite those of the first.
     fn warn_if_second_nodelist(&mut self, position: usize) {
-        let Some(Scope {
+        let Some(OpenSection {
             name,
-            role: Role::Nodelist { .. },
+            role: SectionKind::Nodelist { .. },
             ..
         }) = self.open.last()
         else {
@@ -205,7 +208,7 @@ impl Store<'_> {
             .iter_mut()
             .rev()
             .find_map(|scope| match &mut scope.role {
-                Role::Nodelist { nodes } => Some(nodes),
+                SectionKind::Nodelist { nodes } => Some(nodes),
                 _ => None,
             })
     }
@@ -239,22 +242,22 @@ impl Store<'_> {
             return self.store_plain_key("", &key, pair);
         };
         match &mut scope.role {
-            Role::Plain | Role::Nodelist { .. } => {
+            SectionKind::Plain | SectionKind::Nodelist { .. } => {
                 let section = scope.path.clone();
                 self.store_plain_key(&section, &key, pair);
             }
-            Role::Interface { pairs, .. } => {
+            SectionKind::Interface { pairs, .. } => {
                 self.has_ringnumber |= key == "ringnumber";
                 match schema::key_at(&format!("totem.interface.{key}")) {
                     Some(row) if row.obsolete.is_none() => pairs.push((key, pair)),
                     row => self.put(format!("totem.interface.{key}"), row, pair),
                 }
             }
-            Role::Node => self.store_node_key(&key, pair),
-            Role::Member => self.buffer_member(&key, pair),
-            Role::Subsys(pairs) | Role::Daemon(pairs) => pairs.push(pair),
-            Role::Uidgid => self.store_permission(&key, pair),
-            Role::Dropped => {}
+            SectionKind::Node => self.store_node_key(&key, pair),
+            SectionKind::Member => self.buffer_member(&key, pair),
+            SectionKind::Subsys(pairs) | SectionKind::Daemon(pairs) => pairs.push(pair),
+            SectionKind::Uidgid => self.store_permission(&key, pair),
+            SectionKind::Dropped => {}
         }
     }
 
@@ -289,7 +292,7 @@ impl Store<'_> {
             .iter_mut()
             .rev()
             .find_map(|scope| match &mut scope.role {
-                Role::Interface { members, .. } => Some(members),
+                SectionKind::Interface { members, .. } => Some(members),
                 _ => None,
             });
         if let Some(members) = interface {
@@ -333,15 +336,19 @@ impl Store<'_> {
         self.lookalike_sections
             .pop_if(|(depth, _)| *depth == self.open.len());
         match scope.role {
-            Role::Node => {
+            SectionKind::Node => {
                 if let Some(nodes) = self.node_count() {
                     *nodes += 1;
                 }
             }
-            Role::Interface { pairs, members } => self.store_interface(&pairs, &members),
-            Role::Subsys(pairs) => self.store_subsystem(scope.name, &pairs),
-            Role::Daemon(pairs) => self.store_logging_daemon(scope.name, &pairs),
-            Role::Plain | Role::Nodelist { .. } | Role::Member | Role::Uidgid | Role::Dropped => {}
+            SectionKind::Interface { pairs, members } => self.store_interface(&pairs, &members),
+            SectionKind::Subsys(pairs) => self.store_subsystem(scope.name, &pairs),
+            SectionKind::Daemon(pairs) => self.store_logging_daemon(scope.name, &pairs),
+            SectionKind::Plain
+            | SectionKind::Nodelist { .. }
+            | SectionKind::Member
+            | SectionKind::Uidgid
+            | SectionKind::Dropped => {}
         }
     }
 
@@ -565,9 +572,12 @@ mod tests {
         let LineKind::Open { name, .. } = document.lines()[0].kind else {
             panic!("the line opens a section");
         };
-        for role in [Role::Subsys(Vec::new()), Role::Daemon(Vec::new())] {
+        for role in [
+            SectionKind::Subsys(Vec::new()),
+            SectionKind::Daemon(Vec::new()),
+        ] {
             let mut report = Report::new("corosync.conf");
-            let logger = Scope {
+            let logger = OpenSection {
                 path: "logging.logger".into(),
                 name,
                 role,

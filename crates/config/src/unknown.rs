@@ -26,7 +26,7 @@ const MISTAKES: [(&str, &str); 9] = [
 
 /// How to treat the contents of a section.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Contents {
+enum SectionHandling {
     /// Unknown keys and subsections get a warning.
     Checked,
     /// Nothing inside the section is reported.
@@ -35,15 +35,17 @@ enum Contents {
 
 /// Warns about all sections and keys that are unknown or have no effect.
 pub(crate) fn check(document: &Document, report: &mut Report) {
-    let mut open: Vec<(String, Contents)> = Vec::new();
+    let mut open: Vec<(String, SectionHandling)> = Vec::new();
     for line in document.lines() {
         let (outer, inside) = open
             .last()
-            .map_or(("", Contents::Checked), |(path, inside)| (path, *inside));
+            .map_or(("", SectionHandling::Checked), |(path, inside)| {
+                (path, *inside)
+            });
         match line.kind {
             // Paths inside unknown sections are not needed, however deeply they nest.
-            LineKind::Open { .. } if inside == Contents::Unchecked => {
-                open.push((String::new(), Contents::Unchecked));
+            LineKind::Open { .. } if inside == SectionHandling::Unchecked => {
+                open.push((String::new(), SectionHandling::Unchecked));
             }
             LineKind::Open { name, .. } => {
                 let path = join(outer, &document.displayed_text(name));
@@ -53,7 +55,7 @@ pub(crate) fn check(document: &Document, report: &mut Report) {
             LineKind::Close => {
                 open.pop();
             }
-            LineKind::Pair { key: name, .. } if inside == Contents::Checked => {
+            LineKind::Pair { key: name, .. } if inside == SectionHandling::Checked => {
                 check_key(outer, &document.displayed_text(name), name, report);
             }
             _ => {}
@@ -62,25 +64,25 @@ pub(crate) fn check(document: &Document, report: &mut Report) {
 }
 
 /// Warns if a section is unknown or obsolete, and returns whether its contents should be checked.
-fn check_section(path: &str, name: Span, report: &mut Report) -> Contents {
+fn check_section(path: &str, name: Span, report: &mut Report) -> SectionHandling {
     match schema::section_at(path).map(|section| section.kind) {
-        Some(SectionKind::Listed) => Contents::Checked,
-        Some(SectionKind::Unchecked) => Contents::Unchecked,
+        Some(SectionKind::Listed) => SectionHandling::Checked,
+        Some(SectionKind::Unchecked) => SectionHandling::Unchecked,
         Some(SectionKind::Obsolete(reason)) => {
             report.warn(
                 "dead-section",
                 name,
                 format!("section `{path}` has no effect: {reason}"),
             );
-            Contents::Unchecked
+            SectionHandling::Unchecked
         }
         // A section without a name has already been reported as a syntax error.
-        None if name.range().is_empty() => Contents::Unchecked,
+        None if name.range().is_empty() => SectionHandling::Unchecked,
         None => {
-            let near = nearest(path, SECTIONS.iter().map(|section| section.path));
+            let near = nearest_known_path(path, SECTIONS.iter().map(|section| section.path));
             let found = report.warn("unknown-section", name, format!("unknown section `{path}`"));
             suggest(found, near);
-            Contents::Unchecked
+            SectionHandling::Unchecked
         }
     }
 }
@@ -118,7 +120,7 @@ fn check_key(section: &str, name: &str, place: Span, report: &mut Report) {
             report.warn(code, place, message).since(since);
         }
         None => {
-            let near = nearest(&path, KEYS.iter().map(|row| row.path));
+            let near = nearest_known_path(&path, KEYS.iter().map(|row| row.path));
             let found = report.warn("unknown-key", place, format!("unknown key `{path}`"));
             suggest(found, near);
         }
@@ -151,7 +153,10 @@ fn suggest(found: &mut crate::Diagnostic, near: Option<&str>) {
 }
 
 /// Returns the known path that is at most two edits away (one for short names), or has the same name in another section.
-fn nearest<'a>(path: &str, known: impl Iterator<Item = &'a str> + Clone) -> Option<&'a str> {
+fn nearest_known_path<'a>(
+    path: &str,
+    known: impl Iterator<Item = &'a str> + Clone,
+) -> Option<&'a str> {
     let (section, name) = path.rsplit_once('.').unwrap_or(("", path));
     if name.len() > NAME_BYTES_MAX {
         return None;
@@ -195,7 +200,7 @@ mod tests {
 
     #[test]
     fn the_nearest_key_is_suggested() {
-        let near = |path| nearest(path, KEYS.iter().map(|row| row.path));
+        let near = |path| nearest_known_path(path, KEYS.iter().map(|row| row.path));
         assert_eq!(near("totem.tokn"), Some("totem.token"));
         assert_eq!(near("quorum.wait_for_al"), Some("quorum.wait_for_all"));
         assert_eq!(near("totem.two_node"), Some("quorum.two_node"));
@@ -204,7 +209,7 @@ mod tests {
 
     #[test]
     fn the_nearest_section_is_suggested() {
-        let near = |path| nearest(path, SECTIONS.iter().map(|row| row.path));
+        let near = |path| nearest_known_path(path, SECTIONS.iter().map(|row| row.path));
         assert_eq!(near("qurom"), Some("quorum"));
         assert_eq!(near("totm"), Some("totem"));
         assert_eq!(near("nodlist"), Some("nodelist"));

@@ -33,7 +33,7 @@ pub(crate) struct Attributes {
 }
 
 /// A request to set an attribute.
-pub(crate) struct Setting {
+pub(crate) struct SetRequest {
     /// The name of the node.
     pub(crate) node: String,
     /// The name of the attribute.
@@ -49,8 +49,8 @@ pub(crate) struct Setting {
 impl Attributes {
     /// Sets an attribute after its dampening delay. Without a delay, all members have the value when this returns, unless the cluster can't
     /// accept changes now; a background task then retries.
-    pub(crate) async fn set(&self, handle: &Node, setting: Setting) -> Result<(), Refused> {
-        let Setting {
+    pub(crate) async fn set(&self, handle: &Node, setting: SetRequest) -> Result<(), Refused> {
+        let SetRequest {
             node,
             mut name,
             value,
@@ -82,7 +82,7 @@ impl Attributes {
         if exists[0] || pending[0] || is_private && !exists[1] && !pending[1] {
             name.insert(0, PRIVATE);
         }
-        let delay = self.delay(&name, delay);
+        let delay = self.update_delay(&name, delay);
         let key = (node, name);
         let is_pending = self.pending.borrow().contains_key(&key);
         if !is_pending && known.get(&key.1) == Some(&value) {
@@ -104,7 +104,10 @@ impl Attributes {
                     Ok(true) => return,
                     Ok(false) => sleep(RETRY_INTERVAL).await,
                     Err(error) => {
-                        warn!("attribute {} of {}: {error}", key.1, key.0);
+                        let (node, name) = &key;
+                        warn!(
+                            "cannot set attribute {name} of node {node}: {error}; the new value is dropped"
+                        );
                         break;
                     }
                 }
@@ -115,7 +118,7 @@ impl Attributes {
     }
 
     /// Updates and returns the delay of an attribute.
-    fn delay(&self, name: &str, new: Option<Duration>) -> Duration {
+    fn update_delay(&self, name: &str, new: Option<Duration>) -> Duration {
         let mut delays = self.delays.borrow_mut();
         if let Some(delay) = new {
             delays.insert(name.to_owned(), delay);

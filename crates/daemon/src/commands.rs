@@ -17,7 +17,7 @@ use tracing::warn;
 /// Creates the links, and returns the paths with which agents are run. If that fails, agents run without these commands.
 pub(crate) fn paths(control: &Path) -> Paths {
     let directory = control.with_extension("agents");
-    match link(&directory) {
+    match create_links(&directory) {
         Ok(program) => Paths {
             program: Some(program),
             commands: Some(directory),
@@ -35,7 +35,7 @@ pub(crate) fn paths(control: &Path) -> Paths {
 }
 
 /// Fills the directory with links, and returns the program that they lead to.
-fn link(directory: &Path) -> io::Result<PathBuf> {
+fn create_links(directory: &Path) -> io::Result<PathBuf> {
     let program: PathBuf = env::current_exe()?.with_file_name("ringwright");
     fs::metadata(&program)?;
     ensure_directory(directory)?;

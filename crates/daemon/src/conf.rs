@@ -112,7 +112,7 @@ pub(super) async fn find(
             () = async {
                 tokio::select! {
                     _ = hangups.recv() => {}
-                    () = changed(&options.config, read) => {}
+                    () = wait_until_modified(&options.config, read) => {}
                 }
             } => {
                 read = modified(&options.config);
@@ -135,7 +135,7 @@ fn modified(path: &Path) -> Option<SystemTime> {
 }
 
 /// Waits until a file's modification time differs from `read`.
-async fn changed(path: &Path, read: Option<SystemTime>) {
+async fn wait_until_modified(path: &Path, read: Option<SystemTime>) {
     while modified(path) == read {
         sleep(POLL_INTERVAL).await;
     }
@@ -153,7 +153,7 @@ fn own_settings(
     config: &Config,
     addresses: &[IpAddr],
 ) -> Result<Option<Settings>, String> {
-    let Some(node) = local(options, config, addresses) else {
+    let Some(node) = local_entry(options, config, addresses) else {
         return match (&options.name, options.nodeid) {
             (Some(name), _) => Err(format!("the nodelist has no node called {name}")),
             (None, Some(id)) => Err(format!("the nodelist has no node {id}")),
@@ -175,7 +175,7 @@ async fn resolve(config: &mut Config) -> Result<(), Failure> {
 }
 
 /// Returns this host's entry: the one named by `--name` or `--nodeid`, or else the one that matches its host name or addresses.
-fn local<'a>(
+fn local_entry<'a>(
     options: &Options,
     config: &'a Config,
     addresses: &[IpAddr],

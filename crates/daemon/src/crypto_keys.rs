@@ -10,7 +10,7 @@ use ringwright_node::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::file::ConfigFile;
-use super::reload_results::{collect, others};
+use super::reload_results::{collect, other_ringwright_members};
 
 /// The process group for requests and answers.
 const GROUP: &str = "ringwright.keys";
@@ -55,11 +55,14 @@ pub(super) async fn answer(handle: &Node, file: &ConfigFile) {
 }
 
 /// Returns the names of members whose key differs from this node's.
-pub(super) async fn differing(handle: &Node, file: &ConfigFile) -> Vec<String> {
+pub(super) async fn members_with_other_key(handle: &Node, file: &ConfigFile) -> Vec<String> {
     let Some(own) = file.key_fingerprint(handle).await else {
         return Vec::new();
     };
-    let others = handle.query(others).await.unwrap_or_default();
+    let others = handle
+        .query(other_ringwright_members)
+        .await
+        .unwrap_or_default();
     let Ok(mut session) = handle.join(GROUP).await else {
         return Vec::new();
     };

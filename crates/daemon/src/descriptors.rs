@@ -9,7 +9,7 @@ use tracing::warn;
 const LIMIT: u64 = 1 << 16;
 
 /// Raises the soft limit to [`LIMIT`], or to the hard limit if that is lower. The default for a service is 1,024.
-pub(super) fn raise() {
+pub(super) fn raise_limit() {
     let raised = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(soft, hard)| {
         let wanted = hard.min(LIMIT);
         if soft >= wanted {

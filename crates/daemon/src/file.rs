@@ -38,7 +38,7 @@ pub(crate) struct ConfigFile {
 }
 
 /// The result of checking the file.
-enum Checked {
+enum CheckedFile {
     /// The node can use the file. The text has the warnings and the keys that need a restart, if there are any.
     Usable(Box<(Config, Settings)>, Option<String>),
     /// The file no longer lists this node.
@@ -46,7 +46,7 @@ enum Checked {
 }
 
 /// The result of a reload.
-pub(crate) enum Applied {
+pub(crate) enum ReloadResult {
     /// The file is now in effect. The text has the warnings and the keys that need a restart, if there are any.
     Now(Option<String>),
     /// The file removes nodes that are still members of the ring. They must stop their resources first, so it only takes effect once they
@@ -131,8 +131,8 @@ impl ConfigFile {
     /// for `ringwright status`.
     pub(crate) async fn check(&self, handle: &Node) -> Result<(), String> {
         let why = match self.check_file(handle).await {
-            Ok(Checked::Usable(..)) => return Ok(()),
-            Ok(Checked::Removed(_)) => self.not_listed(),
+            Ok(CheckedFile::Usable(..)) => return Ok(()),
+            Ok(CheckedFile::Removed(_)) => self.not_listed(),
             Err(why) => why,
         };
         self.notices.replace(Some(format!(
@@ -144,8 +144,8 @@ impl ConfigFile {
     /// Returns the fingerprint of the key, cipher and hash in the current files; `None` if this node can't use them, or isn't listed.
     pub(crate) async fn key_fingerprint(&self, handle: &Node) -> Option<u32> {
         match self.check_file(handle).await {
-            Ok(Checked::Usable(found, _)) => Some(found.1.transport.key_fingerprint()),
-            Ok(Checked::Removed(_)) | Err(_) => None,
+            Ok(CheckedFile::Usable(found, _)) => Some(found.1.transport.key_fingerprint()),
+            Ok(CheckedFile::Removed(_)) | Err(_) => None,
         }
     }
 
@@ -160,24 +160,24 @@ impl ConfigFile {
     ///
     /// `all` is true if all members reload together, and false if only this node does, as on SIGHUP. Only a reload of all members may
     /// remove nodes or change the key.
-    pub(crate) async fn apply(&self, handle: &Node, all: bool) -> Result<Applied, String> {
+    pub(crate) async fn apply(&self, handle: &Node, all: bool) -> Result<ReloadResult, String> {
         let applied = match self.try_apply(handle, all).await {
-            Ok(Applied::Removed(_)) if !all => Err(self.not_listed()),
+            Ok(ReloadResult::Removed(_)) if !all => Err(self.not_listed()),
             applied => applied,
         };
         let notices = match &applied {
-            Ok(Applied::Now(later)) => {
+            Ok(ReloadResult::Now(later)) => {
                 info!("{} reloaded", self.path.display());
                 if let Some(later) = later {
                     info!("{later}");
                 }
                 later.clone()
             }
-            Ok(Applied::Later(why)) => {
+            Ok(ReloadResult::Later(why)) => {
                 info!("{why}");
                 Some(why.clone())
             }
-            Ok(Applied::Removed(_)) => None,
+            Ok(ReloadResult::Removed(_)) => None,
             Err(why) => {
                 error!("the changed configuration is not used, the old one stays in force: {why}");
                 Some(format!("the changed configuration is not used: {why}"))
@@ -187,17 +187,17 @@ impl ConfigFile {
         applied
     }
 
-    async fn try_apply(&self, handle: &Node, all: bool) -> Result<Applied, String> {
+    async fn try_apply(&self, handle: &Node, all: bool) -> Result<ReloadResult, String> {
         let (config, settings, later) = match self.check_file(handle).await? {
-            Checked::Usable(found, later) => (found.0, found.1, later),
-            Checked::Removed(config) => return Ok(Applied::Removed(config)),
+            CheckedFile::Usable(found, later) => (found.0, found.1, later),
+            CheckedFile::Removed(config) => return Ok(ReloadResult::Removed(config)),
         };
         let (me, new) = (self.me, config.clone());
         let keys = blocking::run(move || conf::keys(&new, me)).await;
         let missing = missing_members(handle, &settings.node).await.join(" ");
         // Waiting for the removed nodes is pointless if a member runs corosync, because that member drops them at once.
         if !missing.is_empty() && all && runs_ringwright(handle).await {
-            return Ok(Applied::Later(format!(
+            return Ok(ReloadResult::Later(format!(
                 "{}: {missing}: no longer in the nodelist, but still in the ring: the file takes effect once they have left. If they \
                  don't, their own files still list them",
                 config.file
@@ -220,7 +220,7 @@ impl ConfigFile {
         self.levels.set(&config.logging);
         self.keys.replace(keys);
         self.config.replace(config);
-        Ok(Applied::Now(later))
+        Ok(ReloadResult::Now(later))
     }
 
     /// Rejects a changed key while other members of the ring still use the old one: this node would be cut off.
@@ -238,7 +238,7 @@ impl ConfigFile {
     }
 
     /// Reads the file, merges it with the running configuration, and makes the checks that apply to every kind of reload.
-    async fn check_file(&self, handle: &Node) -> Result<Checked, String> {
+    async fn check_file(&self, handle: &Node) -> Result<CheckedFile, String> {
         let name = self.path.display().to_string();
         let path = self.path.clone();
         let text = blocking::run(move || std::fs::read(path)).await;
@@ -263,7 +263,7 @@ impl ConfigFile {
                 let later = [warnings, needs_restart(&name, &later), conflicts];
                 let later: Vec<_> = later.into_iter().flatten().collect();
                 let later = (!later.is_empty()).then(|| later.join("\n"));
-                Ok(Checked::Usable(Box::new((config, settings)), later))
+                Ok(CheckedFile::Usable(Box::new((config, settings)), later))
             }
             Err(ConfError::NotListed(_)) => self.on_unlisted(config, handle).await,
             Err(error) => Err(format!("{name}: {error}")),
@@ -272,7 +272,7 @@ impl ConfigFile {
 
     /// Handles a file whose nodelist lacks this node. That counts as a removal, unless it lists no member of this ring at all: then it is
     /// probably another cluster's file.
-    async fn on_unlisted(&self, config: Config, handle: &Node) -> Result<Checked, String> {
+    async fn on_unlisted(&self, config: Config, handle: &Node) -> Result<CheckedFile, String> {
         let name = &config.file;
         let listed: Vec<_> = config.nodes.iter().filter_map(|node| node.id).collect();
         let is_removed = move |node: &Core| {
@@ -280,7 +280,7 @@ impl ConfigFile {
             members.len() < 2 || members.iter().any(|member| listed.contains(member))
         };
         match handle.query(is_removed).await {
-            Ok(true) | Err(NodeRefused::NotStarted) => Ok(Checked::Removed(Box::new(config))),
+            Ok(true) | Err(NodeRefused::NotStarted) => Ok(CheckedFile::Removed(Box::new(config))),
             Ok(false) => Err(format!(
                 "{name}: no member of this ring is in the nodelist: it is another cluster's"
             )),

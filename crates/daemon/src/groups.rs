@@ -51,7 +51,7 @@ pub(super) async fn send(handle: &Node, name: &str, mut client: Client) -> io::R
 /// Sends all messages of the client and then leaves the group. Returns the number of messages that were delivered.
 async fn send_all(mut session: GroupSession, client: &mut Client) -> Result<u64, String> {
     let (lines, read) = mpsc::channel(READ_AHEAD);
-    let feeding = feed(client, lines, session.sender().clone(), read);
+    let feeding = forward_messages(client, lines, session.sender().clone(), read);
     tokio::pin!(feeding);
     let (own, mut delivered, mut fed) = (session.process(), 0, None);
     loop {
@@ -74,7 +74,7 @@ async fn send_all(mut session: GroupSession, client: &mut Client) -> Result<u64,
 }
 
 /// Passes the client's messages to the node, reading slightly ahead.
-async fn feed(
+async fn forward_messages(
     client: &mut Client,
     lines: mpsc::Sender<Bytes>,
     sender: GroupSender,

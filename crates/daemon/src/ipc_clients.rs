@@ -78,7 +78,7 @@ impl Drop for PendingHandshake {
 
 /// A guard that keeps a client registered until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Connected {
+pub(crate) struct ClientGuard {
     /// The registry that contains the client.
     ipc_clients: Rc<IpcClients>,
     /// The number of the connection, which is its key in the registry.
@@ -87,7 +87,7 @@ pub(crate) struct Connected {
     pub(crate) client: Rc<IpcClient>,
 }
 
-impl Drop for Connected {
+impl Drop for ClientGuard {
     fn drop(&mut self) {
         self.ipc_clients.connected.borrow_mut().remove(&self.number);
     }
@@ -112,7 +112,7 @@ impl IpcClients {
         service: Service,
         pid: i32,
         uid: u32,
-    ) -> Option<Connected> {
+    ) -> Option<ClientGuard> {
         let mut connected = self.connected.borrow_mut();
         let of_user = connected.values().filter(|client| client.uid == uid);
         let is_trusted = peer::is_trusted(uid);
@@ -134,7 +134,7 @@ impl IpcClients {
         self.count.set(number);
         connected.insert(number, Rc::clone(&client));
         let ipc_clients = Rc::clone(self);
-        Some(Connected {
+        Some(ClientGuard {
             ipc_clients,
             number,
             client,

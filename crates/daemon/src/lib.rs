@@ -49,7 +49,7 @@ use tokio::sync::{Notify, watch};
 use tokio::task::LocalSet;
 use tracing::{error, info, warn};
 
-use file::{Applied, ConfigFile};
+use file::{ConfigFile, ReloadResult};
 use server::Daemon;
 
 /// The exit statuses of the daemon. Where corosync has a status for the same error, it is the same number.
@@ -129,7 +129,7 @@ async fn start(options: &Options) -> Result<Ended, Failure> {
     conf::warn_of_ignored(&config);
     tokio::task::spawn_local(systemd::start());
     scheduling::apply(config.scheduling);
-    descriptors::raise();
+    descriptors::raise_limit();
     let _lock = lock::take(&options.control)?;
     let listener = server::listen(&options.control).map_err(|error| {
         let path = options.control.display();
@@ -151,7 +151,7 @@ async fn run_nodes(
     levels: &log::Levels,
 ) -> Result<Ended, Failure> {
     let interfaces = ringwright_linux::follow().await.map_err(fatal)?;
-    let mut stop = Stop::listen()?;
+    let mut stop = StopSignals::listen()?;
     let mut first = true;
     loop {
         let mut reloading = None;
@@ -188,14 +188,14 @@ async fn run_nodes(
 }
 
 /// The signals that make the daemon leave the ring and exit.
-struct Stop {
+struct StopSignals {
     /// SIGTERM.
     terminate: Signal,
     /// SIGINT.
     interrupt: Signal,
 }
 
-impl Stop {
+impl StopSignals {
     fn listen() -> Result<Self, Failure> {
         Ok(Self {
             terminate: signal(SignalKind::terminate()).map_err(fatal)?,
@@ -217,7 +217,7 @@ struct Signals<'a> {
     /// SIGHUP, which reloads the configuration.
     hangups: &'a mut Signal,
     /// SIGTERM and SIGINT.
-    stop: &'a mut Stop,
+    stop: &'a mut StopSignals,
 }
 
 /// Why a node stopped.
@@ -260,7 +260,7 @@ async fn run_node(
     let nodes = settings.node.nodes().iter();
     let hosts = nodes.filter_map(|node| Some((node.id, *node.links.first()?)));
     let hosts = hosts.collect();
-    let expiry = expiry();
+    let expiry = probe_lease_expiry();
     let (node, transport) = (
         with_resources(settings.node, expiry, watchdog.as_deref()),
         settings.transport,
@@ -271,10 +271,10 @@ async fn run_node(
     )
     .with_hosts(hosts)
     .with_watchdog(watchdog.clone());
-    let journal = journal(options);
+    let journal = open_journal(options);
     let handle = Driver::start_recorded(node, seed(), transport, store, address, executor, journal)
         .inspect_err(|_| watchdog.iter().for_each(|it| it.disarm()))
-        .map_err(|error| refused(&error))?;
+        .map_err(|error| start_failure(&error))?;
     let feeder = watchdog
         .clone()
         .map(|it| tokio::task::spawn_local(watchdog::feed(it, handle.clone())));
@@ -300,7 +300,7 @@ async fn run_node(
 }
 
 /// Determines how precisely the kernel can expire the leases of floating addresses, and logs missing privileges.
-fn expiry() -> Expiry {
+fn probe_lease_expiry() -> Expiry {
     match Privileges::probe() {
         Ok(privileges) if privileges.suffice() => {}
         Ok(privileges) => warn!("{privileges}"),
@@ -330,7 +330,7 @@ fn with_resources(
         } else {
             [0; 2]
         })
-        .with_jobs(jobs())
+        .with_jobs(agents_max())
         .with_watchdog(watchdog.filter(|it| it.can_fence()).map(Watchdog::timeout))
         .with_watchdog_lease(watchdog.and_then(Watchdog::lease));
     node.with_resources(Some(settings))
@@ -351,13 +351,13 @@ fn secret() -> [u64; 2] {
 }
 
 /// Returns the maximum number of concurrent agents: two per processor, like Pacemaker.
-fn jobs() -> u32 {
+fn agents_max() -> u32 {
     let processors = std::thread::available_parallelism();
     processors.map_or(0, |count| u32::try_from(count.get() * 2).unwrap_or(0))
 }
 
 /// Opens the journal; on failure, the node runs without one.
-fn journal(options: &Options) -> Option<Journal> {
+fn open_journal(options: &Options) -> Option<Journal> {
     let path = options.journal.as_ref()?;
     match Journal::create(path, options.journal_size.0) {
         Ok(journal) => {
@@ -386,7 +386,7 @@ async fn run_until_end(
     let answers = tokio::task::spawn_local(async move {
         tokio::join!(
             crypto_keys::answer(&answering.handle, &answering.file),
-            systemd::follow(&answering.handle)
+            systemd::notify_state(&answering.handle)
         )
     });
     let stop_cancelled = async {
@@ -398,7 +398,7 @@ async fn run_until_end(
         ended = handle.ended() => return NodeExit::Ended(ended),
         () = stop.requested() => None,
         () = shutdown.notified() => None,
-        config = reload::follow(&daemon, hangups) => Some(NodeExit::Removed(config)),
+        config = reload::serve_requests(&daemon, hangups) => Some(NodeExit::Removed(config)),
         () = stop_cancelled => Some(NodeExit::StopCancelled),
     };
     let leaves = handle.leave();
@@ -418,7 +418,7 @@ async fn run_until_end(
 }
 
 /// Converts an error at the start of the node to a failure with the matching exit status.
-fn refused(error: &StartError) -> Failure {
+fn start_failure(error: &StartError) -> Failure {
     let status = match error {
         StartError::Config(ConfigError::Quorum(_)) => status::QUORUM,
         StartError::Config(_) => status::CONFIG,

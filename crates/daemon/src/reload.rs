@@ -16,12 +16,12 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
-use super::Applied;
+use super::ReloadResult;
 use super::reload_results::{ClusterWideKeys, MemberResult, cluster_wide_keys, report};
 use super::server::Daemon;
 
 /// Reloads the file on each request. Returns only when a reloaded file no longer lists this node, with that configuration.
-pub(super) async fn follow(daemon: &Daemon, hangups: &mut Signal) -> Box<Config> {
+pub(super) async fn serve_requests(daemon: &Daemon, hangups: &mut Signal) -> Box<Config> {
     let mut events = daemon.handle.events();
     // True while the file can't take effect because removed members must leave first.
     let mut is_waiting = false;
@@ -43,7 +43,7 @@ pub(super) async fn follow(daemon: &Daemon, hangups: &mut Signal) -> Box<Config>
             },
         };
         let reloaded = match apply(daemon, by.is_some()).await {
-            Ok(Applied::Removed(config)) => {
+            Ok(ReloadResult::Removed(config)) => {
                 warn!(
                     "this node was removed from the nodelist: it leaves, and waits until it is listed again"
                 );
@@ -57,11 +57,11 @@ pub(super) async fn follow(daemon: &Daemon, hangups: &mut Signal) -> Box<Config>
                 withdraw_votes(&daemon.handle, &config).await;
                 return config;
             }
-            Ok(Applied::Now(more)) => {
+            Ok(ReloadResult::Now(more)) => {
                 is_waiting = false;
                 Ok(more)
             }
-            Ok(Applied::Later(why)) => {
+            Ok(ReloadResult::Later(why)) => {
                 is_waiting = true;
                 Ok(Some(why))
             }
@@ -78,7 +78,7 @@ pub(super) async fn follow(daemon: &Daemon, hangups: &mut Signal) -> Box<Config>
 }
 
 /// Applies the file. Like corosync, it sets cmap keys that tell clients that a reload is in progress, and how it ended.
-async fn apply(daemon: &Daemon, on_all: bool) -> Result<Applied, String> {
+async fn apply(daemon: &Daemon, on_all: bool) -> Result<ReloadResult, String> {
     let marks = [
         "config.totemconfig_reload_in_progress",
         "config.reload_in_progress",

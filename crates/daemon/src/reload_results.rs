@@ -20,7 +20,7 @@ const GROUP: &str = "ringwright.reload";
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Notices about a file in use, such as keys that need a restart, or the reason why the file is not used.
-pub(crate) type Reloaded = Result<Option<String>, String>;
+pub(crate) type ReloadOutcome = Result<Option<String>, String>;
 
 /// Keys of the configuration map whose values must be the same on all nodes.
 pub(crate) type ClusterWideKeys = BTreeMap<String, String>;
@@ -42,7 +42,7 @@ pub(crate) fn cluster_wide_keys(keys: Cmap) -> ClusterWideKeys {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct MemberResult {
     /// Whether the member uses its file, with its notices or the reason why not.
-    pub(crate) reloaded: Reloaded,
+    pub(crate) reloaded: ReloadOutcome,
     /// The member's values of the keys that must be equal on all nodes; empty if the member is leaving.
     pub(crate) common: ClusterWideKeys,
 }
@@ -81,8 +81,11 @@ impl MemberResults {
         handle: &Node,
         own: Option<String>,
         common: &ClusterWideKeys,
-    ) -> Reloaded {
-        let others = handle.query(others).await.unwrap_or_default();
+    ) -> ReloadOutcome {
+        let others = handle
+            .query(other_ringwright_members)
+            .await
+            .unwrap_or_default();
         let read = |payload: &[u8]| serde_json::from_slice(payload).ok();
         // The summary names members that are late.
         let results = collect(&mut self.session, &others, WAIT_MAX, read).await;
@@ -116,7 +119,7 @@ pub(crate) async fn collect<T>(
 }
 
 /// Returns the other members that run ringwright and are still in the nodelist, with their names.
-pub(crate) fn others(node: &ringwright_node::Node) -> BTreeMap<NodeId, String> {
+pub(crate) fn other_ringwright_members(node: &ringwright_node::Node) -> BTreeMap<NodeId, String> {
     let config = node.config();
     let members = node.manager().map_or(&[][..], Manager::members);
     let listed = config.nodes().iter();
@@ -132,7 +135,7 @@ fn summary(
     common: &ClusterWideKeys,
     others: &BTreeMap<NodeId, String>,
     results: &BTreeMap<NodeId, MemberResult>,
-) -> Reloaded {
+) -> ReloadOutcome {
     let mut lines = Vec::new();
     let mut is_refused = false;
     for (node, name) in others {
@@ -203,7 +206,7 @@ mod tests {
             let common = ClusterWideKeys::new();
             (NodeId(node), MemberResult { reloaded, common })
         };
-        let told = |two: Reloaded, three: Option<Reloaded>| {
+        let told = |two: ReloadOutcome, three: Option<ReloadOutcome>| {
             let three = three.map(|three| verdict(3, three));
             let told = [verdict(2, two)].into_iter().chain(three).collect();
             summary(

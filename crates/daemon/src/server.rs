@@ -26,13 +26,13 @@ use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
 
 use crate::answers::{resources, ring, stats};
-use crate::attributes::{Attributes, Setting};
+use crate::attributes::{Attributes, SetRequest};
 use crate::client::{Client, error};
 use crate::conf::POLL_INTERVAL;
 use crate::crypto_keys;
 use crate::ipc_clients::IpcClients;
 use crate::map::Map;
-use crate::reload_results::{MemberResults, Reloaded, cluster_wide_keys};
+use crate::reload_results::{MemberResults, ReloadOutcome, cluster_wide_keys};
 use crate::{ConfigFile, groups, log, peer};
 
 /// How long a client may take to send its request.
@@ -62,7 +62,7 @@ pub(crate) struct Daemon {
     /// The clients that are connected through corosync's libraries.
     pub(crate) ipc_clients: Rc<IpcClients>,
     /// Clients waiting for the node to reload its file.
-    reloads: RefCell<Vec<oneshot::Sender<Reloaded>>>,
+    reloads: RefCell<Vec<oneshot::Sender<ReloadOutcome>>>,
     /// Counts the clients with a long-lived connection. Each holds a clone, so the reference count is their number plus one.
     streaming_clients: Rc<()>,
     /// Notified when the resources have stopped ahead of the daemon's own stop.
@@ -131,7 +131,7 @@ pub(crate) async fn serve(listener: Rc<UnixListener>, daemon: Rc<Daemon>) -> ! {
                 }
                 let (daemon, counted) = (Rc::clone(&daemon), Rc::clone(&connections));
                 task::spawn_local(async move {
-                    if let Err(error) = client(stream, &daemon, full).await {
+                    if let Err(error) = serve_client(stream, &daemon, full).await {
                         debug!("a client of the control socket: {error}");
                     }
                     drop(counted);
@@ -149,7 +149,7 @@ pub(crate) async fn serve(listener: Rc<UnixListener>, daemon: Rc<Daemon>) -> ! {
 }
 
 /// Serves a client, or refuses it if there are too many.
-async fn client(stream: UnixStream, daemon: &Daemon, full: bool) -> io::Result<()> {
+async fn serve_client(stream: UnixStream, daemon: &Daemon, full: bool) -> io::Result<()> {
     let uid = stream.peer_cred()?.uid();
     let mut client = Client::new(stream);
     // Read the request even from clients without access: closing a connection with unread bytes loses the answer.
@@ -205,7 +205,7 @@ impl Daemon {
     /// Makes all members reload their files, and returns their combined results. Nothing happens if this node can't use its own file.
     ///
     /// A node that is in no ring reloads only its own file, because an error in that file may be what keeps it out.
-    pub(crate) async fn reload(&self) -> Reloaded {
+    pub(crate) async fn reload(&self) -> ReloadOutcome {
         self.file.check(&self.handle).await?;
         if !self.has_ring_soon().await {
             self.file.apply(&self.handle, false).await?;
@@ -213,7 +213,7 @@ impl Daemon {
                 "only this node has reloaded its file: it isn't in a ring with other nodes".into(),
             );
         }
-        let differing = crypto_keys::differing(&self.handle, &self.file).await;
+        let differing = crypto_keys::members_with_other_key(&self.handle, &self.file).await;
         if !differing.is_empty() {
             return Err(format!(
                 "{}: the key, cipher or hash in its files differs from this node's: it would be cut off. Nothing was changed; copy \
@@ -280,7 +280,7 @@ impl Daemon {
     }
 
     /// Answers the waiting clients after the node has reloaded its file together with all members.
-    pub(crate) fn answer_reload(&self, reloaded: &Reloaded) {
+    pub(crate) fn answer_reload(&self, reloaded: &ReloadOutcome) {
         for client in self.reloads.borrow_mut().drain(..) {
             // The client may have disconnected.
             let _ = client.send(reloaded.clone());
@@ -347,7 +347,7 @@ impl Daemon {
             }
             Request::Change(change) => client.answer(&self.change(change).await).await,
             Request::StopResources => client.answer(&self.stop_resources().await).await,
-            Request::ResourceEvents => self.follow(client).await,
+            Request::ResourceEvents => self.stream_resource_events(client).await,
             Request::Watch { group } => groups::watch(&self.handle, &group, client).await,
             Request::Send { group } => groups::send(&self.handle, &group, client).await,
         }
@@ -377,7 +377,7 @@ impl Daemon {
             delay_ms,
         } = change
         {
-            let setting = Setting {
+            let setting = SetRequest {
                 node,
                 name,
                 value: value.unwrap_or_default(),
@@ -470,7 +470,7 @@ impl Daemon {
     }
 
     /// Reports resource events until the client hangs up.
-    async fn follow(&self, mut client: Client) -> io::Result<()> {
+    async fn stream_resource_events(&self, mut client: Client) -> io::Result<()> {
         let mut events = self.handle.resource_events();
         let mut names = BTreeMap::new();
         loop {
@@ -484,7 +484,7 @@ impl Daemon {
                     if names.is_empty() || matches!(event, manager::Event::Settled { .. }) {
                         names = self.handle.query(resources::names).await.unwrap_or(names);
                     }
-                    resources::described(event, &names)
+                    resources::event_for_clients(event, &names)
                 }
                 Err(RecvError::Lagged(count)) => DescribedEvent {
                     event: ResourceEvent::Missed { count },
@@ -523,7 +523,7 @@ impl Daemon {
     }
 }
 
-fn reloaded(result: Reloaded) -> Answer<Option<String>> {
+fn reloaded(result: ReloadOutcome) -> Answer<Option<String>> {
     match result {
         Ok(more) => Answer::Ok(more),
         Err(why) => Answer::Error(why),

@@ -74,29 +74,29 @@ impl Answer {
         out: &mut dyn Write,
         verbose: bool,
     ) -> io::Result<()> {
-        part(out, "Cause", &self.cause, BOLD)?;
+        write_part(out, "Cause", &self.cause, BOLD)?;
         if let Some(rival) = rival {
-            part(out, "Or", &rival.cause, Style::new())?;
+            write_part(out, "Or", &rival.cause, Style::new())?;
         }
-        part(out, "Check", &self.check, COMMAND)?;
-        part(out, "Do", &self.remedy, Style::new())?;
-        part(out, "Sure", self.confidence.text(), Style::new())?;
-        part(out, "Why", &self.why, Style::new())?;
+        write_part(out, "Check", &self.check, COMMAND)?;
+        write_part(out, "Do", &self.remedy, Style::new())?;
+        write_part(out, "Sure", self.confidence.text(), Style::new())?;
+        write_part(out, "Why", &self.why, Style::new())?;
         if verbose && !self.more.is_empty() {
-            part(out, "More", &self.more, Style::new())?;
+            write_part(out, "More", &self.more, Style::new())?;
         }
         Ok(())
     }
 }
 
 /// Writes the first answer with its rival, and the causes of the others.
-pub(crate) fn all(out: &mut dyn Write, answers: &[Answer], verbose: bool) -> io::Result<()> {
+pub(crate) fn write_all(out: &mut dyn Write, answers: &[Answer], verbose: bool) -> io::Result<()> {
     let Some((first, rest)) = answers.split_first() else {
         return Ok(());
     };
     let rival = rest.first().filter(|it| it.confidence == Confidence::Rival);
     first.write_beside(rival, out, verbose)?;
-    others(
+    write_other_causes(
         out,
         &rest[usize::from(rival.is_some() && !verbose)..],
         verbose,
@@ -104,7 +104,11 @@ pub(crate) fn all(out: &mut dyn Write, answers: &[Answer], verbose: bool) -> io:
 }
 
 /// Writes the less likely causes: the first few on a line each, or with `verbose` all in full.
-pub(crate) fn others(out: &mut dyn Write, answers: &[Answer], verbose: bool) -> io::Result<()> {
+pub(crate) fn write_other_causes(
+    out: &mut dyn Write,
+    answers: &[Answer],
+    verbose: bool,
+) -> io::Result<()> {
     if answers.is_empty() {
         return Ok(());
     }
@@ -130,7 +134,7 @@ pub(crate) fn others(out: &mut dyn Write, answers: &[Answer], verbose: bool) -> 
 }
 
 /// Writes one part of an answer: its `name` in the first 7 columns, and the wrapped `text` beside it.
-fn part(out: &mut dyn Write, name: &str, text: &str, style: Style) -> io::Result<()> {
+fn write_part(out: &mut dyn Write, name: &str, text: &str, style: Style) -> io::Result<()> {
     let text = wrapped(text, width(WIDTH).saturating_sub(7));
     let text = text.replace('\n', "\n       ");
     writeln!(out, "{DIM}{name:<7}{DIM:#}{style}{text}{style:#}")

@@ -86,8 +86,8 @@ impl FaultGenerator {
     /// Panics if there is no kind, no victim or no length.
     pub fn one(&self, rng: &mut Rng, start: Duration) -> Fault {
         let (kind, host) = (*rng.pick(&self.kinds), *rng.pick(&self.victims));
-        let fault = self.outline(rng, kind, host, start);
-        self.detail(rng, fault)
+        let fault = self.draw_peer_and_length(rng, kind, host, start);
+        self.draw_details(rng, fault)
     }
 
     /// Draws up to `count` faults at independent times, in the order of their beginnings. A host may have several faults at once.
@@ -112,10 +112,10 @@ impl FaultGenerator {
                     continue;
                 }
             }
-            let fault = self.outline(rng, kind, host, start);
+            let fault = self.draw_peer_and_length(rng, kind, host, start);
             let mut sets = self.exclusive.iter().filter(|set| set.contains(&kind));
             if !sets.any(|set| faults.iter().any(|it| set.contains(&it.kind))) {
-                faults.push(self.detail(rng, fault));
+                faults.push(self.draw_details(rng, fault));
             }
         }
         faults
@@ -134,11 +134,11 @@ impl FaultGenerator {
             let mut at = first.unwrap_or_else(|| self.time.start + rest(rng));
             while at < self.time.end {
                 let kind = *rng.pick(&self.kinds);
-                let mut fault = self.outline(rng, kind, host, at);
+                let mut fault = self.draw_peer_and_length(rng, kind, host, at);
                 fault.time.end = fault.time.end.min(self.time.end);
                 changes.extend([at, fault.time.end]);
                 at = fault.time.end + rest(rng);
-                faults.push(self.detail(rng, fault));
+                faults.push(self.draw_details(rng, fault));
             }
         }
         faults
@@ -152,7 +152,13 @@ impl FaultGenerator {
     }
 
     /// Draws a fault's second host and its length.
-    fn outline(&self, rng: &mut Rng, kind: FaultKind, host: u32, start: Duration) -> Fault {
+    fn draw_peer_and_length(
+        &self,
+        rng: &mut Rng,
+        kind: FaultKind,
+        host: u32,
+        start: Duration,
+    ) -> Fault {
         let others = (1..=self.hosts).filter(|it| *it != host || self.hosts == 1);
         let other = *rng.pick(&others.collect::<Vec<_>>());
         let longest = *rng.pick(&self.lengths);
@@ -165,7 +171,7 @@ impl FaultGenerator {
 
     /// Draws a fault's remaining fields. They follow from the fault's own seed, so that adding a field later doesn't change the other
     /// faults of a run.
-    fn detail(&self, rng: &mut Rng, fault: Fault) -> Fault {
+    fn draw_details(&self, rng: &mut Rng, fault: Fault) -> Fault {
         let seed = rng.bits();
         let mut own = Rng::new(!seed);
         let (present, absent) = *own.pick(&DUTY_CYCLES);

@@ -56,7 +56,7 @@ impl Connection {
         service: Service,
         owner: Owner,
     ) -> io::Result<Self> {
-        let path = |kind: &str| named(base, kind, service);
+        let path = |kind: &str| file_name(base, kind, service);
         Ok(match transport {
             IpcTransport::SharedMemory => Self::Rings {
                 requests: Reader::create(Path::new(&path("-request-")), owner)?,
@@ -75,13 +75,13 @@ impl Connection {
             Self::Rings { .. } => ["-request-", "-response-", "-event-"],
             Self::Sockets(_) => {
                 return [
-                    named(base, "-control-", service),
-                    named(base, "-", service),
+                    file_name(base, "-control-", service),
+                    file_name(base, "-", service),
                     OsString::new(),
                 ];
             }
         };
-        kinds.map(|kind| named(base, kind, service))
+        kinds.map(|kind| file_name(base, kind, service))
     }
 
     /// Splits the connection into its two halves. The client's `directory` is removed once both halves have been dropped.
@@ -124,7 +124,7 @@ impl Connection {
 }
 
 /// Returns the name of one of a connection's files: `base`, `kind` and the service's name, joined.
-fn named(base: &Path, kind: &str, service: Service) -> OsString {
+fn file_name(base: &Path, kind: &str, service: Service) -> OsString {
     let mut name = base.as_os_str().to_owned();
     name.push(kind);
     name.push(service.name());
@@ -244,9 +244,9 @@ pub struct Events {
 
 /// A client's socket whose send buffer is too full for wake-up bytes. Returned by [`Events::blocked`].
 #[derive(Debug)]
-pub struct Blocked(Rc<Stream>);
+pub struct BlockedSocket(Rc<Stream>);
 
-impl Blocked {
+impl BlockedSocket {
     /// Waits until the socket is writable. Cancel safe.
     pub async fn writable(&self) -> io::Result<()> {
         self.0.socket.writable().await
@@ -282,9 +282,9 @@ impl Events {
 
     /// Returns the socket to wait for, if its send buffer was too full to wake the client for all events.
     #[must_use]
-    pub fn blocked(&self) -> Option<Blocked> {
+    pub fn blocked(&self) -> Option<BlockedSocket> {
         self.is_unsignalled()
-            .then(|| Blocked(Rc::clone(&self.stream)))
+            .then(|| BlockedSocket(Rc::clone(&self.stream)))
     }
 
     /// Returns true if the client hasn't been woken for each event in its ring.

@@ -27,7 +27,7 @@ pub mod message;
 mod ring;
 mod service;
 
-pub use client::{Blocked, Events, Full, Requests};
+pub use client::{BlockedSocket, Events, Full, Requests};
 pub use hello::{IpcTransport, Refusal};
 pub use listener::{Handshake, Listener, remove_stale_files};
 pub use message::{Code, Message};

@@ -94,7 +94,7 @@ impl Files {
         let data = create(Path::new(&paths[1]), SIZE, owner)?;
         let mut bytes = vec![0; HEADER_LEN];
         let mut put = |at: usize, what: &[u8]| bytes[at..at + what.len()].copy_from_slice(what);
-        put(SIZE_AT, &word(WORDS).to_le_bytes());
+        put(SIZE_AT, &to_word(WORDS).to_le_bytes());
         for (at, path) in [HEADER_PATH_AT, DATA_PATH_AT].into_iter().zip(&paths) {
             let path = path.as_encoded_bytes();
             if path.len() >= PATH_MAX {
@@ -113,7 +113,7 @@ impl Files {
     fn read_position(&self) -> io::Result<Option<usize>> {
         let position = self.header.load(READ_AT)?.map(|it| it as usize);
         if position >= Some(WORDS) {
-            return Err(corrupted("position outside the ring"));
+            return Err(corruption_error("position outside the ring"));
         }
         Ok(position)
     }
@@ -126,17 +126,17 @@ impl Files {
 }
 
 /// Converts a length or a position to the 32 bits that the files store.
-fn word(number: usize) -> u32 {
+fn to_word(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
 /// Returns the error for a client that has corrupted the ring buffer.
-fn corrupted(why: &'static str) -> io::Error {
+fn corruption_error(why: &'static str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
 /// Number of words that a message takes, header included.
-fn words(len: usize) -> usize {
+fn word_count(len: usize) -> usize {
     (CHUNK_HEADER + len).div_ceil(WORD)
 }
 
@@ -165,7 +165,7 @@ impl Reader {
                 let (len, magic) = (read.get_u32_le(), read.get_u32_le());
                 let len = usize::try_from(len).unwrap_or(usize::MAX);
                 if magic != CHUNK_MAGIC || len > MESSAGE_MAX {
-                    return Err(corrupted("an announced message is missing"));
+                    return Err(corruption_error("an announced message is missing"));
                 }
                 if read.len() >= len {
                     messages.push(read.slice(..len));
@@ -176,9 +176,9 @@ impl Reader {
                     // The message is incomplete: read it again from its start.
                     break;
                 }
-                self.next = (self.next + words(len)) % WORDS;
+                self.next = (self.next + word_count(len)) % WORDS;
                 left -= 1;
-                read.advance((words(len) * WORD - CHUNK_HEADER).min(read.len()));
+                read.advance((word_count(len) * WORD - CHUNK_HEADER).min(read.len()));
             }
         }
         self.files.header.take(SEMAPHORE_AT, count)?;
@@ -264,14 +264,14 @@ impl Writer {
     /// Writes a message at `end`, or buffers a small one for [`Writer::write_small`]; returns the position after it.
     fn write(&mut self, end: usize, message: &Message) -> io::Result<usize> {
         let len = message.len();
-        let after = (end + words(len)) % WORDS;
-        let head = [word(len), CHUNK_MAGIC];
+        let after = (end + word_count(len)) % WORDS;
+        let head = [to_word(len), CHUNK_MAGIC];
         self.small
             .extend(head.into_iter().flat_map(u32::to_le_bytes));
         self.small.extend_from_slice(message.head());
         if len <= COPY_MAX {
             self.small.extend_from_slice(message.body());
-            let padding = words(len) * WORD - CHUNK_HEADER - len;
+            let padding = word_count(len) * WORD - CHUNK_HEADER - len;
             self.small.extend(std::iter::repeat_n(0, padding));
             return Ok(after);
         }

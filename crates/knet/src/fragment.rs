@@ -26,7 +26,7 @@ const LEVELS_MAX: u32 = 4;
 
 /// A partly received message. All fragments but the last have the same length, which gives each its offset.
 #[derive(Debug)]
-struct Unfinished {
+struct PartialMessage {
     /// The message's sequence number.
     seq: u16,
     /// The value of [`Reassembly::begun`] until which the message should be kept. The message with the lowest value is evicted first.
@@ -49,7 +49,7 @@ struct Unfinished {
 #[derive(Debug, Default)]
 pub(crate) struct Reassembly {
     /// The incomplete messages, in no particular order.
-    unfinished: Vec<Unfinished>,
+    unfinished: Vec<PartialMessage>,
     /// The number of messages begun so far.
     begun: u64,
 }
@@ -102,7 +102,7 @@ impl Reassembly {
     }
 
     fn bytes(&self) -> usize {
-        self.unfinished.iter().map(Unfinished::bytes).sum()
+        self.unfinished.iter().map(PartialMessage::bytes).sum()
     }
 
     fn drop_overdue(&mut self) {
@@ -119,7 +119,7 @@ impl Reassembly {
         }
         self.begun += 1;
         let level = (self.begun.wrapping_mul(GOLDEN).leading_zeros() / 2).min(LEVELS_MAX);
-        self.unfinished.push(Unfinished {
+        self.unfinished.push(PartialMessage {
             seq: data.seq,
             until: self.begun + REASSEMBLY_EVICTION_AGE * 4_u64.pow(level),
             fragments: data.fragments,
@@ -133,7 +133,7 @@ impl Reassembly {
     }
 }
 
-impl Unfinished {
+impl PartialMessage {
     fn bytes(&self) -> usize {
         self.message.capacity() + self.last.capacity()
     }

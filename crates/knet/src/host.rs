@@ -23,7 +23,7 @@ const RECENT_MAX: usize = 256;
 
 /// A datagram that may still be in flight.
 #[derive(Clone, Debug)]
-struct Recent {
+struct RecentDatagram {
     /// When the datagram was sent.
     sent: Instant,
     /// The links on which it was sent.
@@ -57,7 +57,7 @@ pub(crate) struct PeerHost {
     /// The message numbers that are accepted from the node.
     pub(crate) numbers: ReplayWindow,
     /// The datagrams that are resent if their link fails, oldest first. Empty unless there are several paths to the node.
-    recent: VecDeque<Recent>,
+    recent: VecDeque<RecentDatagram>,
     /// The routes that the node advertises. Empty for a node that runs corosync.
     pub(crate) routes: VecMap<NodeId, Route>,
     /// The member that can relay messages to this node, and the route that it has advertised.
@@ -212,16 +212,16 @@ impl PeerHost {
     }
 
     /// Keeps a sent datagram for resending.
-    pub(crate) fn remember(&mut self, now: Instant, links: LinkSet, bytes: &Bytes) {
+    pub(crate) fn keep_for_resending(&mut self, now: Instant, links: LinkSet, bytes: &Bytes) {
         // A datagram has probably arrived if a later ping on its link was answered.
-        let is_known = |old: &Recent| {
+        let is_known = |old: &RecentDatagram| {
             let mut links = self.links.iter().filter(|link| old.links.has(link.number));
-            links.any(|link| link.answered() > old.sent)
+            links.any(|link| link.last_answered_ping() > old.sent)
         };
         while self.recent.front().is_some_and(is_known) || self.recent.len() >= RECENT_MAX {
             self.recent.pop_front();
         }
-        self.recent.push_back(Recent {
+        self.recent.push_back(RecentDatagram {
             sent: now,
             links,
             bytes: bytes.clone(),
@@ -234,8 +234,8 @@ impl PeerHost {
         let answered = links
             .iter()
             .find(|known| known.number == link)
-            .map_or(Instant::ZERO, Link::answered);
-        let lost = |old: &Recent| old.links.is_only(link) && old.sent >= answered;
+            .map_or(Instant::ZERO, Link::last_answered_ping);
+        let lost = |old: &RecentDatagram| old.links.is_only(link) && old.sent >= answered;
         let lost = self
             .recent
             .iter()
@@ -247,7 +247,7 @@ impl PeerHost {
     }
 
     /// Resets the message state, since the node may come back as another process.
-    pub(crate) fn forget(&mut self) {
+    pub(crate) fn reset_message_state(&mut self) {
         self.inbox = Inbox::default();
         self.numbers.close();
         self.recent.clear();

@@ -58,7 +58,7 @@ impl Inbox {
                 None => return Ok(Received::Fragment),
             }
         };
-        self.seen.deliver(data.seq);
+        self.seen.mark_delivered(data.seq);
         if data.compression == 0 {
             return Ok(Received::Message(message));
         }
@@ -69,7 +69,7 @@ impl Inbox {
 
     /// Handles a ping, which tells the sender's current sequence number, and whether it has restarted.
     pub fn ping(&mut self, ping: Ping) {
-        self.seen.ping(read_clock(ping.time), ping.seq);
+        self.seen.on_ping(read_clock(ping.time), ping.seq);
     }
 
     /// Accepts any sequence number, since the node may come back as another process.
@@ -79,7 +79,7 @@ impl Inbox {
 
     /// Adds a fragment to its message; returns the message if it is complete.
     fn join(&mut self, data: &Data<'_>) -> Result<Option<Vec<u8>>, DropReason> {
-        if self.seen.begin(data.seq) {
+        if self.seen.mark_begun(data.seq) {
             // Fragments with this number may be left from before the node restarted.
             let seen = &self.seen;
             self.reassembly

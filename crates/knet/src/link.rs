@@ -173,7 +173,9 @@ impl Link {
 
     /// Returns the time after which a pong is late. It is capped, so that a silence is noticed well before the ping timeout.
     pub(crate) fn answer_timeout(&self) -> Duration {
-        self.round_trip.limit().min(self.timing.ping_timeout / 4)
+        self.round_trip
+            .late_after()
+            .min(self.timing.ping_timeout / 4)
     }
 
     /// Returns true if an answer was as quick as usual. A slower answer is no evidence: the node, or this node, may have been paused.
@@ -280,10 +282,10 @@ impl Link {
     }
 
     /// Records that a ping is sent now.
-    pub(crate) fn ping(&mut self, now: Instant) {
+    pub(crate) fn on_ping_sent(&mut self, now: Instant) {
         self.first_ping.get_or_insert(now);
         self.pinged = Some(now);
-        self.pending_pings.ask(now);
+        self.pending_pings.on_ping_sent(now);
         self.may_have_restarted = false;
         (self.load, self.need) = (0, CheckNeed::None);
         if self.unanswered == 0 {
@@ -294,8 +296,8 @@ impl Link {
 
     /// Handles the pong for the ping that was sent at `sent`. Returns false if there was no such ping, or if a later ping has already been
     /// answered.
-    pub(crate) fn pong(&mut self, now: Instant, sent: Instant) -> bool {
-        if !self.pending_pings.answer(sent) {
+    pub(crate) fn on_pong(&mut self, now: Instant, sent: Instant) -> bool {
+        if !self.pending_pings.take_pending_ping(sent) {
             return false;
         }
         let latency = now - sent;
@@ -321,18 +323,18 @@ impl Link {
     }
 
     /// Makes the next ping early, because the node may have restarted.
-    pub(crate) fn doubt(&mut self) {
+    pub(crate) fn ping_early(&mut self) {
         self.may_have_restarted = true;
     }
 
     /// Handles a report that the node's port is closed. Returns true if that starts a check.
-    pub(crate) fn refuse(&mut self, now: Instant) -> bool {
+    pub(crate) fn on_refusal(&mut self, now: Instant) -> bool {
         self.reported = Some(now);
         if now < self.refusals_ignored_until {
             self.ignore_refusals(now);
             return false;
         }
-        let wait = LinkHint::CHECK_TIME.max(self.round_trip.limit() * 2);
+        let wait = LinkHint::CHECK_TIME.max(self.round_trip.late_after() * 2);
         let (since, until) = (now, now + wait);
         let is_new = self.refusal.is_none();
         self.refusal.get_or_insert(Refusal { since, until });
@@ -361,7 +363,7 @@ impl Link {
     }
 
     /// Discards the reports of a closed port from before `sent`, because the node has answered the ping that was sent then.
-    pub(crate) fn overrule(&mut self, now: Instant, sent: Instant) {
+    pub(crate) fn discard_refusals(&mut self, now: Instant, sent: Instant) {
         let overruled = self.refusal.take_if(|refusal| refusal.since <= sent);
         // Further reports are ignored for a while. Otherwise one of a stream of forged reports would coincide with a slow moment of the
         // node.
@@ -439,21 +441,21 @@ impl Link {
     }
 
     /// Records that a packet of any type has arrived on this link.
-    pub(crate) fn hear(&mut self, now: Instant) {
+    pub(crate) fn on_packet_received(&mut self, now: Instant) {
         self.heard = now;
         self.evidence = 0;
     }
 
     /// Records that a message has arrived on this link, which makes a check needless. If only the other direction is broken, the node will
     /// notice, and will send us a message through a relay.
-    pub(crate) fn confirm(&mut self) {
+    pub(crate) fn on_message_received(&mut self) {
         if self.need != CheckNeed::Urgent {
             self.need = CheckNeed::None;
         }
     }
 
     /// Records that a message of this many bytes is sent on this link.
-    pub(crate) fn carry(&mut self, now: Instant, bytes: usize) {
+    pub(crate) fn on_message_sent(&mut self, now: Instant, bytes: usize) {
         if self.need == CheckNeed::None {
             self.need = CheckNeed::Since(now);
         }
@@ -470,7 +472,7 @@ impl Link {
     }
 
     /// Returns when the newest answered ping left: earlier datagrams have probably arrived.
-    pub(crate) fn answered(&self) -> Instant {
+    pub(crate) fn last_answered_ping(&self) -> Instant {
         self.answered.unwrap_or(Instant::ZERO)
     }
 

@@ -43,7 +43,7 @@ fn payload_of(suite: Suite, datagram: usize) -> u16 {
 
 /// Returns the length of the longest packet, before encryption, whose IP packet has at most `size` bytes, and the length that the
 /// IP packet then has.
-pub(crate) fn probe(suite: Suite, is_v6: bool, size: u16) -> (usize, u16) {
+pub(crate) fn probe_len(suite: Suite, is_v6: bool, size: u16) -> (usize, u16) {
     let headers = if is_v6 { HEADERS_V6 } else { HEADERS_V4 };
     let packet = suite.packet_max(usize::from(size) - headers);
     let size = u16::try_from(suite.datagram_len(packet) + headers);
@@ -62,7 +62,7 @@ pub(crate) struct Discovery {
     /// True while longer packets are tried, false while the known size is only checked from time to time.
     searching: bool,
     /// The probe that waits for its reply.
-    trial: Option<Pending>,
+    trial: Option<PendingProbe>,
     /// When the next search for a larger MTU starts.
     next_search: Instant,
     /// When the next probe is due.
@@ -71,7 +71,7 @@ pub(crate) struct Discovery {
 
 /// A probe size that is being tried.
 #[derive(Clone, Copy, Debug)]
-struct Pending {
+struct PendingProbe {
     /// The length of IP packet that is being tested, in bytes.
     aim: u16,
     /// The probe's actual size, since encryption works on blocks.
@@ -138,13 +138,13 @@ impl Discovery {
                 return Some(trial.aim);
             }
             let aim = trial.aim;
-            self.fail(aim);
+            self.on_probe_lost(aim);
         } else if !self.searching && now >= self.next_search {
             self.searching = true;
             self.bad = None;
         }
         let aim = if self.searching {
-            self.aim()
+            self.next_size()
         } else {
             Some(self.good)
         };
@@ -154,7 +154,7 @@ impl Discovery {
             self.next_trial = now + check.min(interval);
             return None;
         };
-        self.trial = Some(Pending {
+        self.trial = Some(PendingProbe {
             aim,
             size: 0,
             attempts: 1,
@@ -170,7 +170,7 @@ impl Discovery {
     }
 
     /// Records the size of the probe that was sent.
-    pub(crate) fn sent(&mut self, size: u16) {
+    pub(crate) fn on_probe_sent(&mut self, size: u16) {
         if let Some(trial) = &mut self.trial {
             trial.size = size;
         }
@@ -178,7 +178,7 @@ impl Discovery {
 
     /// Records that a size got no reply, and so is too long. If the size got through before, the path has changed, and the search starts
     /// from the minimum.
-    fn fail(&mut self, size: u16) {
+    fn on_probe_lost(&mut self, size: u16) {
         self.trial = None;
         self.bad = Some(size);
         self.searching = true;
@@ -188,7 +188,7 @@ impl Discovery {
     }
 
     /// Returns the next size to try.
-    fn aim(&self) -> Option<u16> {
+    fn next_size(&self) -> Option<u16> {
         let Some(bad) = self.bad else {
             return (self.limit > self.good).then_some(self.limit);
         };
@@ -202,7 +202,7 @@ impl Discovery {
     }
 
     /// Handles the reply to a probe. Returns false if it matches no pending probe.
-    pub(crate) fn reply(&mut self, now: Instant, size: u16, check: Duration) -> bool {
+    pub(crate) fn on_reply(&mut self, now: Instant, size: u16, check: Duration) -> bool {
         let Some(trial) = self.trial.take_if(|trial| trial.size == size) else {
             return false;
         };
@@ -216,7 +216,7 @@ impl Discovery {
     }
 
     /// Records that our own kernel sends no packets longer than `size` on the path, and searches again.
-    pub(crate) fn limit(&mut self, now: Instant, size: u16) {
+    pub(crate) fn on_local_limit(&mut self, now: Instant, size: u16) {
         self.limit = size.max(SIZE_MIN);
         self.good = self.good.min(self.limit);
         self.trial = None;
@@ -273,10 +273,10 @@ mod tests {
                 (MTU_CHECK_INTERVAL, Duration::from_secs(30)),
             );
             match (aim, host_mtu) {
-                (Some(aim), Some(mtu)) if aim > mtu => path.limit(now, mtu),
+                (Some(aim), Some(mtu)) if aim > mtu => path.on_local_limit(now, mtu),
                 (Some(aim), _) => {
-                    path.sent(aim);
-                    assert!(aim > carries || path.reply(now, aim, MTU_CHECK_INTERVAL));
+                    path.on_probe_sent(aim);
+                    assert!(aim > carries || path.on_reply(now, aim, MTU_CHECK_INTERVAL));
                 }
                 (None, _) if !path.searching && path.trial.is_none() => return now - start,
                 (None, _) => {}

@@ -42,7 +42,7 @@ pub(crate) struct Outbox {
 impl Outbox {
     pub(crate) fn new(me: NodeId, slots: Slots) -> Self {
         Self {
-            me: number(me),
+            me: wire_id(me),
             identity: None,
             slots,
             arena: Arena::default(),
@@ -74,7 +74,7 @@ impl Outbox {
             let start = buffer.len();
             Packet { node, body }.encode(buffer);
             if let Some(mut sender_identity) = sender_identity {
-                (sender_identity.to, sender_identity.retired) = (number(to), retired);
+                (sender_identity.to, sender_identity.retired) = (wire_id(to), retired);
                 sender_identity.encode(buffer, start);
             }
         };
@@ -115,13 +115,13 @@ impl Outbox {
     pub(crate) fn ping(&mut self, now: Instant, link: &mut Link, seq: u16, timed: bool) {
         let ping = Ping {
             link: link.number,
-            time: clock(now),
+            time: encode_time(now),
             seq,
             timed,
             number: 0,
         };
         let bytes = self.encrypt_with_identity(Body::Ping(ping), link.node, None);
-        link.ping(now);
+        link.on_ping_sent(now);
         link.stats.sent.ping.add(bytes.len());
         self.transmit(link, PacketType::Ping, bytes);
     }
@@ -135,14 +135,14 @@ impl Outbox {
 
     /// Sends an MTU probe whose IP packet has at most `aim` bytes.
     pub(crate) fn probe(&mut self, link: &mut Link, aim: u16) {
-        let (packet, size) = mtu::probe(self.slots.suite(), link.address.is_ipv6(), aim);
+        let (packet, size) = mtu::probe_len(self.slots.suite(), link.address.is_ipv6(), aim);
         let probe = Probe {
             link: link.number,
             size: size.to_le_bytes(),
             filler: packet - REPLY_LEN,
         };
         let bytes = self.encrypt(Body::Probe(probe), |_| ());
-        link.path.sent(size);
+        link.path.on_probe_sent(size);
         link.stats.sent.mtu.add(bytes.len());
         self.transmit(link, PacketType::Mtu, bytes);
     }
@@ -181,12 +181,12 @@ fn encode(node: u16, body: Body<'_>, patch: impl FnOnce(&mut [u8])) -> impl FnOn
 }
 
 /// Returns a node's id as packets encode it.
-pub(crate) fn number(id: NodeId) -> u16 {
+pub(crate) fn wire_id(id: NodeId) -> u16 {
     u16::try_from(id.0).expect("Config::check limits ids to 65535")
 }
 
 /// Encodes a time as libknet does: seconds and nanoseconds.
-fn clock(now: Instant) -> [u8; 16] {
+fn encode_time(now: Instant) -> [u8; 16] {
     let (seconds, nanos) = (
         now.as_nanos() / 1_000_000_000,
         now.as_nanos() % 1_000_000_000,

@@ -23,7 +23,7 @@ pub(crate) struct PendingPings(VecDeque<Instant>);
 
 impl PendingPings {
     /// Records a ping that is sent now.
-    pub(crate) fn ask(&mut self, now: Instant) {
+    pub(crate) fn on_ping_sent(&mut self, now: Instant) {
         if self.0.len() == QUESTIONS_MAX {
             self.0.pop_front();
         }
@@ -32,7 +32,7 @@ impl PendingPings {
 
     /// Returns true if the ping that was sent at `sent` was still unanswered. Later answers to that ping or to older pings are no longer
     /// accepted.
-    pub(crate) fn answer(&mut self, sent: Instant) -> bool {
+    pub(crate) fn take_pending_ping(&mut self, sent: Instant) -> bool {
         let is_asked = self.0.contains(&sent);
         if is_asked {
             self.0.retain(|&asked| asked > sent);
@@ -73,7 +73,7 @@ impl ReplayWindow {
 
     /// Handles the node's answer to the ping that was sent at `sent`. `number` is the node's latest message number. Returns true if the
     /// node has restarted since its last answer.
-    pub(crate) fn prove(&mut self, now: Instant, sent: Instant, number: u32) -> bool {
+    pub(crate) fn on_fresh_pong(&mut self, now: Instant, sent: Instant, number: u32) -> bool {
         let is_same = match self.proof {
             // This pong took a slower path than the last one, so its number may be outdated.
             Some((at, _)) if sent < at => return false,
@@ -119,7 +119,7 @@ impl ReplayWindow {
 
     /// Like [`ReplayWindow::is_surprising`] for a ping, which carries only the lower half of the number.
     pub(crate) fn is_surprising_seq(&self, seq: u16) -> bool {
-        let (_, newest) = halves(self.newest);
+        let (_, newest) = split_number(self.newest);
         seq != newest && (seq == 0 || seq.wrapping_sub(newest) > u16::MAX / 2)
     }
 
@@ -146,14 +146,14 @@ impl ReplayWindow {
 }
 
 /// Splits a message's number into its epoch, and the sequence number that libknet knows.
-pub(crate) fn halves(number: u32) -> (u16, u16) {
+pub(crate) fn split_number(number: u32) -> (u16, u16) {
     let [e0, e1, s0, s1] = number.to_be_bytes();
     (u16::from_be_bytes([e0, e1]), u16::from_be_bytes([s0, s1]))
 }
 
 /// Returns the number of the next message. Neither half is ever 0.
 pub(crate) fn next(number: u32) -> u32 {
-    let (epoch, seq) = halves(number.wrapping_add(1));
+    let (epoch, seq) = split_number(number.wrapping_add(1));
     u32::from(epoch.max(1)) << 16 | u32::from(seq.max(1))
 }
 
@@ -165,13 +165,13 @@ mod tests {
     fn numbers_are_accepted_across_the_wrap() {
         let (mut numbers, mut number) = (ReplayWindow::default(), u32::MAX - 3);
         assert!(!numbers.accept(next(number)), "no answer yet");
-        numbers.prove(Instant::ZERO, Instant::ZERO, number);
+        numbers.on_fresh_pong(Instant::ZERO, Instant::ZERO, number);
         assert!(!numbers.accept(number) && !numbers.accept(0));
         for _ in 0..70_000 {
             number = next(number);
             assert!(numbers.accept(number), "{number:x}");
         }
-        assert!(!numbers.prove(Instant::ZERO, Instant::ZERO, number));
+        assert!(!numbers.on_fresh_pong(Instant::ZERO, Instant::ZERO, number));
         assert!(
             !numbers.accept(number - 0x1_0000),
             "the same in the last epoch"
@@ -182,10 +182,13 @@ mod tests {
     fn an_overtaken_answer_is_no_restart() {
         let at = Instant::from_nanos;
         let mut numbers = ReplayWindow::default();
-        assert!(!numbers.prove(at(5), at(2), 0x7_0009));
-        assert!(!numbers.prove(at(6), at(1), 0x7_0001));
-        assert!(numbers.prove(at(8), at(7), 0x7_0001));
-        assert!(numbers.prove(at(10), at(9), 0), "now it runs corosync");
+        assert!(!numbers.on_fresh_pong(at(5), at(2), 0x7_0009));
+        assert!(!numbers.on_fresh_pong(at(6), at(1), 0x7_0001));
+        assert!(numbers.on_fresh_pong(at(8), at(7), 0x7_0001));
+        assert!(
+            numbers.on_fresh_pong(at(10), at(9), 0),
+            "now it runs corosync"
+        );
         assert!(numbers.accept(0) && !numbers.accept(0x7_0002));
     }
 }

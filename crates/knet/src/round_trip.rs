@@ -27,7 +27,7 @@ impl RoundTrip {
     }
 
     /// Returns the time after which an answer is late. It includes the lateness of both processes.
-    pub(crate) fn limit(&self) -> Duration {
+    pub(crate) fn late_after(&self) -> Duration {
         self.smoothed + (self.deviation * 4).max(self.smoothed / 4)
     }
 }

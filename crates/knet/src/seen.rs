@@ -72,19 +72,19 @@ impl Seen {
     }
 
     /// Marks a message as delivered.
-    pub(crate) fn deliver(&mut self, seq: u16) {
+    pub(crate) fn mark_delivered(&mut self, seq: u16) {
         self.delivered.set(seq);
     }
 
     /// Marks a message as begun. Returns false if it already was.
-    pub(crate) fn begin(&mut self, seq: u16) -> bool {
+    pub(crate) fn mark_begun(&mut self, seq: u16) -> bool {
         let is_first = !self.begun.has(seq);
         self.begun.set(seq);
         is_first
     }
 
     /// Handles the time and the sequence number in a ping. The time only serves to ignore pings that a newer ping has overtaken.
-    pub(crate) fn ping(&mut self, time: i128, seq: u16) {
+    pub(crate) fn on_ping(&mut self, time: i128, seq: u16) {
         let (newest, before) = self.ping.unwrap_or((time, seq));
         if (1..LATE_MAX).contains(&(newest - time)) {
             return;
@@ -130,7 +130,7 @@ mod tests {
 
     fn take(seen: &mut Seen, seq: u16) -> bool {
         let is_new = seen.is_new(seq);
-        seen.deliver(seq);
+        seen.mark_delivered(seq);
         is_new
     }
 
@@ -151,12 +151,12 @@ mod tests {
     fn a_ping_reveals_a_restarted_sender_whatever_its_clock() {
         let mut seen = Seen::default();
         assert!((1..70).all(|seq| take(&mut seen, seq)));
-        seen.ping(9 * LATE_MAX, 69);
-        seen.ping(9 * LATE_MAX - 1, 0);
+        seen.on_ping(9 * LATE_MAX, 69);
+        seen.on_ping(9 * LATE_MAX - 1, 0);
         assert!(!take(&mut seen, 3), "the ping was overtaken");
         // After a restart, libknet 1.25 numbers its messages from 0. Newer versions begin somewhat higher.
         for (seconds, seq) in [(10, 2), (11, 0), (1, 0)] {
-            seen.ping(seconds * LATE_MAX, seq);
+            seen.on_ping(seconds * LATE_MAX, seq);
             assert!(take(&mut seen, 3), "at {seconds}");
         }
     }
@@ -165,7 +165,7 @@ mod tests {
     fn no_old_ping_or_number_keeps_the_sender_out() {
         let mut seen = Seen::default();
         for seq in 1..10 {
-            seen.ping(900 * LATE_MAX, 30_000);
+            seen.on_ping(900 * LATE_MAX, 30_000);
             take(&mut seen, 30_001);
             assert!(take(&mut seen, seq));
         }

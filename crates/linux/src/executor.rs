@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use tracing::{debug, warn};
 
 use crate::Watchdog;
-use crate::address::{self, AddressExecutor, Expiry, Words};
+use crate::address::{self, AddressExecutor, Expiry, RevocationSecrets};
 use crate::agent::{self, FenceAgents, Paths, Reloads};
 use crate::worker::FILTER;
 
@@ -213,7 +213,7 @@ impl Executor for LinuxExecutor {
         if self.addresses != Addresses::BuiltIn(Expiry::Exact) {
             return;
         }
-        let allow = move || address::allow_revocation(nonce.map(Words::new));
+        let allow = move || address::allow_revocation(nonce.map(RevocationSecrets::new));
         if let Err(error) = FILTER.run(allow).await {
             warn!("other hosts cannot revoke this host's leases: nf_tables: {error}");
         }
@@ -235,7 +235,7 @@ impl Executor for LinuxExecutor {
         let Some(IpAddr::V4(host)) = host else {
             return false;
         };
-        match address::revoke(host, Words::new(nonce)).await {
+        match address::revoke(host, RevocationSecrets::new(nonce)).await {
             Ok(mac) => {
                 self.leases.on_revoked(node, mac);
                 true

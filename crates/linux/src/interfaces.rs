@@ -189,7 +189,9 @@ impl Interfaces {
             .iter()
             .filter(|address| self.covers(address, ip));
         let states = entries.map(|address| self.state_of(address));
-        states.max_by_key(rank).unwrap_or(AddressState::Missing)
+        states
+            .max_by_key(usability_rank)
+            .unwrap_or(AddressState::Missing)
     }
 
     /// Returns true if the entry `address` makes `ip` an address of this host. On the loopback interface, that holds for its whole network.
@@ -220,7 +222,7 @@ impl Interfaces {
 }
 
 /// Orders the states from least to most usable.
-fn rank(state: &AddressState) -> u8 {
+fn usability_rank(state: &AddressState) -> u8 {
     match state {
         AddressState::Missing => 0,
         AddressState::Down { .. } => 1,

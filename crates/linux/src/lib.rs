@@ -3,7 +3,7 @@
 //! Everything that a node needs from Linux to run resources. The resource manager decides what runs where; this crate carries that out,
 //! through the kernel and through other programs on the host. The daemon uses it, and so may a program that embeds a node.
 //!
-//! - [`follow`] keeps a table of the host's [`Interfaces`] up to date. [`watch`] tells a node whether its own address can be bound.
+//! - [`follow()`] keeps a table of the host's [`Interfaces`] up to date. [`watch`] tells a node whether its own address can be bound.
 //! - [`address`] adds floating IP addresses and announces them on the network. The kernel silences an address when its lease expires.
 //! - [`agent`] runs resource agents (OCF, systemd, init scripts) and fence agents.
 //! - [`Watchdog`] resets a host that hangs, or that keeps its services without quorum.

@@ -233,7 +233,10 @@ impl Expression<'_> {
                     .into();
             }
             Self::Mark(bytes) => {
-                return vec![Meta::Mark.load(REGISTER), Attribute::bits([0; 4], *bytes)];
+                return vec![
+                    Meta::Mark.load(REGISTER),
+                    Attribute::bitwise([0; 4], *bytes),
+                ];
             }
             Self::InterfaceIndex => return vec![Meta::InterfaceIndex.load(REGISTER)],
             Self::Interface(chain, len) => {
@@ -321,7 +324,7 @@ impl Attribute {
     }
 
     /// An expression that keeps some bits of the loaded value, and then flips some.
-    fn bits(kept: [u8; 4], flipped: [u8; 4]) -> Self {
+    fn bitwise(kept: [u8; 4], flipped: [u8; 4]) -> Self {
         let [from, to, len] =
             [(1, REGISTER), (2, REGISTER), (3, 4)].map(|(n, v)| Self::number(n, v));
         let (mask, xor) = (Self::value(4, &kept), Self::value(5, &flipped));
@@ -354,7 +357,7 @@ impl Attribute {
                 "ct",
                 &[Self::number(1, REGISTER), Self::number(2, NFT_CT_STATUS)],
             ),
-            Self::bits(IPS_DST_NAT.to_ne_bytes(), [0; 4]),
+            Self::bitwise(IPS_DST_NAT.to_ne_bytes(), [0; 4]),
             Self::compare(false, &[0; 4]),
         ]
     }

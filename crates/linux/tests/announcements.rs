@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use nix::ifaddrs::getifaddrs;
 use nix::sys::socket::bind;
-use ringwright_linux::address::{AddressLease, AddressSpec, Expiry, Frames};
+use ringwright_linux::address::{AddressLease, AddressSpec, Expiry, FrameSchedule};
 use ringwright_node::resource::Lease;
 use socket2::{Domain, Socket, Type};
 use tokio::net::UdpSocket;
@@ -70,8 +70,8 @@ fn arp(frame: &[u8]) -> Option<&'static str> {
 fn spec(ip: &str) -> AddressSpec {
     let mut spec = AddressSpec::new(ip.parse::<IpAddr>().unwrap());
     let interval = Duration::from_millis(20);
-    spec.announcements = Frames { count: 3, interval };
-    spec.probes = Frames { count: 2, interval };
+    spec.announcements = FrameSchedule { count: 3, interval };
+    spec.probes = FrameSchedule { count: 2, interval };
     spec
 }
 
@@ -124,7 +124,7 @@ async fn revoked_addresses_are_not_announced() {
         inherited: false,
     };
     let once = AddressSpec {
-        announcements: Frames {
+        announcements: FrameSchedule {
             count: 1,
             interval: Duration::from_millis(1),
         },

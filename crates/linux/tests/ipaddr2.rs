@@ -1,5 +1,5 @@
 //! Compares Debian's script IPaddr2, run by our OCF executor, with our built-in address: the same parameters must give the same
-//! exit codes and addresses, except for the differences listed in `docs/operating/resources.md`.
+//! exit codes and addresses, except for the differences listed in `docs/operating/addresses.md`.
 
 use std::process::Command;
 use std::time::Duration;
@@ -114,7 +114,7 @@ fn both() -> (LinuxExecutor, LinuxExecutor) {
     )
 }
 
-/// Formats a row of the table in `docs/operating/resources.md`.
+/// Formats a row of the table in `docs/internals/executor.md`.
 fn row(parameters: &str, theirs: &[u8], ours: &[u8]) -> String {
     let codes = |codes: &[u8]| {
         codes
@@ -160,7 +160,7 @@ async fn the_built_in_address_matches_the_script() {
         println!("{row}");
         if !documented(&row) {
             errors.push(format!(
-                "docs/operating/resources.md says otherwise of {parameters}"
+                "docs/internals/executor.md says otherwise of {parameters}"
             ));
         }
         let expected: Vec<u8> = STEPS

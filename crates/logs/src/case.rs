@@ -13,7 +13,7 @@ use ringwright_config::{Config, Node, Transport};
 use super::event::LogEvent;
 use super::host::{self, HostEvidence};
 use super::input::{Content, Entry, Input, Place};
-use super::known::Known;
+use super::known::KnownMessage;
 use super::names::drop_shared;
 use super::notes::{Note, Notes};
 use super::time::Moment;
@@ -120,12 +120,12 @@ impl Case {
             addresses,
             outage: None,
         };
-        case.complete();
+        case.derive_nodes_and_outage();
         case
     }
 
     /// Returns the same case with only these hosts and notes.
-    pub(super) fn with(&self, hosts: Vec<HostEvidence>, notes: Notes) -> Self {
+    pub(super) fn restricted_to(&self, hosts: Vec<HostEvidence>, notes: Notes) -> Self {
         let mut case = Self {
             paths: self.paths.clone(),
             notes,
@@ -137,13 +137,18 @@ impl Case {
             outage: None,
             ..*self
         };
-        case.complete();
+        case.derive_nodes_and_outage();
         case
     }
 
     /// Derives the set of nodes and the last outage from the hosts. Logs are preferred to tool outputs.
-    fn complete(&mut self) {
-        self.nodes = self.names.keys().copied().chain(self.named()).collect();
+    fn derive_nodes_and_outage(&mut self) {
+        self.nodes = self
+            .names
+            .keys()
+            .copied()
+            .chain(self.mentioned_nodes())
+            .collect();
         for id in &self.nodes {
             if let Some(address) = generated_from(*id).filter(|_| !self.names.contains_key(id)) {
                 self.names.insert(*id, address.to_string());
@@ -179,8 +184,12 @@ impl Case {
     }
 
     /// Returns the ids of all nodes that any log or tool output mentions.
-    fn named(&self) -> BTreeSet<u32> {
-        let mut named: BTreeSet<u32> = self.hosts.iter().flat_map(HostEvidence::named).collect();
+    fn mentioned_nodes(&self) -> BTreeSet<u32> {
+        let mut named: BTreeSet<u32> = self
+            .hosts
+            .iter()
+            .flat_map(HostEvidence::mentioned_nodes)
+            .collect();
         let links = self.hosts.iter().flat_map(|host| &host.links);
         named.extend(links.flat_map(|(_, links)| links.works.keys().map(|(node, _)| *node)));
         named.extend(self.hosts.iter().filter_map(|host| host.id));
@@ -230,7 +239,7 @@ impl Case {
     }
 
     /// Returns the host that logged a note, if that host also has events of the ring.
-    pub fn writer(&self, note: &Note) -> Option<&HostEvidence> {
+    pub fn host_that_logged(&self, note: &Note) -> Option<&HostEvidence> {
         let is_named = |host: &&HostEvidence| host.name.is_some() && host.name == note.host;
         let is_in_file = |host: &&HostEvidence| {
             (host.name.is_none() || note.host.is_none())
@@ -246,12 +255,12 @@ impl Case {
     }
 
     /// Replaces the placeholders `HOST` and `$1` in `text` by the host and the subject of a note.
-    pub fn about(&self, note: &Note, text: &str) -> String {
+    pub fn fill_placeholders(&self, note: &Note, text: &str) -> String {
         let host = note
             .host
             .clone()
-            .or_else(|| Some(self.host_name(self.writer(note)?)));
-        Known::fill(text, host.as_deref().unwrap_or("this node"), &note.text)
+            .or_else(|| Some(self.host_name(self.host_that_logged(note)?)));
+        KnownMessage::fill(text, host.as_deref().unwrap_or("this node"), &note.text)
     }
 
     pub fn node_of(&self, address: &str) -> Option<u32> {
@@ -325,14 +334,14 @@ impl Case {
     /// Finds the nodes outside the largest group that the outputs of tools show.
     fn in_tools(&self) -> Option<Outage> {
         let views = self.hosts.iter().filter_map(HostEvidence::last_quorum);
-        let views = views.filter(|(_, quorum)| self.newer(quorum).is_none());
+        let views = views.filter(|(_, quorum)| self.newer_ring_without(quorum).is_none());
         // A lost node stays in the ring until the token times out, and longer if only long packets get lost. knet's links show the loss
         // earlier, so a complete ring doesn't count if their state is known.
         let has_links =
             |host: &HostEvidence| host.links.last().is_some_and(|(_, links)| links.is_knet);
         let is_measured = self.hosts.iter().any(has_links);
         let quorum = views.filter_map(|(place, quorum)| {
-            let members: BTreeSet<u32> = quorum.all()?.keys().copied().collect();
+            let members: BTreeSet<u32> = quorum.complete_members()?.keys().copied().collect();
             let is_old = is_measured && members == self.nodes;
             (!is_old).then_some((*place, members, quorum.quorate))
         });
@@ -345,7 +354,7 @@ impl Case {
             if has_quorum && !links.is_knet {
                 return None;
             }
-            let down = links.down();
+            let down = links.unreachable_nodes();
             Some((
                 *place,
                 self.nodes.difference(&down).copied().collect(),
@@ -362,7 +371,7 @@ impl Case {
         // A host whose list of members was truncated may be in a larger group.
         let is_hidden = |host: &&HostEvidence| {
             host.last_quorum()
-                .is_some_and(|(_, quorum)| quorum.all().is_none())
+                .is_some_and(|(_, quorum)| quorum.complete_members().is_none())
         };
         let mut hidden = self.hosts.iter().filter(is_hidden);
         if let Some(host) =
@@ -392,7 +401,7 @@ impl Case {
 
     /// Returns the quorumtool output of another member that shows a newer ring without this output's node. If there is one, this output is
     /// outdated, or its node has stopped receiving.
-    pub fn newer(&self, quorum: &Quorum) -> Option<&Quorum> {
+    pub fn newer_ring_without(&self, quorum: &Quorum) -> Option<&Quorum> {
         let others = self.hosts.iter().filter_map(HostEvidence::last_quorum);
         let mut newer = others
             .map(|(_, other)| other)
@@ -402,7 +411,7 @@ impl Case {
                 .node
                 .is_some_and(|node| quorum.members.contains_key(&node));
             let node = quorum.node.filter(|_| is_member);
-            node.zip(other.all())
+            node.zip(other.complete_members())
                 .is_some_and(|(node, members)| !members.contains_key(&node))
         })
     }
@@ -441,7 +450,7 @@ impl Case {
 
     /// Returns whether the host of a lost node refused packets, as a running host does when its daemon is gone, and the line that shows it.
     /// Returns `None` if no log shows when the links to that node went down.
-    pub fn refuses(&self, node: u32) -> Option<(bool, Place)> {
+    pub fn host_refused_packets(&self, node: u32) -> Option<(bool, Place)> {
         let others = self.hosts.iter().filter(|host| host.id != Some(node));
         let mut found: Option<(bool, Place)> = None;
         for host in others {
@@ -520,7 +529,7 @@ fn names(
     for section in &input.sections {
         match &section.content {
             Content::Quorum(quorum) => {
-                for (id, name) in quorum.all().into_iter().flatten() {
+                for (id, name) in quorum.complete_members().into_iter().flatten() {
                     names.entry(*id).or_insert_with(|| name.clone());
                 }
                 // A prompt has the host's own name; the tool may show an address.
@@ -531,7 +540,7 @@ fn names(
                 names.extend(links.node.zip(section.host.clone()));
                 addresses.extend(links.addresses.clone());
             }
-            Content::Settings(settings) => nodelist(settings, &mut names, &mut addresses),
+            Content::Settings(settings) => learn_nodelist(settings, &mut names, &mut addresses),
             _ => {}
         }
     }
@@ -539,7 +548,7 @@ fn names(
 }
 
 /// Takes names and addresses from the nodelist that `corosync-cmapctl` prints.
-fn nodelist(
+fn learn_nodelist(
     settings: &BTreeMap<String, String>,
     names: &mut BTreeMap<u32, String>,
     addresses: &mut BTreeMap<String, u32>,

@@ -162,18 +162,18 @@ pub enum LogEvent {
 }
 
 /// Builds an event from the groups that a pattern has captured.
-type Read = fn(&Captures<'_>) -> Option<LogEvent>;
+type EventBuilder = fn(&Captures<'_>) -> Option<LogEvent>;
 /// Patterns of messages, each with the function that builds its event.
-type Table = Vec<(Regex, Read)>;
+type Table = Vec<(Regex, EventBuilder)>;
 
-fn compiled<const N: usize>(all: [(&str, Read); N]) -> Table {
+fn compiled<const N: usize>(all: [(&str, EventBuilder); N]) -> Table {
     let all = all.into_iter();
     all.map(|(text, read)| (pattern(text), read)).collect()
 }
 
 /// Messages of corosync and knet. Node ids of 2.x may be derived from the address.
 static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
-    let all: [(&str, Read); 38] = [
+    let all: [(&str, EventBuilder); 38] = [
         (r"^Totem is unable to form a cluster", |_| {
             Some(LogEvent::Isolated)
         }),
@@ -370,7 +370,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
 
 /// Messages of the kernel, systemd, Pacemaker and the device daemon.
 static SURROUNDINGS: LazyLock<Table> = LazyLock::new(|| {
-    let all: [(&str, Read); 10] = [
+    let all: [(&str, EventBuilder); 10] = [
         (
             r"^corosync\.service: Main process exited, code=exited, status=([1-9]\d*)",
             |it| Some(LogEvent::Ended(it[1].parse().ok())),
@@ -421,7 +421,7 @@ static SURROUNDINGS: LazyLock<Table> = LazyLock::new(|| {
 
 /// Messages of ringwright's own daemon. A line may contain several events.
 static OURS: LazyLock<Table> = LazyLock::new(|| {
-    let all: [(&str, Read); 23] = [
+    let all: [(&str, EventBuilder); 23] = [
         (
             r"its config_version (\d+) is older than the cluster's (\d+)",
             |it| {
@@ -540,7 +540,7 @@ pub struct RingChange {
 
 impl RingChange {
     /// Returns the events to keep for a line. Those that only prepare the next ring are remembered, and not returned.
-    pub fn complete(&mut self, mut events: Vec<LogEvent>) -> Vec<LogEvent> {
+    pub fn events_to_keep(&mut self, mut events: Vec<LogEvent>) -> Vec<LogEvent> {
         match &mut events[..] {
             [LogEvent::Leaves(node)] => _ = self.in_order.insert(*node),
             [LogEvent::Ring { id, left, .. }] if id.is_empty() => self.left.append(left),

@@ -104,7 +104,7 @@ impl Facts {
 fn of_log(case: &Case, host: &HostEvidence) -> Vec<(Place, String)> {
     let mut last: BTreeMap<String, (usize, Place, usize)> = BTreeMap::new();
     for (index, entry) in host.log.iter().enumerate() {
-        if let Some(text) = words(case, &entry.event) {
+        if let Some(text) = describe_event(case, &entry.event) {
             let count = last.get(&text).map_or(0, |(.., count)| *count);
             last.insert(text, (index, entry.place, count + 1));
         }
@@ -123,7 +123,7 @@ fn of_log(case: &Case, host: &HostEvidence) -> Vec<(Place, String)> {
 
 /// Describes an event. Returns `None` if the event says little, or if another event says the same.
 #[expect(clippy::too_many_lines, reason = "one arm for each event")]
-fn words(case: &Case, event: &LogEvent) -> Option<String> {
+fn describe_event(case: &Case, event: &LogEvent) -> Option<String> {
     let state = |up: bool| if up { "up" } else { "down" };
     Some(match event {
         LogEvent::Starts => "corosync starts".into(),
@@ -233,9 +233,11 @@ fn of_tools(case: &Case, host: &HostEvidence) -> Vec<(Place, String)> {
 }
 
 fn quorum(case: &Case, quorum: &Quorum) -> String {
-    let members = quorum.all().map_or_else(String::new, |members| {
-        format!("members {}; ", case.list(members.keys().copied()))
-    });
+    let members = quorum
+        .complete_members()
+        .map_or_else(String::new, |members| {
+            format!("members {}; ", case.list(members.keys().copied()))
+        });
     let verdict = if quorum.quorate {
         "quorate"
     } else {
@@ -288,7 +290,7 @@ fn ruled_out(case: &Case, outage: &Outage) -> Vec<(Place, String)> {
     }
     let mut all = Vec::new();
     for host in outage.outside.iter().filter_map(|node| case.host(*node)) {
-        all.extend(survived(case, host));
+        all.extend(ruled_out_by_survival(case, host));
     }
     if all.is_empty() && !outage.is_unclear {
         let is_missing = |event: &LogEvent| matches!(event, LogEvent::Vanished(nodes) if *nodes == outage.outside);
@@ -301,7 +303,7 @@ fn ruled_out(case: &Case, outage: &Outage) -> Vec<(Place, String)> {
 }
 
 /// Returns the causes that are ruled out if a lost node's own log reports the loss of the others, which shows that it kept running.
-fn survived(case: &Case, host: &HostEvidence) -> Vec<(Place, String)> {
+fn ruled_out_by_survival(case: &Case, host: &HostEvidence) -> Vec<(Place, String)> {
     let loss = losses(host).pop();
     let Some(loss) = loss.filter(|loss| !loss.orderly && case.is_recent(loss.entry.at, 20.0))
     else {

@@ -78,19 +78,19 @@ fn is_configuration(text: &str) -> bool {
 }
 
 /// The bytes that may still be unpacked. Each byte that is read from the file adds to them.
-type Allowance = Rc<Cell<u64>>;
+type UnpackBudget = Rc<Cell<u64>>;
 
-/// A reader that keeps the [`Allowance`] up to date, and fails once it is used up.
-struct Counted<R> {
+/// A reader that keeps the [`UnpackBudget`] up to date, and fails once it is used up.
+struct BudgetedReader<R> {
     /// The underlying reader.
     inner: R,
     /// The allowance that all layers of one file share.
-    allowance: Allowance,
+    allowance: UnpackBudget,
     /// True for the file itself, whose bytes increase the allowance; false for unpacked data, whose bytes use it up.
     is_packed: bool,
 }
 
-impl<R: Read> Read for Counted<R> {
+impl<R: Read> Read for BudgetedReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let len = self.inner.read(buffer)?;
         let (left, count) = (self.allowance.get(), len as u64);
@@ -179,23 +179,23 @@ impl Input {
         bar.set_style(ProgressStyle::with_template(template).expect("a valid template"));
         bar.set_message(paste::printable(&path.to_string_lossy()).into_owned());
         let allowance = Rc::new(Cell::new(UNPACKED_MAX.0));
-        let mut file = Counted {
+        let mut file = BudgetedReader {
             inner: bar.wrap_read(file),
             allowance: allowance.clone(),
             is_packed: true,
         };
-        let found = self.layer(path, &mut file, &allowance, usize::from(len.is_none()));
+        let found = self.read_any_format(path, &mut file, &allowance, usize::from(len.is_none()));
         bar.finish_and_clear();
         found
     }
 
     /// Detects the format of `content`, and unpacks or parses it. `depth` counts the layers of packing around it; at 0, it is the file at
     /// `path` itself.
-    fn layer(
+    fn read_any_format(
         &mut self,
         path: &Path,
         content: &mut dyn Read,
-        allowance: &Allowance,
+        allowance: &UnpackBudget,
         depth: usize,
     ) -> io::Result<Vec<Configuration>> {
         let mut head = Vec::new();
@@ -225,10 +225,13 @@ impl Input {
                     Box::new(stream::Utf16::new(all, head[0] == 0xfe || head[0] == 0))
                 }
                 _ if head.get(257..262) == Some(b"ustar") => {
-                    return Ok(self.archive(path, all, allowance, depth));
+                    return Ok(self.read_archive(path, all, allowance, depth));
                 }
                 _ if (head.len() as u64) < WHOLE_MAX => {
-                    return Ok(self.whole(path, &head, depth == 0).into_iter().collect());
+                    return Ok(self
+                        .read_small_file(path, &head, depth == 0)
+                        .into_iter()
+                        .collect());
                 }
                 _ => {
                     // An error only causes a warning, because everything before it has been read and is still useful.
@@ -244,16 +247,21 @@ impl Input {
                     return Ok(Vec::new());
                 }
             };
-        let mut inner = Counted {
+        let mut inner = BudgetedReader {
             inner,
             allowance: allowance.clone(),
             is_packed: false,
         };
-        self.layer(path, &mut inner, allowance, depth + 1)
+        self.read_any_format(path, &mut inner, allowance, depth + 1)
     }
 
     /// Reads a small file. Returns it if it is a corosync.conf.
-    fn whole(&mut self, path: &Path, bytes: &[u8], is_on_disk: bool) -> Option<Configuration> {
+    fn read_small_file(
+        &mut self,
+        path: &Path,
+        bytes: &[u8],
+        is_on_disk: bool,
+    ) -> Option<Configuration> {
         let (path, text) = (path.to_owned(), String::from_utf8_lossy(bytes));
         if !is_configuration(&text) {
             self.text(path, &text);
@@ -272,11 +280,11 @@ impl Input {
     }
 
     /// Reads all recognised files of a `crm report` or a sosreport.
-    fn archive(
+    fn read_archive(
         &mut self,
         path: &Path,
         tar: impl Read,
-        allowance: &Allowance,
+        allowance: &UnpackBudget,
         depth: usize,
     ) -> Vec<Configuration> {
         let mut configurations = Vec::new();
@@ -286,7 +294,7 @@ impl Input {
                 let inside = path.join(&*paste::printable(&entry.path()?.to_string_lossy()));
                 if entry.header().entry_type().is_file() {
                     let found = self
-                        .layer(&inside, &mut entry, allowance, depth + 1)
+                        .read_any_format(&inside, &mut entry, allowance, depth + 1)
                         .inspect_err(|error| skip(&inside, error));
                     configurations.extend(
                         found
@@ -385,7 +393,7 @@ mod tests {
 
     #[test]
     fn unpacking_is_bounded() {
-        let mut endless = Counted {
+        let mut endless = BudgetedReader {
             inner: io::repeat(0),
             allowance: Rc::new(Cell::new(1000)),
             is_packed: false,

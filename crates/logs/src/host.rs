@@ -89,7 +89,7 @@ impl HostEvidence {
     fn sort(&mut self) {
         let at = |at: Option<Moment>| at.unwrap_or_default().0;
         if self.log.iter().all(|entry| entry.at.is_some()) {
-            self.log = merge::united(std::mem::take(&mut self.log));
+            self.log = merge::sorted_without_duplicates(std::mem::take(&mut self.log));
             // The journal may hold each message twice, so immediate repetitions are dropped. Only retransmission requests really repeat
             // that fast.
             self.log.dedup_by(|one, other| {
@@ -117,7 +117,7 @@ impl HostEvidence {
     }
 
     /// Sets the host's clock forward by some seconds.
-    fn shift(&mut self, seconds: f64) {
+    fn shift_clock(&mut self, seconds: f64) {
         merge::shift(&mut self.log, seconds);
         for at in self
             .quorum
@@ -145,7 +145,7 @@ impl HostEvidence {
     }
 
     /// Returns the nodes that the log names.
-    pub fn named(&self) -> BTreeSet<u32> {
+    pub fn mentioned_nodes(&self) -> BTreeSet<u32> {
         let mut named = BTreeSet::new();
         for entry in &self.log {
             named.extend(entry.event.representative());
@@ -169,7 +169,7 @@ impl HostEvidence {
     /// Returns the members of the last ring, according to quorumtool or else the log.
     pub fn members(&self) -> Option<BTreeSet<u32>> {
         match self.last_quorum() {
-            Some((_, quorum)) => Some(quorum.all()?.keys().copied().collect()),
+            Some((_, quorum)) => Some(quorum.complete_members()?.keys().copied().collect()),
             None => self.log.iter().rev().find_map(|entry| match &entry.event {
                 LogEvent::Members(members) => Some(members.clone()),
                 _ => None,
@@ -246,7 +246,7 @@ pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<HostEviden
     // If one host and one node are left over, they belong together.
     let ids: BTreeSet<u32> = merged.iter().filter_map(|host| host.id).collect();
     let mut all: BTreeSet<u32> = names.keys().copied().collect();
-    all.extend(merged.iter().flat_map(HostEvidence::named));
+    all.extend(merged.iter().flat_map(HostEvidence::mentioned_nodes));
     let mut left = all.iter().filter(|id| !ids.contains(id));
     let mut nameless = merged.iter_mut().filter(|host| host.id.is_none());
     if let (Some(host), None, Some(id), None) =
@@ -255,20 +255,20 @@ pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<HostEviden
     {
         host.id = Some(*id);
     }
-    align(&mut merged);
+    align_clocks(&mut merged);
     merged
 }
 
 /// Corrects clocks and time zones that differ between hosts, by comparing the times at which they logged the same rings.
-fn align(hosts: &mut [HostEvidence]) {
-    let mut known = merge::Rings::default();
+fn align_clocks(hosts: &mut [HostEvidence]) {
+    let mut known = merge::RingTimes::default();
     let mut left: Vec<&mut HostEvidence> = hosts.iter_mut().collect();
     while !left.is_empty() {
         let mut hosts = left.iter().enumerate();
         let next = hosts.find_map(|(index, host)| Some((index, known.offset(&host.log)?)));
         let (index, offset) = next.unwrap_or((0, 0.0));
         let host = left.remove(index);
-        host.shift(offset);
+        host.shift_clock(offset);
         known.add(&host.log);
     }
 }

@@ -9,7 +9,7 @@ use super::event::LogEvent;
 use super::host::HostEvidence;
 use super::input::Entry;
 use super::known::Role;
-use super::merge::Rings;
+use super::merge::RingTimes;
 use super::notes::{Note, Notes};
 use super::time::{Moment, RequestedTime};
 
@@ -78,7 +78,7 @@ impl Incident {
     }
 
     /// Returns true if a line with this time belongs to the incident. Lines without a time always do.
-    fn holds(&self, at: Option<Moment>) -> bool {
+    fn contains_time(&self, at: Option<Moment>) -> bool {
         at.is_none_or(|at| (self.span.0..self.span.1).contains(&at.0))
     }
 }
@@ -91,7 +91,7 @@ fn ends_process(event: &LogEvent) -> bool {
 }
 
 /// Returns the time and severity of each notable line of a log, the latest first. `is_alone` means that the cluster has a single node.
-fn marks(host: &HostEvidence, is_alone: bool) -> Vec<(Moment, Severity)> {
+fn notable_lines(host: &HostEvidence, is_alone: bool) -> Vec<(Moment, Severity)> {
     // The log is read backwards, so that a start knows whether the daemon later found other nodes, and a link that goes down knows when it
     // came back.
     let (mut marks, mut back, mut has_company) = (Vec::new(), BTreeMap::new(), is_alone);
@@ -157,7 +157,7 @@ pub fn split(case: &Case) -> Vec<Incident> {
     let mut marks: Vec<_> = case
         .hosts
         .iter()
-        .flat_map(|host| marks(host, case.nodes.len() < 2))
+        .flat_map(|host| notable_lines(host, case.nodes.len() < 2))
         .collect();
     marks.extend(
         case.notes
@@ -229,7 +229,7 @@ pub fn choose(all: &[Incident], asked: Option<RequestedTime>) -> Option<usize> {
 
 /// Returns the events from before an incident that still describe the state during it: the last members, quorum and addresses of the
 /// running daemon.
-fn state(before: &[Entry]) -> Vec<Entry> {
+fn carried_over_state(before: &[Entry]) -> Vec<Entry> {
     let mut kept: Vec<Entry> = Vec::new();
     let mut kinds = BTreeSet::new();
     for entry in before
@@ -257,8 +257,9 @@ impl Case {
     #[must_use]
     pub fn during(&self, incident: &Incident, current: bool) -> Self {
         // Without a common ring, the clocks of two hosts can't be compared. Such a host contributes its own latest incident.
-        let mut rings = Rings::default();
-        let is_there = |host: &&HostEvidence| host.log.iter().any(|it| incident.holds(it.at));
+        let mut rings = RingTimes::default();
+        let is_there =
+            |host: &&HostEvidence| host.log.iter().any(|it| incident.contains_time(it.at));
         self.hosts
             .iter()
             .filter(is_there)
@@ -282,8 +283,12 @@ impl Case {
                 .iter()
                 .position(|it| it.at.is_none_or(|at| at.0 >= incident.span.0));
             let (before, rest) = host.log.split_at(first.unwrap_or(host.log.len()));
-            let mut log = state(before);
-            log.extend(rest.iter().filter(|it| incident.holds(it.at)).cloned());
+            let mut log = carried_over_state(before);
+            log.extend(
+                rest.iter()
+                    .filter(|it| incident.contains_time(it.at))
+                    .cloned(),
+            );
             let (name, id) = (host.name.clone(), host.id);
             if current {
                 HostEvidence {
@@ -308,11 +313,11 @@ impl Case {
             .notes
             .timed
             .iter()
-            .filter(|it| incident.holds(it.at) || is_before(it));
+            .filter(|it| incident.contains_time(it.at) || is_before(it));
         let notes = Notes {
             timed: timed.cloned().collect(),
             common: self.notes.common.clone(),
         };
-        self.with(self.hosts.iter().map(host).collect(), notes)
+        self.restricted_to(self.hosts.iter().map(host).collect(), notes)
     }
 }

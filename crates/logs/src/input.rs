@@ -112,7 +112,7 @@ impl Input {
     /// Reads a text; unrecognised lines are ignored.
     pub fn text(&mut self, path: PathBuf, text: &str) {
         let lines = paste::lines(text);
-        let cut = paste::cut(&lines);
+        let cut = paste::truncation_width(&lines);
         self.cut = self.cut.or(cut);
         let mut reader = self.reader(path);
         (reader.cut, reader.is_chosen) = (cut, lines.len() <= CHOSEN_MAX);
@@ -190,9 +190,11 @@ impl Reader<'_> {
             file: self.file,
             line,
         };
-        match paste::unfolded(text) {
-            Some((count, text)) => (0..count.min(COPIES_MAX)).for_each(|_| self.line(place, &text)),
-            None => self.line(place, text),
+        match paste::unfold_repeated(text) {
+            Some((count, text)) => {
+                (0..count.min(COPIES_MAX)).for_each(|_| self.read_line(place, &text));
+            }
+            None => self.read_line(place, text),
         }
     }
 
@@ -213,7 +215,7 @@ impl Reader<'_> {
     }
 
     /// Drops half of the events, the oldest of the current file first.
-    fn shorten(&mut self) {
+    fn drop_oldest_events(&mut self) {
         let mut excess = ENTRIES_MAX / 2;
         let (earlier, own) = self.input.sections.split_at_mut(self.first);
         for section in own.iter_mut().chain(earlier) {
@@ -226,11 +228,11 @@ impl Reader<'_> {
     }
 
     /// Handles one line: it begins a new section, continues the last one, or is a log message.
-    fn line(&mut self, place: Place, line: &str) {
-        if line.starts_with('#') && prompt(line).is_none() {
+    fn read_line(&mut self, place: Place, line: &str) {
+        if line.starts_with('#') && parse_prompt(line).is_none() {
             return;
         }
-        if let Some(host) = prompt(line) {
+        if let Some(host) = parse_prompt(line) {
             (self.host, self.is_open) = (host, false);
             return;
         }
@@ -239,7 +241,7 @@ impl Reader<'_> {
         }
         if tools::lacks_space(line) {
             let event = LogEvent::Error(NO_SPACE.to_owned());
-            return self.entry(place, &Line::parse(""), event);
+            return self.append_event(place, &Line::parse(""), event);
         }
         match self.service.read(line) {
             Some(State::Off) => return self.start(place, Content::Missing(Daemon::Corosync)),
@@ -251,24 +253,26 @@ impl Reader<'_> {
         }
         // `Local node ID` begins the output of cfgtool, and follows its first line in 2.x.
         let in_links = self.is_open
-            && matches!(self.last(), Some(Content::Links(links)) if links.node.is_none());
+            && matches!(self.continuable_section(), Some(Content::Links(links)) if links.node.is_none());
         // The user may have copied only the second half of quorumtool's output.
         let is_second_half = line.trim() == "Votequorum information"
-            && !matches!(self.last(), Some(Content::Quorum(quorum)) if quorum.expected == 0);
+            && !matches!(self.continuable_section(), Some(Content::Quorum(quorum)) if quorum.expected == 0);
         if is_second_half
             || Quorum::is_start(line)
-                && !matches!(self.last(), Some(Content::Quorum(quorum)) if quorum.node.is_none())
+                && !matches!(self.continuable_section(), Some(Content::Quorum(quorum)) if quorum.node.is_none())
         {
             self.start(place, Content::Quorum(Quorum::default()));
         } else if Links::is_start(line) && !in_links {
             self.start(place, Content::Links(Links::default()));
-        } else if Resources::is_start(line) && !matches!(self.last(), Some(Content::Resources(_))) {
+        } else if Resources::is_start(line)
+            && !matches!(self.continuable_section(), Some(Content::Resources(_)))
+        {
             self.start(place, Content::Resources(Resources::default()));
         }
         if self.one_line(place, line) {
             return;
         }
-        match self.last() {
+        match self.continuable_section() {
             Some(Content::Quorum(quorum)) => quorum.read(line),
             Some(Content::Links(links)) => links.read(line),
             Some(Content::Resources(resources)) => resources.read(line),
@@ -278,22 +282,25 @@ impl Reader<'_> {
 
     /// Handles a line that makes sense by itself: a setting, a hardware address or a log message. Returns false if it is none of these.
     fn one_line(&mut self, place: Place, line: &str) -> bool {
-        if let Some((key, value)) = tools::setting(line) {
-            if !matches!(self.last(), Some(Content::Settings(_))) {
+        if let Some((key, value)) = tools::parse_cmap_line(line) {
+            if !matches!(self.continuable_section(), Some(Content::Settings(_))) {
                 self.start(place, Content::Settings(BTreeMap::new()));
             }
-            if let Some(Content::Settings(settings)) = self.last() {
+            if let Some(Content::Settings(settings)) = self.continuable_section() {
                 settings.insert(key, value);
             }
             return true;
         }
-        let (neighbour, own) = (tools::neighbour(line), tools::hardware_address(line));
+        let (neighbour, own) = (
+            tools::parse_neighbour_line(line),
+            tools::hardware_address(line),
+        );
         if neighbour.is_some() || own.is_some() {
-            if !matches!(self.last(), Some(Content::Hardware { .. })) {
+            if !matches!(self.continuable_section(), Some(Content::Hardware { .. })) {
                 let (own, others) = (BTreeSet::new(), BTreeMap::new());
                 self.start(place, Content::Hardware { own, others });
             }
-            if let Some(Content::Hardware { own: all, others }) = self.last() {
+            if let Some(Content::Hardware { own: all, others }) = self.continuable_section() {
                 others.extend(neighbour);
                 all.extend(own);
             }
@@ -304,7 +311,7 @@ impl Reader<'_> {
         self.clock = parsed.at.or(self.clock);
         let is_log = parsed.at.is_some() || !parsed.program.is_empty();
         let events = if is_log {
-            self.change.complete(LogEvent::parse(&parsed))
+            self.change.events_to_keep(LogEvent::parse(&parsed))
         } else {
             Vec::new()
         };
@@ -312,7 +319,7 @@ impl Reader<'_> {
             .iter()
             .any(|it| !matches!(it, LogEvent::Error(_) | LogEvent::Message(_)));
         // Lines inside a tool's output can contain words like "failed", and must not be noted as warnings.
-        if is_log || !self.is_open || matches!(self.last(), Some(Content::Log(_))) {
+        if is_log || !self.is_open || matches!(self.continuable_section(), Some(Content::Log(_))) {
             let named = Line {
                 host: parsed.host.or(self.host.as_deref()),
                 ..parsed
@@ -328,12 +335,12 @@ impl Reader<'_> {
         let is_truncated = self.cut.is_some_and(|width| line.chars().count() >= width);
         for event in events {
             let event = if is_truncated {
-                self.whole(event)
+                self.correct_truncated(event)
             } else {
                 Some(event)
             };
             if let Some(event) = event {
-                self.entry(place, &parsed, event);
+                self.append_event(place, &parsed, event);
             }
         }
         true
@@ -347,12 +354,12 @@ impl Reader<'_> {
                 host,
                 ..Line::parse("")
             };
-            self.entry(place, &line, event);
+            self.append_event(place, &line, event);
         }
     }
 
     /// Corrects the event of a truncated line, whose lists of nodes may be incomplete. Returns `None` if nothing reliable is left.
-    fn whole(&mut self, event: LogEvent) -> Option<LogEvent> {
+    fn correct_truncated(&mut self, event: LogEvent) -> Option<LogEvent> {
         match event {
             LogEvent::Ring { id, .. } => self.cut_ring(id),
             LogEvent::Vanished(_) => Some(LogEvent::Vanished(BTreeSet::new())),
@@ -363,7 +370,7 @@ impl Reader<'_> {
 
     /// Reconstructs a ring whose line was truncated. Since corosync 3.1, the two lists of members before it show who joined and left.
     fn cut_ring(&mut self, id: String) -> Option<LogEvent> {
-        let Some(Content::Log(entries)) = self.last() else {
+        let Some(Content::Log(entries)) = self.continuable_section() else {
             return None;
         };
         let (last, before) = entries.split_last()?;
@@ -382,7 +389,7 @@ impl Reader<'_> {
     }
 
     /// Appends an event to the log of the line's host, in a new section if necessary.
-    fn entry(&mut self, place: Place, line: &Line<'_>, event: LogEvent) {
+    fn append_event(&mut self, place: Place, line: &Line<'_>, event: LogEvent) {
         let host = line.host.map(str::to_owned).or_else(|| self.host.clone());
         let is_same =
             self.is_open
@@ -397,10 +404,10 @@ impl Reader<'_> {
         }
         self.input.count += 1;
         if self.input.count > ENTRIES_MAX {
-            self.shorten();
+            self.drop_oldest_events();
         }
         let at = line.at.map(|at| at.after(self.clock));
-        if let Some(Content::Log(entries)) = self.last() {
+        if let Some(Content::Log(entries)) = self.continuable_section() {
             match event {
                 LogEvent::Ended(Some(RUNS_ALREADY_STATUS)) => return,
                 LogEvent::Error(ref text) | LogEvent::Message(ref text)
@@ -426,7 +433,7 @@ impl Reader<'_> {
     }
 
     /// Returns the content of the last section, if it can be continued.
-    fn last(&mut self) -> Option<&mut Content> {
+    fn continuable_section(&mut self) -> Option<&mut Content> {
         let last = self.input.sections.last_mut().filter(|_| self.is_open);
         last.map(|section| &mut section.content)
     }
@@ -434,7 +441,7 @@ impl Reader<'_> {
 
 /// Parses a prompt with a known command, such as `root@n1:~# pcs status`; returns the host's name, if it has one.
 #[expect(clippy::option_option, reason = "a prompt may have no name")]
-fn prompt(line: &str) -> Option<Option<String>> {
+fn parse_prompt(line: &str) -> Option<Option<String>> {
     static PROMPT: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(
             r"^\[?(?:\w+@)?([\w.-]+)?(?:[: ][^\]#$]*)?\]?[#$] *(?:sudo )?(?:corosync-|pvecm|crm|pcs|ip |journalctl|cat |grep |tail |systemctl )",
@@ -451,7 +458,7 @@ mod tests {
 
     #[test]
     fn prompt_contains_host_name() {
-        let named = |line| prompt(line).map(Option::unwrap_or_default);
+        let named = |line| parse_prompt(line).map(Option::unwrap_or_default);
         for line in [
             "n1# corosync-quorumtool -s",
             "root@n1:~# pcs status",

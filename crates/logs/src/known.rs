@@ -1,6 +1,6 @@
 //! A catalogue of log lines and their meanings, also for the programs around corosync, such as the kernel and Pacemaker.
 //!
-//! The catalogue is the data file `known.txt`. [`Known::of`] looks a line up in it, and the module `notes` keeps the results.
+//! The catalogue is the data file `known.txt`. [`KnownMessage::matching`] looks a line up in it, and the module `notes` keeps the results.
 
 use std::sync::{LazyLock, OnceLock};
 
@@ -29,14 +29,14 @@ pub enum Role {
 
 /// One entry of the catalogue: a kind of line, and what to tell the user about it.
 #[derive(Debug)]
-pub struct Known {
+pub struct KnownMessage {
     /// How the line relates to a problem of the ring.
     pub role: Role,
     /// The regular expression that matches the line. Its first group that matches is the line's subject.
     pattern: &'static str,
     /// `pattern`, compiled when it is first needed.
     regex: OnceLock<Regex>,
-    /// What the line means. [`Known::fill`] replaces `HOST` and `$1` in this and the next two texts.
+    /// What the line means. [`KnownMessage::fill`] replaces `HOST` and `$1` in this and the next two texts.
     pub meaning: &'static str,
     /// A command that confirms the meaning; may be empty.
     pub check: &'static str,
@@ -50,11 +50,11 @@ fn paragraphs() -> impl Iterator<Item = Vec<&'static str>> {
         .map(|it| it.lines().collect())
 }
 
-static ALL: LazyLock<Vec<Known>> = LazyLock::new(|| {
+static ALL: LazyLock<Vec<KnownMessage>> = LazyLock::new(|| {
     let known = |lines: Vec<&'static str>| {
         let (role, pattern) = lines[0].split_once(' ').expect("a role and a pattern");
         let line = |index| lines.get(index).copied().unwrap_or_default();
-        Known {
+        KnownMessage {
             role: match role {
                 "fault" => Role::Fault,
                 "end" => Role::End,
@@ -83,9 +83,9 @@ static PATTERNS: LazyLock<RegexSet> = LazyLock::new(|| {
         .expect("valid patterns")
 });
 
-impl Known {
+impl KnownMessage {
     /// Returns the first entry of the catalogue that matches a line.
-    pub fn of(line: &str) -> Option<&'static Self> {
+    pub fn matching(line: &str) -> Option<&'static Self> {
         Some(&ALL[PATTERNS.matches(line.as_bytes()).iter().next()?])
     }
 
@@ -137,7 +137,7 @@ mod tests {
     fn each_example_is_of_its_own_kind() {
         for (lines, known) in paragraphs().zip(&*ALL) {
             assert_eq!(
-                Known::of(lines[1]).map(|it| it.pattern),
+                KnownMessage::matching(lines[1]).map(|it| it.pattern),
                 Some(known.pattern),
                 "{}",
                 lines[1]

@@ -93,7 +93,7 @@ impl<'a> Line<'a> {
             parsed.text = rest[found.end()..].trim_end();
             let head = &rest[..found.start()];
             parsed.is_plain = rest[head.len()..].starts_with("[MAIN");
-            parsed.head(head);
+            parsed.parse_prefix(head);
         } else if REFUSED.is_match(rest) {
             // corosync prints these errors to standard error, without any prefix.
             parsed.program = "corosync";
@@ -108,7 +108,7 @@ impl<'a> Line<'a> {
     }
 
     /// Parses the host and the level from the prefix of a corosync message.
-    fn head(&mut self, head: &'a str) {
+    fn parse_prefix(&mut self, head: &'a str) {
         for word in head.split_whitespace() {
             let word = word.trim_end_matches(':');
             if let Some(level) = LEVELS.iter().position(|level| *level == word) {

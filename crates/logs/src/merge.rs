@@ -21,9 +21,9 @@ fn at(entry: &Entry) -> f64 {
 
 /// The time in seconds at which each ring was formed, by ring id.
 #[derive(Default)]
-pub(crate) struct Rings(BTreeMap<String, f64>);
+pub(crate) struct RingTimes(BTreeMap<String, f64>);
 
-impl Rings {
+impl RingTimes {
     pub(crate) fn add(&mut self, log: &[Entry]) {
         let rings = log.iter().filter_map(|entry| match &entry.event {
             LogEvent::Ring { id, .. } if !id.is_empty() => Some((id.clone(), entry.at?.0)),
@@ -57,7 +57,7 @@ pub(crate) fn shift(log: &mut [Entry], seconds: f64) {
 }
 
 /// Sorts a host's log by time, and drops messages that two of its parts have: the journal and corosync's own log overlap.
-pub(crate) fn united(log: Vec<Entry>) -> Vec<Entry> {
+pub(crate) fn sorted_without_duplicates(log: Vec<Entry>) -> Vec<Entry> {
     let mut parts: Vec<Vec<Entry>> = Vec::new();
     for entry in log {
         let continues =
@@ -70,11 +70,11 @@ pub(crate) fn united(log: Vec<Entry>) -> Vec<Entry> {
             None => parts.push(vec![entry]),
         }
     }
-    let mut parts = continued(parts);
+    let mut parts = join_across_clock_reset(parts);
     parts.sort_by_key(|part| Reverse(part.len()));
     let mut all: Vec<Entry> = Vec::new();
     for mut part in parts {
-        let mut rings = Rings::default();
+        let mut rings = RingTimes::default();
         rings.add(&all);
         let offset = rings.offset(&part).unwrap_or(0.0);
         shift(&mut part, offset);
@@ -87,7 +87,7 @@ pub(crate) fn united(log: Vec<Entry>) -> Vec<Entry> {
 
 /// Joins the parts of a log whose clock was set back in between. Any other part that begins earlier is a copy or an older log, and stays
 /// separate.
-fn continued(parts: Vec<Vec<Entry>>) -> Vec<Vec<Entry>> {
+fn join_across_clock_reset(parts: Vec<Vec<Entry>>) -> Vec<Vec<Entry>> {
     let mut whole: Vec<Vec<Entry>> = Vec::new();
     for mut part in parts {
         match whole.last_mut() {

@@ -11,7 +11,7 @@ use super::signs::{id_in_log, own_id, own_part};
 use super::time::Moment;
 
 /// Evidence about the host that wrote a file.
-struct Writer<'a> {
+struct WriterEvidence<'a> {
     /// Ids of the host according to its own tools, or else its log.
     ids: BTreeSet<u32>,
     /// The own addresses on link 0 that the file's log shows.
@@ -22,7 +22,7 @@ struct Writer<'a> {
     part: Option<(usize, &'a str)>,
 }
 
-impl<'a> Writer<'a> {
+impl<'a> WriterEvidence<'a> {
     fn new(sections: &[&'a Section], path: &'a Path) -> Self {
         let logs = sections
             .iter()
@@ -140,8 +140,8 @@ pub(crate) fn drop_shared(input: &mut Input) {
         }
         let writers = files
             .iter()
-            .map(|(file, sections)| Writer::new(sections, &input.files[*file]));
-        let writers: Vec<Writer<'_>> = writers.collect();
+            .map(|(file, sections)| WriterEvidence::new(sections, &input.files[*file]));
+        let writers: Vec<WriterEvidence<'_>> = writers.collect();
         let mut pairs = writers
             .iter()
             .enumerate()

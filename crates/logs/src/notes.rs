@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::known::{Known, Role, is_alarming};
+use super::known::{KnownMessage, Role, is_alarming};
 use super::line::{Line, Place};
 use super::time::Moment;
 
@@ -34,7 +34,7 @@ pub struct Note {
     /// The host that logged it, if known.
     pub host: Option<String>,
     /// Its entry in the catalogue; `None` for an unknown warning.
-    pub known: Option<&'static Known>,
+    pub known: Option<&'static KnownMessage>,
     /// The subject of a known line, or the text of an unknown one.
     pub text: String,
 }
@@ -72,7 +72,7 @@ impl Notes {
         is_event: bool,
         is_chosen: bool,
     ) {
-        let known = Known::of(whole);
+        let known = KnownMessage::matching(whole);
         let note = |text| Note {
             at: line.at,
             place,

@@ -37,7 +37,7 @@ pub(crate) fn lines(text: &str) -> Vec<(usize, Cow<'_, str>)> {
             *line = line.get(common..).unwrap_or("").to_owned().into();
         }
     }
-    let mut lines = joined(lines);
+    let mut lines = join_wrapped_lines(lines);
     if is_reversed(&lines) {
         lines.reverse();
     }
@@ -58,7 +58,7 @@ fn is_reversed(lines: &[(usize, Cow<'_, str>)]) -> bool {
 }
 
 /// Returns the width to which a program truncated the lines of a log, if it did.
-pub(crate) fn cut(lines: &[(usize, Cow<'_, str>)]) -> Option<usize> {
+pub(crate) fn truncation_width(lines: &[(usize, Cow<'_, str>)]) -> Option<usize> {
     let len = |line: &str| line.chars().count();
     let width = lines.iter().map(|(_, line)| len(line)).max()?;
     let is_full = |line: &str| len(line) == width && Moment::parse(line).is_some();
@@ -96,7 +96,7 @@ pub(crate) fn printable(text: &str) -> Cow<'_, str> {
 }
 
 /// Returns the count and the original line for syslog's `message repeated 27 times: [ … ]`.
-pub(crate) fn unfolded(line: &str) -> Option<(usize, String)> {
+pub(crate) fn unfold_repeated(line: &str) -> Option<(usize, String)> {
     let (head, rest) = line.split_once("message repeated ")?;
     let (count, message) = rest.split_once(" times: [")?;
     Some((
@@ -125,7 +125,7 @@ pub(crate) fn unquoted(line: &str) -> Cow<'_, str> {
 }
 
 /// Joins wrapped lines of a log.
-fn joined(lines: Vec<(usize, Cow<'_, str>)>) -> Vec<(usize, Cow<'_, str>)> {
+fn join_wrapped_lines(lines: Vec<(usize, Cow<'_, str>)>) -> Vec<(usize, Cow<'_, str>)> {
     let len = |line: &str| line.chars().count();
     let width = lines.iter().map(|(_, line)| len(line)).max().unwrap_or(0);
     if width > WIDTH_MAX {
@@ -270,13 +270,13 @@ mod tests {
     fn truncated_lines_are_detected() {
         let log = LOG.iter().cycle().take(15);
         let cut_off: String = log.clone().flat_map(|line| [&line[..70], "\n"]).collect();
-        assert_eq!(cut(&lines(&cut_off)), Some(70));
+        assert_eq!(truncation_width(&lines(&cut_off)), Some(70));
         let whole: String = log
             .flat_map(|line| [line, " and more than fits into any line of a mail\n"])
             .collect();
-        assert_eq!(cut(&lines(&whole)), None);
+        assert_eq!(truncation_width(&lines(&whole)), None);
         let same = format!("{} Retransmit List: 1 2 3\n", &LOG[0][..50]);
-        assert_eq!(cut(&lines(&same.repeat(30))), None);
+        assert_eq!(truncation_width(&lines(&same.repeat(30))), None);
     }
 
     #[test]

@@ -84,7 +84,7 @@ fn step(case: &Case, host: &HostEvidence, event: &LogEvent) -> Option<String> {
 }
 
 /// Returns the timeline of the incident: each different step once, at its first time.
-fn chain(case: &Case) -> Vec<Item> {
+fn timeline(case: &Case) -> Vec<Item> {
     let entries = case
         .hosts
         .iter()
@@ -107,7 +107,7 @@ fn chain(case: &Case) -> Vec<Item> {
     let notes = notes.filter_map(|note| {
         Some((
             note.at,
-            case.about(
+            case.fill_placeholders(
                 note,
                 note.known.filter(|it| it.role <= Role::Effect)?.meaning,
             ),
@@ -137,7 +137,7 @@ fn chain(case: &Case) -> Vec<Item> {
 impl Story {
     pub fn new(case: &Case) -> Self {
         let mut story = Self {
-            chain: chain(case),
+            chain: timeline(case),
             ..Self::default()
         };
         let timed = case.notes.timed.iter().map(|note| (note, 1));
@@ -152,9 +152,10 @@ impl Story {
         notes.sort_by_key(|(note, _)| note.role());
         let mut told = BTreeSet::new();
         for (note, count) in notes {
-            let text = note
-                .known
-                .map_or_else(|| note.text.clone(), |it| case.about(note, it.meaning));
+            let text = note.known.map_or_else(
+                || note.text.clone(),
+                |it| case.fill_placeholders(note, it.meaning),
+            );
             // Unknown lines that differ only in their numbers are one warning.
             if !told
                 .insert(text.replace(|it: char| note.known.is_none() && it.is_ascii_digit(), ""))

@@ -169,7 +169,7 @@ impl Quorum {
     }
 
     /// Returns the members, unless the list was cut off.
-    pub fn all(&self) -> Option<&BTreeMap<u32, String>> {
+    pub fn complete_members(&self) -> Option<&BTreeMap<u32, String>> {
         let is_whole =
             !self.members.is_empty() && self.count.is_none_or(|count| count <= self.members.len());
         is_whole.then_some(&self.members)
@@ -204,7 +204,7 @@ impl Links {
     }
 
     /// Returns the nodes to which no link works.
-    pub fn down(&self) -> BTreeSet<u32> {
+    pub fn unreachable_nodes(&self) -> BTreeSet<u32> {
         let works = |node: &u32| {
             self.works
                 .iter()
@@ -390,14 +390,14 @@ impl Resources {
 }
 
 /// Parses a line of `corosync-cmapctl`: `totem.token (u32) = 3000`.
-pub fn setting(line: &str) -> Option<(String, String)> {
+pub fn parse_cmap_line(line: &str) -> Option<(String, String)> {
     static SETTING: LazyLock<Regex> = LazyLock::new(|| pattern(r"^([\w.-]+) \(\w+\) = (.*)$"));
     let found = SETTING.captures(line.trim_end())?;
     Some((found[1].to_owned(), found[2].to_owned()))
 }
 
 /// Parses a line of `ip neigh`: an address, and the hardware address that the host sends to.
-pub fn neighbour(line: &str) -> Option<(String, String)> {
+pub fn parse_neighbour_line(line: &str) -> Option<(String, String)> {
     static NEIGHBOUR: LazyLock<Regex> =
         LazyLock::new(|| pattern(r"^([0-9a-f.:]+) (?:dev \S+ )?lladdr ([0-9a-f:]{17}) "));
     let found = NEIGHBOUR.captures(line)?;

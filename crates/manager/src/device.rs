@@ -1,6 +1,6 @@
 //! Fence devices: reads them from the configuration, and finds the members that may use each device.
 //!
-//! The module `fencing` combines these devices into a [`Plan`] for one target node.
+//! The module `fencing` combines these devices into a [`FencePlan`] for one target node.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -100,7 +100,7 @@ pub type FenceLevels = Vec<Vec<Device>>;
 
 /// Plan for fencing a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Plan {
+pub struct FencePlan {
     /// The member that asks the devices.
     pub by: NodeId,
     /// The levels to try, in this order.

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::device::Plan;
+use super::device::FencePlan;
 use super::io::AbandonReason;
 use crate::resource::{Action, FenceOperation, Operation};
 use crate::{Instant, NodeId};
@@ -60,7 +60,7 @@ pub enum Work {
         /// Whether the node is rebooted, switched off or switched on.
         operation: FenceOperation,
         /// The node that carries it out, and the requests to its devices.
-        plan: Plan,
+        plan: FencePlan,
     },
 }
 

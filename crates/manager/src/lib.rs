@@ -55,7 +55,7 @@ use serde::{Deserialize, Serialize};
 
 pub use config::document::CIB_MAX;
 pub use config::stored_cib::{CibVersion, ConfigMark, DamagedCib, StoredCib};
-pub use device::{Device, FenceLevels, Plan as FencePlan};
+pub use device::{Device, FenceLevels, FencePlan};
 pub use fencing::{NotFencedReason, PastFencing};
 pub use graph::{Graph, Limits, Progress, Step, Transition, Work};
 pub use input::unplugged::{UNPLUGGED, UNPLUGGED_BAN};

@@ -9,7 +9,7 @@ use crate::placement::{Change, Verb};
 use crate::state::{Kind, Role, WorkingSet};
 
 /// The planned actions of a resource.
-struct Plan {
+struct PlannedActions {
     /// The start on the assigned node.
     start: Option<ActionId>,
     /// The stop on the current node.
@@ -99,7 +99,12 @@ impl WorkingSet<'_> {
         }
     }
 
-    fn plan(&mut self, rsc: RscId, current: Option<NodeId>, next: Option<NodeId>) -> Plan {
+    fn plan(
+        &mut self,
+        rsc: RscId,
+        current: Option<NodeId>,
+        next: Option<NodeId>,
+    ) -> PlannedActions {
         let start = self.find_action(rsc, "start", 0, next);
         let runnable = start.is_some_and(|s| self.actions[s].runnable);
         let at = if runnable { current } else { None };
@@ -107,7 +112,7 @@ impl WorkingSet<'_> {
         if stop.is_none() && self.rscs[rsc].stop_unexpected {
             stop = self.find_action(rsc, "stop", 0, None);
         }
-        Plan {
+        PlannedActions {
             start,
             stop,
             promote: self.find_action(rsc, "promote", 0, next),
@@ -125,7 +130,7 @@ impl WorkingSet<'_> {
         rsc: RscId,
         current: Option<NodeId>,
         next: Option<NodeId>,
-        plan: &Plan,
+        plan: &PlannedActions,
         out: &mut Vec<Change>,
     ) {
         let moving = current.is_some() && next.is_some() && current != next;
@@ -170,7 +175,7 @@ impl WorkingSet<'_> {
         rsc: RscId,
         current: Option<NodeId>,
         next: Option<NodeId>,
-        plan: &Plan,
+        plan: &PlannedActions,
         out: &mut Vec<Change>,
     ) {
         let moving = current.is_some() && next.is_some() && current != next;

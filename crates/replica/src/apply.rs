@@ -109,9 +109,9 @@ impl Effect {
 }
 
 /// Wraps the state, and fails at the command with the given index without running it, because that command has panicked before.
-struct Guarded<'a>(&'a mut dyn State, Option<u64>);
+struct GuardedState<'a>(&'a mut dyn State, Option<u64>);
 
-impl State for Guarded<'_> {
+impl State for GuardedState<'_> {
     fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
         if self.1 == Some(index) {
             return Err(Failure::Panicked);
@@ -132,7 +132,7 @@ impl Apply {
             answers: Vec::new(),
             digest: None,
         };
-        let mut guarded = Guarded(state, self.panicked);
+        let mut guarded = GuardedState(state, self.panicked);
         'entries: for entry in &self.entries {
             for command in entry.commands() {
                 let index = applied.sessions.commands + 1;

@@ -156,7 +156,7 @@ impl<'a> Election<'a> {
     }
 
     /// Returns the hellos of those of these nodes that are present, whichever disks they have.
-    fn present(&self, nodes: &BTreeSet<u32>) -> impl Iterator<Item = (u32, &Hello)> + Clone {
+    fn present_hellos(&self, nodes: &BTreeSet<u32>) -> impl Iterator<Item = (u32, &Hello)> + Clone {
         let nodes = nodes.iter();
         nodes.filter_map(|node| Some((*node, *self.hellos.get(node)?)))
     }
@@ -174,7 +174,7 @@ impl<'a> Election<'a> {
     /// Returns the voters that the election is waiting for: the absent voters, or if all are present, the voters that have lost their logs.
     pub(crate) fn awaited(&self) -> BTreeSet<u32> {
         let mut nodes = self.nodes();
-        let is_complete = self.present(&nodes).count() == nodes.len();
+        let is_complete = self.present_hellos(&nodes).count() == nodes.len();
         nodes.retain(|node| {
             let disk = self.voters().get(*node).and_then(|it| it.disk);
             let has_lost_log = disk.is_some_and(|disk| !self.is_witness(*node, disk));
@@ -186,7 +186,7 @@ impl<'a> Election<'a> {
     /// Returns on which grounds a term may begin, or why none can.
     pub(crate) fn mandate(&self) -> Result<Mandate, UnavailabilityReason> {
         let (voters, nodes) = (self.voters(), self.nodes());
-        let is_complete = self.present(&nodes).count() == nodes.len();
+        let is_complete = self.present_hellos(&nodes).count() == nodes.len();
         if self.founds() && self.has_history {
             // The members with logs follow a term, whose sequencer hasn't admitted this member yet.
             return Err(UnavailabilityReason::NoMajority);
@@ -216,7 +216,7 @@ impl<'a> Election<'a> {
             return Ok(Mandate::All);
         }
         // If all disks are copies or empty, an operator has moved or restored the whole cluster on purpose.
-        let is_moved = self.present(&nodes).all(|(_, hello)| {
+        let is_moved = self.present_hellos(&nodes).all(|(_, hello)| {
             hello.condition == LogCondition::Copied
                 || hello.condition == LogCondition::Blank && hello.id().is_none()
         });
@@ -240,7 +240,7 @@ impl<'a> Election<'a> {
     /// Returns the first voters, with the disks of those that are present, if these may begin a new history.
     pub(crate) fn founders(&self) -> Result<Voters, UnavailabilityReason> {
         let nodes = self.best.voters.nodes();
-        let present = || self.present(&nodes);
+        let present = || self.present_hellos(&nodes);
         if let Some((node, _)) = present().find(|(_, it)| it.voters.nodes() != nodes) {
             return Err(UnavailabilityReason::Disagrees(node));
         }
@@ -266,7 +266,7 @@ impl<'a> Election<'a> {
     /// Fails unless the present voters take part in a first start.
     fn check_consent(&self) -> Result<(), UnavailabilityReason> {
         let nodes = self.best.voters.nodes();
-        let mut present = self.present(&nodes);
+        let mut present = self.present_hellos(&nodes);
         let is_requested = present
             .clone()
             .any(|(_, it)| it.consent == Consent::Requested);
@@ -295,7 +295,9 @@ impl<'a> Election<'a> {
         let (mut voters, needs_all) = (self.voters().clone(), mandate != Mandate::Majority);
         if needs_all {
             let nodes = self.nodes();
-            let disks = self.present(&nodes).map(|(node, it)| (node, it.disk));
+            let disks = self
+                .present_hellos(&nodes)
+                .map(|(node, it)| (node, it.disk));
             voters = voters.with_disks(disks, history.generation_after(self.best.last.index));
             assert_eq!(voters.len(), nodes.len(), "all voters are present");
         }

@@ -50,7 +50,11 @@ impl Grants {
     }
 
     /// Returns up to which index the leases let entries be committed. `stored` says what a node's disk has stored.
-    pub(crate) fn limit(&mut self, now: Duration, stored: impl Fn(u32, DiskId) -> u64) -> u64 {
+    pub(crate) fn commit_limit(
+        &mut self,
+        now: Duration,
+        stored: impl Fn(u32, DiskId) -> u64,
+    ) -> u64 {
         while self.0.pop_front_if(|it| it.1.until <= now).is_some() {}
         let limits = self.0.iter();
         let limits = limits.map(|((node, disk), lease)| lease.after.max(stored(*node, *disk)));

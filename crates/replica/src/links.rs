@@ -82,7 +82,7 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    /// `process` is a random number.
+    /// Creates the links of a new process, which the random number `process` tells apart from earlier processes.
     pub(crate) fn new(process: u64) -> Self {
         Self {
             last_id: StreamId { process, number: 0 },
@@ -169,7 +169,7 @@ impl Links {
         let link = self.links.entry(from).or_default();
         match (&mut link.outgoing, ack) {
             (Some(outgoing), Some(ack)) => outgoing.on_ack(now, &ack, &mut link.path),
-            (Some(outgoing), None) => outgoing.hurry(now, &link.path),
+            (Some(outgoing), None) => outgoing.end_backoff(now, &link.path),
             (None, _) => {}
         }
         match body {

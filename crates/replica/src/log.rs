@@ -209,7 +209,7 @@ impl Log {
             Change::Condition(history, trust) => (self.history, self.condition) = (history, trust),
             Change::Truncate(index) => {
                 let kept =
-                    length(index.saturating_sub(self.snapshot_index())).min(self.entries.len());
+                    to_usize(index.saturating_sub(self.snapshot_index())).min(self.entries.len());
                 self.bytes -= self
                     .entries
                     .drain(kept..)
@@ -319,7 +319,7 @@ impl Log {
     }
 
     /// Returns the last position of each term, from the snapshot's on.
-    pub(crate) fn ends(&self) -> Vec<Position> {
+    pub(crate) fn term_ends(&self) -> Vec<Position> {
         let mut ends: Vec<Position> = self.base.iter().map(|base| base.last).collect();
         let mut at = 0;
         while let Some(&Entry { term, .. }) = self.entries.get(at) {
@@ -336,8 +336,8 @@ impl Log {
 
     /// Returns the last position that this log shares with another log, whose terms end at the positions `others`. Returns `None` if the
     /// snapshot has replaced that position. Within one term, all logs have the same entries up to where they end.
-    pub(crate) fn shared(&self, others: &[Position]) -> Option<Position> {
-        let shared = self.ends().into_iter().filter_map(|own| {
+    pub(crate) fn last_common_position(&self, others: &[Position]) -> Option<Position> {
+        let shared = self.term_ends().into_iter().filter_map(|own| {
             let other = others.iter().find(|other| other.term == own.term)?;
             Some(own.min(*other))
         });
@@ -354,7 +354,7 @@ impl Log {
         let before = self
             .entries
             .iter()
-            .take(length(index - self.snapshot_index()));
+            .take(to_usize(index - self.snapshot_index()));
         let base = self.base.as_ref().map(|base| &base.voters);
         before.rev().find_map(Entry::voters).or(base)
     }
@@ -362,13 +362,13 @@ impl Log {
     /// Returns an entry that the snapshot doesn't cover.
     pub(crate) fn entry(&self, index: u64) -> Option<&Entry> {
         let after = index.checked_sub(self.snapshot_index() + 1)?;
-        self.entries.get(length(after))
+        self.entries.get(to_usize(after))
     }
 
     /// Returns the entries after index `after` and up to `until` that the snapshot doesn't cover.
     pub(crate) fn between(&self, after: u64, until: u64) -> impl Iterator<Item = &Entry> {
         let place = |index: u64| {
-            length(index.saturating_sub(self.snapshot_index())).min(self.entries.len())
+            to_usize(index.saturating_sub(self.snapshot_index())).min(self.entries.len())
         };
         self.entries.range(place(after)..place(until.max(after)))
     }
@@ -377,7 +377,7 @@ impl Log {
     pub(crate) fn rebase(&mut self, base: Option<Snapshot>) {
         let last = base.as_ref().map(|base| base.last);
         let dropped = match last.filter(|last| self.contains(*last)) {
-            Some(last) => length(last.index - self.snapshot_index()),
+            Some(last) => to_usize(last.index - self.snapshot_index()),
             None => self.entries.len(),
         };
         self.bytes -= self
@@ -411,7 +411,7 @@ impl Log {
 }
 
 /// Converts a number of entries or bytes to `usize`.
-pub(crate) fn length(count: u64) -> usize {
+pub(crate) fn to_usize(count: u64) -> usize {
     usize::try_from(count).unwrap_or(usize::MAX)
 }
 
@@ -445,13 +445,22 @@ mod tests {
     #[test]
     fn logs_share_their_last_common_term_up_to_its_earlier_end() {
         let mut own = log(&[1, 1, 2, 2, 2, 4]);
-        assert_eq!(own.ends(), [at(0, 0), at(1, 2), at(2, 5), at(4, 6)]);
-        assert_eq!(own.shared(&log(&[1, 1, 2, 3, 3]).ends()), Some(at(2, 3)));
-        assert_eq!(own.shared(&log(&[3]).ends()), Some(at(0, 0)));
-        assert_eq!(own.shared(&Log::default().ends()), None);
+        assert_eq!(own.term_ends(), [at(0, 0), at(1, 2), at(2, 5), at(4, 6)]);
+        assert_eq!(
+            own.last_common_position(&log(&[1, 1, 2, 3, 3]).term_ends()),
+            Some(at(2, 3))
+        );
+        assert_eq!(
+            own.last_common_position(&log(&[3]).term_ends()),
+            Some(at(0, 0))
+        );
+        assert_eq!(own.last_common_position(&Log::default().term_ends()), None);
         own.rebase(Some(snapshot(at(2, 4))));
-        assert_eq!(own.shared(&log(&[1, 1, 2]).ends()), None);
-        assert_eq!(own.shared(&log(&[1, 1, 2, 2, 3]).ends()), Some(at(2, 4)));
+        assert_eq!(own.last_common_position(&log(&[1, 1, 2]).term_ends()), None);
+        assert_eq!(
+            own.last_common_position(&log(&[1, 1, 2, 2, 3]).term_ends()),
+            Some(at(2, 4))
+        );
     }
 
     #[test]

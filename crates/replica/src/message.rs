@@ -121,7 +121,7 @@ pub(crate) struct Admission {
     pub(crate) after: Position,
     /// The index of the term's last entry.
     pub(crate) end: u64,
-    /// The present voters and members.
+    /// The current voters and members.
     pub(crate) roster: Roster,
 }
 
@@ -150,7 +150,7 @@ pub(crate) struct Signal {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum SignalKind {
-    /// Asks whether the receiver still follows the term.
+    /// Asks whether the receiver still follows the term. Any member may send a probe, not only the sequencer.
     Probe(Probe),
     /// The sender still followed the term when this probe arrived.
     Answer {
@@ -167,7 +167,7 @@ pub(crate) enum SignalKind {
     Digests(Digests),
 }
 
-/// Asks whether the receiver still follows the term.
+/// Asks whether the receiver still follows the term. Any member may send a probe, not only the sequencer.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Probe {
     /// The sender's admission number. It lets the sender tell the answers from answers to an earlier process.

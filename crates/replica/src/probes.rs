@@ -76,7 +76,7 @@ impl Damping {
     }
 
     /// Records that this member has given up a sequencer, so that it doesn't hand the role back soon.
-    pub(crate) fn avoid(&mut self, now: Duration, node: u32) {
+    pub(crate) fn avoid_sequencer(&mut self, now: Duration, node: u32) {
         self.avoided.retain(|_, until| *until > now);
         self.avoided.insert(node, now + AVOIDANCE);
     }
@@ -229,7 +229,7 @@ impl Probes {
     }
 
     /// Compares the sequencer with the other voters. Returns true if a majority of the voters finds it slow, this member included.
-    pub(crate) fn judge(
+    pub(crate) fn judge_sequencer(
         &mut self,
         now: Duration,
         (me, sequencer): (u32, u32),
@@ -276,7 +276,7 @@ mod tests {
             if probes.due(true) > Some(now) {
                 return false;
             }
-            let is_deposed = probes.judge(now, (1, 2), &voters, 1);
+            let is_deposed = probes.judge_sequencer(now, (1, 2), &voters, 1);
             let targets = [2, 3].map(|node| (node, Duration::ZERO)).into_iter();
             probes.on_call(true);
             probes.begin_round(now, targets, |node| node == 2, (3, true));

@@ -41,7 +41,7 @@ pub(crate) struct Handover {
     pub(crate) is_told: bool,
 }
 
-/// Finds out whether all commands come from one node.
+/// Finds out whether all commands and reads come from one node.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Writers {
@@ -66,7 +66,7 @@ impl Writers {
     }
 
     /// Records that a node has issued this number of batches of commands; 0 for a read.
-    pub(crate) fn note(&mut self, now: Duration, node: u32, batches: u32) {
+    pub(crate) fn record_batches(&mut self, now: Duration, node: u32, batches: u32) {
         if core::mem::replace(&mut self.node, node) != node {
             (self.other_at, self.batches) = (self.last_at, 0);
         } else if self.last_at + SOLE_WRITER_TIME <= now {
@@ -76,7 +76,7 @@ impl Writers {
     }
 
     /// Returns the node that has been the only writer for at least this number of batches.
-    pub(crate) fn only(&self, batches: u32) -> Option<u32> {
+    pub(crate) fn sole_writer(&self, batches: u32) -> Option<u32> {
         let is_alone = self.other_at + SOLE_WRITER_TIME <= self.last_at;
         (is_alone && self.batches >= batches).then_some(self.node)
     }

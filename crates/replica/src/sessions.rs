@@ -145,7 +145,7 @@ impl Sessions {
     }
 
     /// Returns the number of a process's last applied command.
-    pub(crate) fn last(&self, node: u32, incarnation: u64) -> u64 {
+    pub(crate) fn last_applied(&self, node: u32, incarnation: u64) -> u64 {
         self.session(node, incarnation).map_or(0, |it| it.last)
     }
 }
@@ -191,6 +191,9 @@ mod tests {
         assert_eq!(apply(1, 5, 4, 4), (5, 1));
         assert!(sessions.answers(1, 6, 1).eq([(1, Answer::Reply(vec![5]))]));
         assert_eq!(sessions.answers(1, 5, 3).count(), 0);
-        assert_eq!((sessions.last(1, 6), sessions.last(3, 1)), (1, 0));
+        assert_eq!(
+            (sessions.last_applied(1, 6), sessions.last_applied(3, 1)),
+            (1, 0)
+        );
     }
 }

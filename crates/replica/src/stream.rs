@@ -12,7 +12,7 @@ use core::time::Duration;
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
-use crate::log::length;
+use crate::log::to_usize;
 
 /// The most bytes in a segment. With all headers and encryption, its datagram fits into one Ethernet frame.
 const SEGMENT_BYTES: usize = 1150;
@@ -91,7 +91,7 @@ enum SegmentState {
 /// A segment that the sender keeps until all segments up to it are acknowledged.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(Serialize, Deserialize))]
-struct Sent {
+struct SentSegment {
     /// Its content.
     bytes: Bytes,
     /// When it was last sent.
@@ -132,7 +132,7 @@ impl Path {
     }
 
     /// Records a round trip. Returns true if it shows a queue.
-    fn measure(&mut self, sample: Duration) -> bool {
+    fn record_round_trip(&mut self, sample: Duration) -> bool {
         // One pause of the receiver mustn't make the path look slow for long.
         let smooth = |old: Duration| (old * 3 + sample.min(old * 4 + QUEUE_DELAY)) / 4;
         let round_trip = *self
@@ -180,7 +180,7 @@ pub(crate) struct Outgoing {
     /// The number of the first segment in `sent`.
     first: u64,
     /// The segments that wait for their acknowledgement.
-    sent: VecDeque<Sent>,
+    sent: VecDeque<SentSegment>,
     /// The number of bytes in the segments that are in flight.
     in_flight: usize,
     /// The number of segments that are lost.
@@ -228,8 +228,8 @@ impl Outgoing {
                 .iter()
                 .position(|it| it.state == SegmentState::Lost)?
         } else if self.unsent_bytes > 0 && self.sent.len() < SEGMENTS_MAX {
-            let (bytes, fate) = (self.cut(), SegmentState::Arrived);
-            self.sent.push_back(Sent {
+            let (bytes, fate) = (self.take_segment(), SegmentState::Arrived);
+            self.sent.push_back(SentSegment {
                 bytes,
                 at: now,
                 state: fate,
@@ -258,7 +258,7 @@ impl Outgoing {
     }
 
     /// Takes the bytes of the next segment from the queue.
-    fn cut(&mut self) -> Bytes {
+    fn take_segment(&mut self) -> Bytes {
         let len = self.unsent_bytes.min(SEGMENT_BYTES);
         self.unsent_bytes -= len;
         if let Some(long) = self.unsent.front_mut().filter(|it| it.len() > len) {
@@ -291,7 +291,7 @@ impl Outgoing {
 
     /// Handles an acknowledgement, which may be late or repeated.
     pub(crate) fn on_ack(&mut self, now: Duration, ack: &Ack, path: &mut Path) {
-        let whole = ack.next.checked_sub(self.first).map(length);
+        let whole = ack.next.checked_sub(self.first).map(to_usize);
         let Some(whole) = whole.filter(|it| ack.stream == self.id && *it <= self.sent.len()) else {
             return;
         };
@@ -315,7 +315,8 @@ impl Outgoing {
         }
         self.sent.drain(..whole);
         self.first = ack.next;
-        let has_queue = path.measure(now.saturating_sub(ack.echo.saturating_add(ack.delay)));
+        let has_queue =
+            path.record_round_trip(now.saturating_sub(ack.echo.saturating_add(ack.delay)));
         if has_queue || lost_bytes > 0 {
             path.shrink(now, ack.echo);
         } else if before >= path.window / 2 {
@@ -327,7 +328,7 @@ impl Outgoing {
     }
 
     /// Ends the backoff of retransmissions, because a datagram from the receiver shows that the path works again.
-    pub(crate) fn hurry(&mut self, now: Duration, path: &Path) {
+    pub(crate) fn end_backoff(&mut self, now: Duration, path: &Path) {
         self.due = self.due.map(|at| at.min(now + path.timeout(0)));
     }
 }
@@ -382,7 +383,7 @@ impl Incoming {
         let is_urgent = segment.is_urgent || segment.number != self.next || !self.early.is_empty();
         let due = if is_urgent { now } else { now + ACK_DELAY };
         self.due = Some(self.due.map_or(due, |at| at.min(due)));
-        let place = segment.number.checked_sub(self.next).map(length);
+        let place = segment.number.checked_sub(self.next).map(to_usize);
         let Some(place) =
             place.filter(|it| *it < SEGMENTS_MAX && self.begun.len() < MESSAGE_BYTES_MAX)
         else {
@@ -398,7 +399,8 @@ impl Incoming {
         }
         let mut rest = &self.begun[..];
         while let Some((len, after)) = rest.split_first_chunk()
-            && let Some((message, after)) = after.split_at_checked(length(u64::from_le_bytes(*len)))
+            && let Some((message, after)) =
+                after.split_at_checked(to_usize(u64::from_le_bytes(*len)))
         {
             deliver(message);
             rest = after;

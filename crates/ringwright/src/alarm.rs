@@ -30,7 +30,7 @@ impl Alarm {
     }
 
     /// Waits for the deadline, or forever without one. Cancel safe.
-    pub(crate) async fn until(&mut self, deadline: Option<Instant>) {
+    pub(crate) async fn sleep_until(&mut self, deadline: Option<Instant>) {
         let Some(deadline) = deadline else {
             return pending().await;
         };
@@ -145,9 +145,9 @@ mod tests {
         let start = Instant::now();
         for ms in [3, 5, 0, 8] {
             let deadline = start + Duration::from_millis(ms);
-            let other = alarm.until(Some(deadline + Duration::from_mins(1)));
+            let other = alarm.sleep_until(Some(deadline + Duration::from_mins(1)));
             assert!(time::timeout(Duration::ZERO, other).await.is_err());
-            alarm.until(Some(deadline)).await;
+            alarm.sleep_until(Some(deadline)).await;
             assert!(Instant::now() >= deadline);
         }
     }

@@ -24,7 +24,7 @@ use crate::replica::{HostedReplica, Message};
 const REQUESTS_MAX: usize = 1024;
 
 /// Receives the core's answer to the input that opens a replica.
-type Opened = oneshot::Sender<Result<(), Rejected>>;
+type OpenReply = oneshot::Sender<Result<(), Rejected>>;
 
 /// A request from the program to the event loop, or the result of work that another task has done.
 pub(crate) enum Request {
@@ -32,7 +32,7 @@ pub(crate) enum Request {
     Start(Box<Publisher>, Box<HostedReplica>, Input),
     /// Opens one of the program's replicas. It carries the replica's id, its I/O half, the input for the core, and the channel for the
     /// answer.
-    Open(ReplicaId, Box<HostedReplica>, Input, Opened),
+    Open(ReplicaId, Box<HostedReplica>, Input, OpenReply),
     /// A message for a replica.
     Replica(ReplicaId, Message),
     /// An input about leaderships, shards or the cluster's members.
@@ -66,7 +66,7 @@ pub(crate) struct Coordination {
     /// The replicas that have had a message or an output in this turn of the loop.
     touched: BTreeSet<ReplicaId>,
     /// The caller that waits for a replica to be opened.
-    opening: Option<(ReplicaId, Opened)>,
+    opening: Option<(ReplicaId, OpenReply)>,
     /// Shows the cluster to the program, while the cluster runs.
     publisher: Option<Box<Publisher>>,
     /// The barriers to release at the end of this turn; see [`Request::Flush`].

@@ -160,7 +160,7 @@ impl Entry {
     }
 
     /// Keeps the current socket address for two more periods.
-    fn keep(&mut self) {
+    fn retain_address(&mut self) {
         self.stays_until = Some(Instant::now() + PERIOD * 2);
     }
 }
@@ -455,7 +455,7 @@ impl PeerDirectory {
                 && (std::mem::replace(&mut entry.pongs, pongs) < pongs || link.is_up)
             {
                 entry.last_heard = Instant::now();
-                entry.keep();
+                entry.retain_address();
             }
         }
         let count = self.entries.len();
@@ -511,7 +511,7 @@ impl PeerDirectory {
                 info!("looking for node {id} at {next}");
             }
             (entry.address, self.is_changed) = (Some(*next), true);
-            entry.keep();
+            entry.retain_address();
         }
     }
 
@@ -544,11 +544,11 @@ impl PeerDirectory {
         };
         let is_unheard = entry.pongs == 0 && entry.last_heard.elapsed() > PERIOD;
         if entry.address == Some(from) {
-            entry.keep();
+            entry.retain_address();
         } else if entry.may_move() || is_unheard {
             info!("node {id} was heard at {from}");
             (entry.address, entry.last_heard) = (Some(from), Instant::now());
-            entry.keep();
+            entry.retain_address();
             self.is_changed = true;
         }
     }

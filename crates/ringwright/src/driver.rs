@@ -33,8 +33,8 @@ use crate::coordination::Coordination;
 use crate::feed::Feed;
 use crate::log::Log;
 use crate::optional::{HostEvent, Recorder, ResourceRunner};
-use crate::request::{Control, Inbox, SessionRequest, Until};
-use crate::sessions::{Dropped, Sessions};
+use crate::request::{Condition, Control, Inbox, SessionRequest};
+use crate::sessions::{SessionDropped, Sessions};
 use crate::store::SharedStore;
 use crate::{Batch, Counters, Ended, Socket, Transport};
 pub use start::StartError;
@@ -111,7 +111,7 @@ pub struct Driver<T: Transport> {
     /// The local processes in groups, and their queues of events.
     sessions: Sessions,
     /// Conditions that handles are waiting for.
-    conditions: Vec<Until>,
+    conditions: Vec<Condition>,
     /// Broadcasts the node's events to all readers.
     feed: Feed,
     /// `None` for a node that runs no resources.
@@ -137,7 +137,7 @@ enum Wakeup {
     /// Ring sequence numbers up to this number have been saved.
     Preallocated(u64),
     /// The program has dropped a group session.
-    Dropped(Option<Dropped>),
+    Dropped(Option<SessionDropped>),
     /// The node's address has appeared or disappeared. The value is false if the address is no longer monitored.
     Address(bool),
     /// A deadline has passed, or other work is waiting.
@@ -208,7 +208,7 @@ impl<T: Transport> Driver<T> {
             answer = resource_input(&mut self.resources, &self.store) => Wakeup::Resources(answer),
             request = self.inbox.requests.recv(), if accepts_requests => Wakeup::Request(request),
             () = self.coordination.wait(), if self.node.is_some() => Wakeup::Time,
-            () = self.alarm.until(deadline), if receives => Wakeup::Time,
+            () = self.alarm.sleep_until(deadline), if receives => Wakeup::Time,
             () = yield_now(), if !receives => Wakeup::Time,
         };
         if !matches!(wakeup, Wakeup::Received(_)) {
@@ -230,7 +230,7 @@ impl<T: Transport> Driver<T> {
             Wakeup::Time | Wakeup::Dropped(None) | Wakeup::Request(None) => {}
             Wakeup::Received(Err(error)) => {
                 warn!("the socket failed: {error}; binding a new one");
-                self.note(|| HostEvent::SocketFailed(error.to_string()));
+                self.record_host_event(|| HostEvent::SocketFailed(error.to_string()));
                 self.close();
                 self.bind_after_pause();
             }
@@ -254,7 +254,7 @@ impl<T: Transport> Driver<T> {
     fn on_address(&mut self, usable: bool) {
         if usable {
             // Rebind even if the address was gone so briefly that we only see its return: the old socket may receive nothing.
-            self.note(|| HostEvent::AddressBack);
+            self.record_host_event(|| HostEvent::AddressBack);
             self.close();
             self.bind_pause = Duration::ZERO;
             self.bind_at = Some(time::Instant::now());
@@ -265,10 +265,10 @@ impl<T: Transport> Driver<T> {
             warn!(
                 "the node's address is gone from this machine, or has no carrier: nothing can be sent or received until it returns"
             );
-            self.note(|| HostEvent::AddressGone);
+            self.record_host_event(|| HostEvent::AddressGone);
         } else {
             info!("the node's address is not on this machine: waiting for it");
-            self.note(|| HostEvent::AddressAwaited);
+            self.record_host_event(|| HostEvent::AddressAwaited);
         }
         self.close();
         self.input(Input::LinkHint(LinkHint::LinkDown));
@@ -293,14 +293,14 @@ impl<T: Transport> Driver<T> {
         match self.transport.bind().await {
             Ok(socket) => {
                 info!("the socket is bound");
-                self.note(|| HostEvent::Bound);
+                self.record_host_event(|| HostEvent::Bound);
                 self.socket = Some(socket);
                 self.start_node()?;
             }
             Err(error) => {
                 if self.bind_pause.is_zero() {
                     warn!("cannot bind the socket: {error}; retrying");
-                    self.note(|| HostEvent::NotBound(error.to_string()));
+                    self.record_host_event(|| HostEvent::NotBound(error.to_string()));
                 } else {
                     debug!("cannot bind the socket: {error}");
                 }
@@ -382,7 +382,7 @@ impl<T: Transport> Driver<T> {
     }
 
     /// Records a host event in the journal.
-    fn note(&mut self, event: impl FnOnce() -> HostEvent) {
+    fn record_host_event(&mut self, event: impl FnOnce() -> HostEvent) {
         if let Some(journal) = &mut self.journal {
             journal.host(self.clock.now(), &event());
         }

@@ -36,7 +36,7 @@ pub enum Refusal {
     #[error("an item can't be encoded in 255 bytes")]
     ItemTooLong,
     /// An assignment has the same item twice.
-    #[error("the assignment has the same item twice")]
+    #[error("the assignment has the same item twice; pass each item only once")]
     DuplicateItem,
     /// This node isn't the leader.
     #[error("this node is not the leader")]

@@ -39,9 +39,9 @@ pub(crate) struct Feed {
 /// Creates readers. It holds weak senders, so that the feed closes when the event loop ends, however many handles exist.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
-    /// See [`Feed::whole`].
+    /// See [`Source::all_events`].
     whole: broadcast::WeakSender<NodeEvent>,
-    /// See [`Feed::events`].
+    /// See [`Source::selected_events`].
     events: broadcast::WeakSender<NodeEvent>,
 }
 
@@ -143,12 +143,12 @@ impl Feed {
 
 impl Source {
     /// Returns a reader of all events.
-    pub(crate) fn whole(&self) -> Reader<NodeEvent> {
+    pub(crate) fn all_events(&self) -> Reader<NodeEvent> {
         read(&self.whole, Some)
     }
 
     /// Returns a reader of the events that `pick` selects. It never sees the events of process groups.
-    pub(crate) fn events<T>(&self, pick: fn(NodeEvent) -> Option<T>) -> Reader<T> {
+    pub(crate) fn selected_events<T>(&self, pick: fn(NodeEvent) -> Option<T>) -> Reader<T> {
         read(&self.events, pick)
     }
 }
@@ -173,7 +173,7 @@ mod tests {
     #[tokio::test]
     async fn batches_have_all_events_in_order() {
         let feed = Feed::new();
-        let mut reader = feed.source().whole();
+        let mut reader = feed.source().all_events();
         (0..1000).for_each(|count| feed.send(votes(count)));
         let mut seen = Vec::new();
         while seen.len() < 1000 {

@@ -159,7 +159,7 @@ pub fn unsupported(config: &Config) -> Vec<ConfError> {
     let errors = [
         (totem.transport != Transport::Knet && totem.crypto.is_some()).then_some(ConfError::Crypto),
         sctp.next().map(|link| ConfError::Sctp(link.number)),
-        compression(config).err(),
+        check_compression(config).err(),
         (config.quorum.provider == Some(Provider::Ykd)).then_some(ConfError::Ykd),
         link_local.map(|node| ConfError::LinkLocal(node.label())),
         net_mtu(config).err(),
@@ -168,7 +168,7 @@ pub fn unsupported(config: &Config) -> Vec<ConfError> {
 }
 
 /// Refuses a compression model that this node can't decompress.
-fn compression(config: &Config) -> Result<(), ConfError> {
+fn check_compression(config: &Config) -> Result<(), ConfError> {
     let model = config.cmap.text("totem.knet_compression_model");
     let model = model.filter(|_| config.totem.transport == Transport::Knet);
     match model.filter(|model| *model != "none" && !compress::is_supported(model)) {

@@ -38,13 +38,13 @@ impl Default for HangTimeout {
 }
 
 /// The progress counter of a replica's state, and the number of the call into that state that was running at the last heartbeat.
-type Watched = (Weak<StateProgress>, Option<u64>);
+type WatchedState = (Weak<StateProgress>, Option<u64>);
 
 /// The source of a node's heartbeats. Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Heartbeat {
     /// The states of the program's replicas.
-    states: Arc<Mutex<Vec<Watched>>>,
+    states: Arc<Mutex<Vec<WatchedState>>>,
     /// The time without a heartbeat after which the program counts as hanging.
     timeout: watch::Sender<HangTimeout>,
 }
@@ -63,7 +63,7 @@ impl Heartbeat {
     fn is_stuck(&self) -> bool {
         let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
         states.iter_mut().fold(false, |is_stuck, (state, last)| {
-            let call = state.upgrade().and_then(|it| it.call());
+            let call = state.upgrade().and_then(|it| it.current_call());
             let is_same = std::mem::replace(last, call) == call && call.is_some();
             is_stuck || is_same
         })

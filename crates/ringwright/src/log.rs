@@ -86,7 +86,7 @@ impl Log {
     /// Logs the remaining summaries at the end.
     pub(crate) fn end(&mut self) {
         self.0
-            .rest(Instant::now())
+            .remaining_summaries(Instant::now())
             .into_iter()
             .for_each(write_summary);
     }

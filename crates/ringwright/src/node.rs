@@ -71,7 +71,7 @@ pub struct Node {
     pub(crate) feed: Source,
     /// The handle for leaders, shards and peers. A node from a corosync.conf creates it at the first such call.
     pub(crate) cluster: Arc<OnceCell<crate::ClusterHandle>>,
-    /// Takes the requests about replicas, leaders and shards.
+    /// The channel for requests about replicas, leaders and shards.
     pub(crate) coordination: mpsc::UnboundedSender<crate::CoordinationRequest>,
     /// Tells the node that the program still runs.
     pub(crate) heartbeat: crate::heartbeat::Heartbeat,
@@ -223,7 +223,7 @@ impl Node {
     /// Group messages only pass through the feed while it has readers.
     #[must_use]
     pub fn feed(&self) -> Reader<NodeEvent> {
-        self.feed.whole()
+        self.feed.all_events()
     }
 
     /// Returns the events of the ring, its quorum and its services from now on: a part of [`Node::feed`].
@@ -233,7 +233,7 @@ impl Node {
             NodeEvent::Node(event) => Some(event),
             _ => None,
         };
-        self.feed.events(pick)
+        self.feed.selected_events(pick)
     }
 
     /// Runs a closure on the sans-IO node, between two of its inputs, and returns the closure's result.

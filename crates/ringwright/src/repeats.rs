@@ -87,7 +87,7 @@ impl<L> Repeats<L> {
     }
 
     /// Returns the summaries of all suppressed lines, whether or not they are due. Call this when the node ends.
-    pub(crate) fn rest(&mut self, now: Instant) -> Vec<Summary<L>> {
+    pub(crate) fn remaining_summaries(&mut self, now: Instant) -> Vec<Summary<L>> {
         let kinds = std::mem::take(&mut self.0).into_iter();
         let rest = kinds.filter_map(|(_, kind)| {
             let time = now.saturating_duration_since(kind.since);
@@ -126,7 +126,7 @@ mod tests {
             [0, 10, 30, 70, 150, 310, 630, 1230, 1830, 2430, 3030]
         );
         counted += repeats
-            .rest(start)
+            .remaining_summaries(start)
             .iter()
             .map(|summary| summary.count)
             .sum::<u64>();

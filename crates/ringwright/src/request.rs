@@ -9,7 +9,7 @@ use ringwright_node::manager::{Change, ChangeError, CibVersion};
 use ringwright_node::{Config, Input, Node, NodeId, Rejected};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-use crate::sessions::{Dropped, Mailbox, Member};
+use crate::sessions::{Mailbox, Member, SessionDropped};
 use crate::{Counters, Refused, Statistics};
 
 /// Maximum number of requests queued for the loop, over all sessions; further senders wait. Each token visit sends the messages queued
@@ -28,7 +28,7 @@ const CONTROLS_MAX: usize = 32;
 pub(crate) type Query = Box<dyn FnOnce(Option<&Node>) + Send>;
 
 /// Returns true if the condition holds, or if the caller no longer waits for it.
-pub(crate) type Until = Box<dyn FnMut(&Node) -> bool + Send>;
+pub(crate) type Condition = Box<dyn FnMut(&Node) -> bool + Send>;
 
 /// Receives the result of a change.
 #[cfg(feature = "resources")]
@@ -40,7 +40,7 @@ pub(crate) enum Control {
     /// Runs a closure on the node; `None` before it has started.
     Query(Query),
     /// Checks a condition after every turn until it returns true.
-    Until(Until),
+    Until(Condition),
     /// Passes an operator's call to the node; `None` before it has started.
     Call(Input, oneshot::Sender<Option<Result<(), Rejected>>>),
     /// Applies a new configuration after corosync.conf was reloaded.
@@ -110,7 +110,7 @@ pub(crate) struct Inbox {
     /// Requests from group sessions.
     pub(crate) requests: mpsc::Receiver<SessionRequest>,
     /// Sessions that the program has dropped. The channel is unbounded, but never holds more entries than there are sessions.
-    pub(crate) dropped: mpsc::UnboundedReceiver<Dropped>,
+    pub(crate) dropped: mpsc::UnboundedReceiver<SessionDropped>,
 }
 
 /// The handles' ends of the channels.
@@ -123,7 +123,7 @@ pub(crate) struct Outbox {
     /// The permits for long payloads.
     pub(crate) long: Arc<Semaphore>,
     /// Sessions that the program has dropped.
-    pub(crate) dropped: mpsc::UnboundedSender<Dropped>,
+    pub(crate) dropped: mpsc::UnboundedSender<SessionDropped>,
 }
 
 /// Creates the channels between the handles and the event loop.

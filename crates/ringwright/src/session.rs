@@ -15,7 +15,7 @@ use tokio::task::coop::consume_budget;
 
 use crate::Node;
 use crate::request::{LONG_PAYLOAD, Payload, SessionRequest};
-use crate::sessions::{Delivery, Dropped, Member, SessionEnded, Shared};
+use crate::sessions::{Delivery, Member, SessionDropped, SessionEnded, Shared};
 
 /// Why a message was not sent.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -243,7 +243,7 @@ impl Drop for GroupSession {
             member,
             shared,
         } = &self.sender;
-        let dropped = Dropped {
+        let dropped = SessionDropped {
             member: member.clone(),
             shared: Arc::clone(shared),
         };

@@ -50,7 +50,7 @@ pub(crate) struct Member {
 
 /// The notice that the program has dropped a session.
 #[derive(Debug)]
-pub(crate) struct Dropped {
+pub(crate) struct SessionDropped {
     /// The session's process and group.
     pub(crate) member: Member,
     /// The session's shared state. Its address distinguishes the session from a later session of the same process.
@@ -297,7 +297,7 @@ impl Sessions {
     }
 
     /// Removes a session that the program has dropped. Returns true if the session still existed.
-    pub(crate) fn remove(&mut self, dropped: &Dropped) -> bool {
+    pub(crate) fn remove(&mut self, dropped: &SessionDropped) -> bool {
         let is_same = |session: &Session| Arc::ptr_eq(&session.mailbox.shared, &dropped.shared);
         self.take(&dropped.member, is_same).is_some()
     }

@@ -109,7 +109,7 @@ impl Lists {
     }
 
     /// Returns the lists for a LEAVE, in which `node` is not a candidate and comes last in the failed list.
-    pub(crate) fn without(&self, node: NodeId) -> (Vec<NodeId>, Vec<NodeId>) {
+    pub(crate) fn leave_lists(&self, node: NodeId) -> (Vec<NodeId>, Vec<NodeId>) {
         let others = |list: &[NodeId]| {
             list.iter()
                 .copied()

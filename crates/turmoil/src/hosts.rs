@@ -73,9 +73,9 @@ struct Machines {
 }
 
 /// Switches a machine off when its software ends, or turmoil drops it.
-struct Power(System);
+struct PowerGuard(System);
 
-impl Drop for Power {
+impl Drop for PowerGuard {
     fn drop(&mut self) {
         self.0.switch_off();
     }
@@ -112,7 +112,7 @@ impl SimHosts {
         let (has_second, own_name) = (machines.has_second_processes, name.to_owned());
         sim.host(name, move || {
             let name = own_name.clone();
-            let (power, first) = (Power(system.clone()), software());
+            let (power, first) = (PowerGuard(system.clone()), software());
             let second = has_second.then(&software);
             async move {
                 let _installed = power.0.install();

@@ -171,7 +171,7 @@ impl World {
             let seed = self.boots << 8;
             host.machine.boot(&peers(), seed);
             host.machine.open(LEDGER, &peers(), seed);
-            host.machine.offer(LEADER, 1);
+            host.machine.become_candidate(LEADER, 1);
         }
     }
 
@@ -248,7 +248,9 @@ impl World {
                 } else {
                     Command::AddPeer(REMOVED_VOTER, String::new())
                 };
-                Arc::make_mut(&mut self.hosts[1]).machine.operate(&command);
+                Arc::make_mut(&mut self.hosts[1])
+                    .machine
+                    .issue_operator_command(&command);
             }
             Fault::Pause(_)
             | Fault::Isolate(_)
@@ -262,7 +264,7 @@ impl World {
     /// Makes each application report that it is alive, and issue a command and a read.
     fn work(&mut self) {
         for host in self.hosts.iter_mut().map(Arc::make_mut) {
-            host.machine.tell(ClusterInput::Alive(HANG_TIMEOUT));
+            host.machine.queue_input(ClusterInput::Alive(HANG_TIMEOUT));
             host.machine.work(&mut self.judge);
         }
     }

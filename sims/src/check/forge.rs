@@ -4,7 +4,7 @@ use ringwright_node::group::{Process, Reason};
 use ringwright_node::ring::Configuration;
 use ringwright_node::{Event, GroupName, Instant, NodeId, RingId};
 
-use crate::history::{History, Incarnation, MessageId, RecordKind, Sent};
+use crate::history::{History, Incarnation, MessageId, RecordKind, SentMessage};
 use crate::script::Store;
 use crate::settings::Settings;
 
@@ -80,7 +80,7 @@ impl HistoryBuilder {
 
     pub(super) fn send(&mut self, node: u32) -> MessageId {
         let id = MessageId(u32::try_from(self.history.sent.len()).expect("few messages"));
-        self.history.sent.push(Sent {
+        self.history.sent.push(SentMessage {
             incarnation: self.lives[node as usize - 1],
             pid: 7,
             group: group(),
@@ -150,7 +150,7 @@ impl HistoryBuilder {
     }
 
     /// Returns the members of the node's last transitional configuration.
-    fn companions(&self, node: u32) -> Vec<NodeId> {
+    fn transitional_members(&self, node: u32) -> Vec<NodeId> {
         let incarnation = self.lives[node as usize - 1];
         let mut own = self
             .history
@@ -194,7 +194,7 @@ impl HistoryBuilder {
     ) -> &mut Self {
         let members = ids(members);
         let mut joined = members.clone();
-        let came = self.companions(node);
+        let came = self.transitional_members(node);
         joined.retain(|node| !came.contains(node));
         let configuration = Configuration {
             ring_id: RingId::new(NodeId(rep), seq),

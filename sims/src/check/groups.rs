@@ -37,7 +37,7 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
                     let before = groups.remove(group);
                     if let Some(before) = &before {
                         ensure(
-                            after(before, joined, left) == *members,
+                            membership_after(before, joined, left) == *members,
                             PROPERTY,
                             at,
                             || {
@@ -66,7 +66,7 @@ fn is_local(incarnation: Incarnation, members: &[Process]) -> bool {
 }
 
 /// Returns the membership that results from applying `left` and `joined` to `before`.
-fn after(
+fn membership_after(
     before: &[Process],
     joined: &[(Process, Reason)],
     left: &[(Process, Reason)],

@@ -1,5 +1,5 @@
 //! Once the faults are over, all running nodes are in one ring, operational and synchronised, with the right quorum verdict
-//! ([`together`]), and no node has undelivered messages of its own.
+//! ([`in_one_ring`]), and no node has undelivered messages of its own.
 //!
 //! Source: "The Totem single-ring ordering and membership protocol", section 7 (termination of the membership algorithm);
 //! votequorum(5) for the verdict: a majority is quorate, unless `wait_for_all` is still waiting to see every node once.

@@ -136,7 +136,7 @@ fn ring_periods(
     for &(at, kind) in entries {
         match kind {
             RecordKind::Delivered { message, group, .. } => {
-                stay.see(group, Observation::Message(*message));
+                stay.record_observation(group, Observation::Message(*message));
             }
             RecordKind::Membership { group, members, .. } => {
                 let is_local = members
@@ -153,7 +153,7 @@ fn ring_periods(
                     local.remove(group);
                 }
                 if stay.synchronised {
-                    stay.see(group, Observation::Members(members.clone()));
+                    stay.record_observation(group, Observation::Members(members.clone()));
                 }
             }
             RecordKind::Event(Event::Synchronised(_)) => stay.synchronised = true,
@@ -186,7 +186,7 @@ fn ring_periods(
 
 impl RingPeriod {
     /// Records an observation, if the group is being compared.
-    fn see(&mut self, group: &GroupName, seen: Observation) {
+    fn record_observation(&mut self, group: &GroupName, seen: Observation) {
         if let Some(list) = self.seen.get_mut(group) {
             list.push(seen);
         }

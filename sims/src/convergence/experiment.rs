@@ -27,7 +27,7 @@ const FAULT_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Something that is planned for a later time.
 #[derive(Debug)]
-enum Planned {
+enum PlannedAction {
     /// These commands are applied.
     Commands(Vec<ScriptCommand>),
     /// This host stalls for this long.
@@ -53,7 +53,7 @@ struct Experiment<'a> {
     /// What the nodes have reported.
     views: Views,
     /// The planned actions, by the time at which they are due.
-    agenda: BTreeMap<Duration, Vec<Planned>>,
+    agenda: BTreeMap<Duration, Vec<PlannedAction>>,
     /// The time and the length of the profile's next stall.
     next_stall: Option<(Duration, Duration)>,
     /// Draws the scenario's times.
@@ -183,7 +183,10 @@ impl Experiment<'_> {
                 for beat in 0..6 {
                     let loss = (beat % 2 == 0).then_some(1000);
                     let commands = self.links(&all, &victims[..1], loss);
-                    self.plan(now + FAULT_INTERVAL * beat, Planned::Commands(commands));
+                    self.plan(
+                        now + FAULT_INTERVAL * beat,
+                        PlannedAction::Commands(commands),
+                    );
                 }
             }
             Scenario::LossyNode => {
@@ -201,7 +204,7 @@ impl Experiment<'_> {
                 lengths.sort_by_cached_key(|_| self.rng.bits());
                 for (beat, length) in (0..).zip(lengths) {
                     let node = *self.rng.pick(&all);
-                    let stall = Planned::Stall(node, Duration::from_millis(length));
+                    let stall = PlannedAction::Stall(node, Duration::from_millis(length));
                     self.plan(now + FAULT_INTERVAL * beat, stall);
                 }
             }
@@ -237,7 +240,7 @@ impl Experiment<'_> {
             let (at, store) = (now + self.rng.duration(spread), Store::Kept);
             self.plan(
                 at,
-                Planned::Commands(vec![ScriptCommand::Start { node, store }]),
+                PlannedAction::Commands(vec![ScriptCommand::Start { node, store }]),
             );
         }
     }
@@ -295,7 +298,7 @@ impl Experiment<'_> {
         self.views.set_role(nodes, role, self.driver.now());
     }
 
-    fn plan(&mut self, at: Duration, planned: Planned) {
+    fn plan(&mut self, at: Duration, planned: PlannedAction) {
         self.agenda.entry(at).or_default().push(planned);
     }
 
@@ -306,18 +309,18 @@ impl Experiment<'_> {
     }
 
     /// Performs a planned action that is due.
-    fn carry_out(&mut self, planned: Planned) {
+    fn carry_out(&mut self, planned: PlannedAction) {
         let now = self.driver.now();
         match planned {
-            Planned::Commands(commands) => self.apply(&commands),
-            Planned::Stall(node, length) if self.views.can_stall(node) => {
+            PlannedAction::Commands(commands) => self.apply(&commands),
+            PlannedAction::Stall(node, length) if self.views.can_stall(node) => {
                 self.views.set_stalled(node, true, now);
                 self.apply(&[ScriptCommand::Stall(node)]);
-                self.plan(now + length, Planned::Resume(node));
+                self.plan(now + length, PlannedAction::Resume(node));
             }
             // The scenario has already done something else to this node.
-            Planned::Stall(..) => {}
-            Planned::Resume(node) => {
+            PlannedAction::Stall(..) => {}
+            PlannedAction::Resume(node) => {
                 self.views.set_stalled(node, false, now);
                 self.apply(&[ScriptCommand::Resume(node)]);
             }
@@ -339,7 +342,7 @@ impl Experiment<'_> {
             return false;
         } else if let Some((_, length)) = self.next_stall.filter(|_| next == stall) {
             let node = *self.stall_rng.pick(&self.all);
-            self.carry_out(Planned::Stall(node, length));
+            self.carry_out(PlannedAction::Stall(node, length));
             self.plan_stall();
         } else if let Some((_, due)) = self.agenda.pop_first() {
             for planned in due {

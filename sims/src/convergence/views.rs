@@ -28,7 +28,7 @@ pub(super) enum Role {
 
 /// What is known about one node.
 #[derive(Debug, Default)]
-struct Observed {
+struct ObservedNode {
     /// What the scenario expects of the node.
     role: Role,
     /// True while the node's host is stalled. Views may then include the node or not.
@@ -47,7 +47,7 @@ struct Observed {
     dropped_by: BTreeSet<NodeId>,
 }
 
-impl Observed {
+impl ObservedNode {
     fn is_healthy(&self) -> bool {
         matches!(self.role, Role::Healthy | Role::Restarting)
     }
@@ -57,7 +57,7 @@ impl Observed {
 #[derive(Debug, Default)]
 pub(super) struct Views {
     /// Every node of the cluster.
-    nodes: BTreeMap<NodeId, Observed>,
+    nodes: BTreeMap<NodeId, ObservedNode>,
     /// True if the views are Totem rings, which stop working while any member is silent.
     has_rings: bool,
     /// The times in which all healthy nodes had the same, correct view.
@@ -73,14 +73,17 @@ pub(super) struct Views {
 impl Views {
     /// Begins with nodes that are all stopped.
     pub(super) fn new(nodes: &[NodeId]) -> Self {
-        let nodes = nodes.iter().map(|&id| (id, Observed::default())).collect();
+        let nodes = nodes
+            .iter()
+            .map(|&id| (id, ObservedNode::default()))
+            .collect();
         Self {
             nodes,
             ..Self::default()
         }
     }
 
-    fn node(&mut self, id: NodeId) -> &mut Observed {
+    fn node(&mut self, id: NodeId) -> &mut ObservedNode {
         self.nodes.get_mut(&id).expect("a node of the cluster")
     }
 
@@ -218,12 +221,12 @@ impl Views {
 
     /// Returns true if all healthy nodes that run have the same view, which has all of them and no node that is gone.
     fn is_agreed(&self) -> bool {
-        let is_required = |node: &&Observed| node.is_healthy() && !node.is_stalled;
+        let is_required = |node: &&ObservedNode| node.is_healthy() && !node.is_stalled;
         let mut required = self.nodes.values().filter(is_required);
         let Some(first) = required.clone().next() else {
             return false;
         };
-        let is_correct = |(id, node): (&NodeId, &Observed)| {
+        let is_correct = |(id, node): (&NodeId, &ObservedNode)| {
             let is_member = first.members.binary_search(id).is_ok();
             match node.role {
                 // A ring can't pass its token through a stalled member. Gossip goes on.

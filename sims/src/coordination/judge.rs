@@ -77,7 +77,7 @@ impl Judge {
     }
 
     /// Returns the highest position of a replica that any program was told of.
-    pub(super) fn known(&self, replica: ReplicaId) -> u64 {
+    pub(super) fn highest_known(&self, replica: ReplicaId) -> u64 {
         self.ledgers.get(&replica).map_or(0, |it| it.known)
     }
 

@@ -69,7 +69,7 @@ pub struct Disk {
 
 impl Disk {
     /// Marks all logs as not fully trustworthy, as a node does when it finds that its files are copies, or damaged.
-    pub fn doubt(&mut self, trust: LogCondition) {
+    pub fn distrust_logs(&mut self, trust: LogCondition) {
         self.logs
             .values_mut()
             .for_each(|log| log.set_found_condition(trust));
@@ -83,7 +83,7 @@ impl Disk {
     }
 
     /// Stores a snapshot, and returns its identity.
-    fn keep(&mut self, bytes: Bytes) -> SnapshotFile {
+    fn store_snapshot(&mut self, bytes: Bytes) -> SnapshotFile {
         let mut hasher = DefaultHasher::new();
         bytes.hash(&mut hasher);
         let (len, sum, version) = (bytes.len() as u64, hasher.finish(), 0);
@@ -225,12 +225,12 @@ impl Machine {
     }
 
     /// Queues an input for the cluster.
-    pub fn tell(&mut self, input: ClusterInput) {
+    pub fn queue_input(&mut self, input: ClusterInput) {
         self.inputs.push_back(Input::Cluster(input));
     }
 
     /// Makes this machine a candidate for `count` shards of a group.
-    pub fn offer(&mut self, group: &str, count: u8) {
+    pub fn become_candidate(&mut self, group: &str, count: u8) {
         let piece = |key| Shard {
             key: vec![key],
             weight: 1,
@@ -240,7 +240,7 @@ impl Machine {
             shards: (0..count).map(piece).collect(),
             capacity: count.into(),
         };
-        self.tell(ClusterInput::Candidacy {
+        self.queue_input(ClusterInput::Candidacy {
             group: group.into(),
             candidacy: offer,
             grace: Duration::from_secs(1),
@@ -248,7 +248,7 @@ impl Machine {
     }
 
     /// Issues an operator's command to the registry.
-    pub fn operate(&mut self, command: &Command) {
+    pub fn issue_operator_command(&mut self, command: &Command) {
         let commands = ReplicaInput::Commands(vec![(encode(command).into(), None)]);
         self.inputs
             .push_back(Input::Replica(ReplicaId::REGISTRY, commands));
@@ -259,12 +259,12 @@ impl Machine {
     pub fn work(&mut self, judge: &mut Judge) {
         for (&id, open) in self.replicas.range_mut(LEDGER..) {
             let command = judge.new_command(self.fence.as_ref().map_or(0, |it| it.token));
-            open.commands.insert(command, judge.known(id));
+            open.commands.insert(command, judge.highest_known(id));
             let commands = vec![(command.to_le_bytes().into(), self.fence.clone())];
             self.inputs
                 .push_back(Input::Replica(id, ReplicaInput::Commands(commands)));
             self.last_call += 1;
-            open.reads.insert(self.last_call, judge.known(id));
+            open.reads.insert(self.last_call, judge.highest_known(id));
             self.inputs
                 .push_back(Input::Replica(id, ReplicaInput::Read(self.last_call)));
         }
@@ -335,7 +335,7 @@ impl Machine {
                     self.fence = Some(fence);
                 }
             }
-            Output::Recalled(token) => self.tell(ClusterInput::Release(token)),
+            Output::Recalled(token) => self.queue_input(ClusterInput::Release(token)),
             Output::Lost(token, _) => judge.on_lost(self.number, token),
             Output::Lease { until, .. } => judge.on_lease(now, self.number, global(until)),
             Output::Report(..)
@@ -365,7 +365,9 @@ impl Machine {
         for (id, job) in self.disk_jobs.drain(..count) {
             let disk = &mut self.disk;
             let input = match job {
-                DiskJob::Snapshot(bytes) => ReplicaInput::Compacted(Some(disk.keep(bytes))),
+                DiskJob::Snapshot(bytes) => {
+                    ReplicaInput::Compacted(Some(disk.store_snapshot(bytes)))
+                }
                 DiskJob::Output(replica::Output::Save { id: number, record }) => {
                     disk.logs.entry(id).or_default().replay(record);
                     // Records that are stored together are reported together.
@@ -391,7 +393,7 @@ impl Machine {
                     download.truncate(usize::try_from(offset).expect("snapshots are small"));
                     download.extend(bytes);
                     if download.len() as u64 == file.len {
-                        assert_eq!(disk.keep(std::mem::take(download).into()), file);
+                        assert_eq!(disk.store_snapshot(std::mem::take(download).into()), file);
                     }
                     ReplicaInput::PartWritten(true)
                 }

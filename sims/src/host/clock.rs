@@ -25,7 +25,7 @@ impl Clock {
     }
 
     /// Sets the clock back by the time for which the machine was suspended.
-    pub(crate) fn lose(&mut self, time: Duration) {
+    pub(crate) fn subtract_suspension(&mut self, time: Duration) {
         self.behind += time;
     }
 

@@ -1,5 +1,5 @@
 //! Packets on their way between machines, and the queue that orders them by arrival time. [`Network`](super::Network) creates the packets,
-//! and the engine holds them in [`Flights`] until they arrive.
+//! and the engine holds them in [`PacketsInFlight`] until they arrive.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -12,7 +12,7 @@ use super::Encryption;
 
 /// A datagram in flight.
 #[derive(Clone, Debug)]
-pub struct Flight {
+pub struct PacketInFlight {
     /// The machine that sent it.
     pub from: NodeId,
     /// The destination machine.
@@ -46,20 +46,20 @@ pub enum FlightKind {
 
 /// All packets in flight. Those that arrive at the same time keep their order.
 #[derive(Debug, Default)]
-pub struct Flights {
+pub struct PacketsInFlight {
     /// The arrival time, serial number and index in `slots` of each packet. The heap only moves these small keys, not the packets.
     queue: BinaryHeap<Reverse<(Instant, u64, usize)>>,
     /// The packets; `None` marks a free slot.
-    slots: Vec<Option<Flight>>,
+    slots: Vec<Option<PacketInFlight>>,
     /// The indexes of the free slots.
     free: Vec<usize>,
     /// The number of packets pushed so far, which gives each its serial number.
     count: u64,
 }
 
-impl Flights {
+impl PacketsInFlight {
     /// Adds a packet that arrives at this time.
-    pub fn push(&mut self, at: Instant, flight: Flight) {
+    pub fn push(&mut self, at: Instant, flight: PacketInFlight) {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.slots.push(None);
             self.slots.len() - 1
@@ -75,7 +75,7 @@ impl Flights {
     }
 
     /// Removes the next packet if it has arrived by `now`, and returns it with its time.
-    pub fn pop(&mut self, now: Instant) -> Option<(Instant, Flight)> {
+    pub fn pop(&mut self, now: Instant) -> Option<(Instant, PacketInFlight)> {
         self.next().filter(|at| *at <= now)?;
         let Reverse((at, _, slot)) = self.queue.pop()?;
         self.free.push(slot);

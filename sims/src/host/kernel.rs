@@ -11,7 +11,7 @@ use ringwright_node::resource::{Action, Execution, ExitCode, Lease, Operation, O
 
 /// A resource that a kernel holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Held {
+pub(crate) struct HeldResource {
     /// The end of its lease; `None` means that it is held until it is stopped.
     pub(crate) until: Option<Instant>,
     /// True for an instance of a clone, which other machines may run at the same time.
@@ -23,7 +23,7 @@ pub(crate) struct Held {
 #[derive(Debug, Default)]
 pub(crate) struct Kernel {
     /// The resources on this machine by name, including those whose leases have expired.
-    held: BTreeMap<String, Held>,
+    held: BTreeMap<String, HeldResource>,
     /// The resources that the current process has started, each with the end of its lease. Only these can be renewed.
     started: BTreeMap<String, Option<Instant>>,
     /// Starts in progress, with the end of their leases.
@@ -36,28 +36,28 @@ pub(crate) struct Kernel {
 
 /// Returns the name under which a machine holds the promoted role of a resource. It is tracked as a resource of its own, because at most
 /// one machine may have it.
-fn promoted(resource: &str) -> String {
+fn promoted_name(resource: &str) -> String {
     format!("{resource} (promoted)")
 }
 
 /// Returns true if a resource is present and hasn't expired.
-fn lasts(until: Option<&Option<Instant>>, now: Instant) -> bool {
+fn is_held(until: Option<&Option<Instant>>, now: Instant) -> bool {
     until.is_some_and(|until| until.is_none_or(|until| until > now))
 }
 
 impl Kernel {
     /// Returns everything held, including what has expired.
-    pub(crate) fn held(&self) -> &BTreeMap<String, Held> {
+    pub(crate) fn held(&self) -> &BTreeMap<String, HeldResource> {
         &self.held
     }
 
     pub(crate) fn holds(&self, now: Instant, resource: &str) -> bool {
-        lasts(self.held.get(resource).map(|held| &held.until), now)
+        is_held(self.held.get(resource).map(|held| &held.until), now)
     }
 
     /// Returns true if the current process believes it has a lease. Other nodes may have made the kernel release it.
     pub(crate) fn is_leased(&self, now: Instant, resource: &str) -> bool {
-        lasts(self.started.get(resource), now)
+        is_held(self.started.get(resource), now)
     }
 
     /// Records that an agent begins an action.
@@ -99,22 +99,24 @@ impl Kernel {
                     return Outcome::failed(Execution::Cancelled, ExitCode::Error, "too late");
                 }
                 let is_clone = action.meta.contains_key("clone-max");
-                self.held.insert(resource.clone(), Held { until, is_clone });
+                self.held
+                    .insert(resource.clone(), HeldResource { until, is_clone });
                 self.started.insert(resource.clone(), until);
             }
             Operation::Stop => {
-                self.held.remove(&promoted(resource));
+                self.held.remove(&promoted_name(resource));
                 self.held.remove(resource);
                 self.started.remove(resource);
             }
             _ if !self.holds(now, resource) => return Outcome::done(ExitCode::NotRunning),
             Operation::Promote => {
-                self.held.insert(promoted(resource), Held::default());
+                self.held
+                    .insert(promoted_name(resource), HeldResource::default());
             }
             Operation::Demote => {
-                self.held.remove(&promoted(resource));
+                self.held.remove(&promoted_name(resource));
             }
-            Operation::Monitor if self.held.contains_key(&promoted(resource)) => {
+            Operation::Monitor if self.held.contains_key(&promoted_name(resource)) => {
                 return Outcome::done(ExitCode::RunningPromoted);
             }
             _ => {}
@@ -172,7 +174,7 @@ impl Kernel {
 
     /// Holds a resource that an earlier process left behind.
     pub(crate) fn inherit(&mut self, resource: &str, until: Instant) {
-        let held = Held {
+        let held = HeldResource {
             until: Some(until),
             is_clone: false,
         };

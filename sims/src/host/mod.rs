@@ -17,9 +17,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use clock::Clock;
-pub use flight::{Flight, FlightKind, Flights};
+pub use flight::{FlightKind, PacketInFlight, PacketsInFlight};
 pub use interface::Interface;
-pub(crate) use kernel::{Held, Kernel};
+pub(crate) use kernel::{HeldResource, Kernel};
 pub use losses::{LossCause, Losses, SLOT};
 pub use network::{Arrival, Network};
 pub use socket::{Bound, Encryption, Socket};

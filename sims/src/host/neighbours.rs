@@ -45,7 +45,7 @@ impl Neighbours {
     }
 
     /// Returns the machine that owns an address, if it answered when it was last used.
-    pub(super) fn answering(&self, address: IpAddr) -> Option<NodeId> {
+    pub(super) fn answering_owner(&self, address: IpAddr) -> Option<NodeId> {
         match self.0.get(&address)? {
             Entry {
                 owner: Owner::Machine(node),
@@ -56,7 +56,7 @@ impl Neighbours {
     }
 
     /// Returns the known owner, unless it has timed out.
-    pub(super) fn known(
+    pub(super) fn known_owner(
         &mut self,
         now: Instant,
         address: IpAddr,

@@ -12,7 +12,7 @@ use ringwright_config::network;
 use ringwright_map::VecMap;
 use ringwright_node::{Instant, NodeId, Target};
 
-use super::flight::{Flight, FlightKind};
+use super::flight::{FlightKind, PacketInFlight};
 use super::losses::{LossCause, Losses};
 use super::neighbours::{Neighbours, Owner};
 use super::paths::{Fate, Paths};
@@ -52,7 +52,7 @@ struct Endpoint {
     /// The sockets of the running daemon.
     sockets: Vec<Socket>,
     /// The packets that are queued while the machine is stalled; `None` while it runs.
-    waiting: Option<Vec<Flight>>,
+    waiting: Option<Vec<PacketInFlight>>,
 }
 
 impl Endpoint {
@@ -244,7 +244,7 @@ impl Network {
     }
 
     /// Ends a [stall](Self::stall), and returns the packets that have waited.
-    pub fn resume(&mut self, node: NodeId) -> Vec<Flight> {
+    pub fn resume(&mut self, node: NodeId) -> Vec<PacketInFlight> {
         self.endpoint(node).waiting.take().unwrap_or_default()
     }
 
@@ -279,7 +279,7 @@ impl Network {
         from: NodeId,
         to: Target,
         bytes: &Bytes,
-        mut fly: impl FnMut(Instant, Flight),
+        mut fly: impl FnMut(Instant, PacketInFlight),
     ) {
         let sockets = std::mem::take(&mut self.endpoint(from).sockets);
         if let Some(socket) = sockets.first() {
@@ -297,7 +297,7 @@ impl Network {
         (from, link): (NodeId, u8),
         destination: IpAddr,
         bytes: &Bytes,
-        mut fly: impl FnMut(Instant, Flight),
+        mut fly: impl FnMut(Instant, PacketInFlight),
     ) {
         let sockets = std::mem::take(&mut self.endpoint(from).sockets);
         let socket = sockets.iter().find(|socket| socket.link == Some(link));
@@ -314,7 +314,7 @@ impl Network {
         (from, socket): (NodeId, &Socket),
         destination: IpAddr,
         bytes: &Bytes,
-        fly: &mut impl FnMut(Instant, Flight),
+        fly: &mut impl FnMut(Instant, PacketInFlight),
     ) {
         let is_away = socket.bound == Bound::Closed
             || !self.interface(from).is_usable(socket.address) && !socket.address.is_loopback();
@@ -325,7 +325,7 @@ impl Network {
                 .count(now, from, configured_owner, LossCause::Away);
         }
         self.traffic.count(bytes);
-        let mut flight = Flight {
+        let mut flight = PacketInFlight {
             from,
             to: from,
             source: socket.address,
@@ -362,7 +362,7 @@ impl Network {
     /// Returns the machine that receives datagrams to an address, according to the sender's neighbour table.
     fn owner(&mut self, now: Instant, from: NodeId, address: IpAddr) -> Option<NodeId> {
         // Nearly always, the owner is known and still has the address.
-        if let Some(node) = self.endpoints[&from].neighbours.answering(address)
+        if let Some(node) = self.endpoints[&from].neighbours.answering_owner(address)
             && self.endpoints[&node].interface.is_usable(address)
         {
             return Some(node);
@@ -375,7 +375,7 @@ impl Network {
             Owner::Machine(node) => stations[&node].interface.is_usable(address),
             Owner::Outside => duplicate_addresses.contains(&address),
         };
-        let known = neighbours.known(now, address, answers);
+        let known = neighbours.known_owner(now, address, answers);
         let owner = known.or_else(|| {
             let machines = stations.iter().map(|(&node, _)| Owner::Machine(node));
             let owners: Vec<Owner> = machines
@@ -403,9 +403,14 @@ impl Network {
     }
 
     /// Puts a packet on its path, and calls `fly` for each copy that will arrive, or for the ICMP error if a filter rejects it.
-    fn transmit(&mut self, now: Instant, flight: &Flight, fly: &mut impl FnMut(Instant, Flight)) {
+    fn transmit(
+        &mut self,
+        now: Instant,
+        flight: &PacketInFlight,
+        fly: &mut impl FnMut(Instant, PacketInFlight),
+    ) {
         self.bytes_sent += (flight.bytes.len() + HEADERS_LEN) as u64;
-        match self.paths.carry(now, flight, &mut self.rng) {
+        match self.paths.arrival_times(now, flight, &mut self.rng) {
             Ok(arrivals) => {
                 for at in arrivals.into_iter().flatten() {
                     fly(at, flight.clone());
@@ -424,7 +429,7 @@ impl Network {
 
     /// Handles the arrival of a datagram, and returns whether the daemon gets it. If no socket is bound, the machine's kernel
     /// refuses it.
-    pub fn arrive(&mut self, now: Instant, flight: &Flight) -> Arrival {
+    pub fn arrive(&mut self, now: Instant, flight: &PacketInFlight) -> Arrival {
         if let Some(waiting) = &mut self.endpoint(flight.to).waiting {
             if waiting.len() < WAITING_MAX {
                 waiting.push(flight.clone());
@@ -475,7 +480,7 @@ impl Network {
 
     /// Returns the link of knet on which a datagram arrives; `None` without knet.
     #[must_use]
-    pub fn link_of(&self, flight: &Flight) -> Option<u8> {
+    pub fn link_of(&self, flight: &PacketInFlight) -> Option<u8> {
         let station = self.endpoints.get(&flight.to)?;
         station.listener(flight.destination, flight.port)?.link
     }
@@ -486,7 +491,7 @@ impl Network {
         now: Instant,
         from: NodeId,
         node: NodeId,
-        mut fly: impl FnMut(Instant, Flight),
+        mut fly: impl FnMut(Instant, PacketInFlight),
     ) {
         let sockets = std::mem::take(&mut self.endpoint(from).sockets);
         for socket in &sockets {
@@ -502,7 +507,7 @@ impl Network {
         now: Instant,
         (from, socket): (NodeId, &Socket),
         destination: IpAddr,
-        fly: &mut impl FnMut(Instant, Flight),
+        fly: &mut impl FnMut(Instant, PacketInFlight),
     ) {
         let is_open =
             socket.bound != Bound::Closed && self.interface(from).is_usable(socket.address);
@@ -510,7 +515,7 @@ impl Network {
             && destination != socket.address
             && let Some(to) = self.owner(now, from, destination)
         {
-            let ping = Flight {
+            let ping = PacketInFlight {
                 from,
                 to,
                 source: socket.address,
@@ -531,7 +536,7 @@ impl Network {
         (from, source): (NodeId, IpAddr),
         destination: IpAddr,
         datagram: Option<&Bytes>,
-        mut fly: impl FnMut(Instant, Flight),
+        mut fly: impl FnMut(Instant, PacketInFlight),
     ) {
         let sockets = std::mem::take(&mut self.endpoint(from).sockets);
         if let Some(socket) = sockets.iter().find(|socket| socket.address == source) {
@@ -553,12 +558,16 @@ impl Network {
 
     /// Sends a machine's answer to a packet back to the sender: a pong for a ping, and otherwise an ICMP error. Returns the arrival time
     /// and the answer, or `None` if the return path loses it.
-    pub fn answer(&mut self, now: Instant, flight: &Flight) -> Option<(Instant, Flight)> {
+    pub fn answer(
+        &mut self,
+        now: Instant,
+        flight: &PacketInFlight,
+    ) -> Option<(Instant, PacketInFlight)> {
         let kind = match flight.kind {
             FlightKind::Ping => FlightKind::Pong,
             _ => FlightKind::Refusal,
         };
-        let answer = Flight {
+        let answer = PacketInFlight {
             from: flight.to,
             to: flight.from,
             source: flight.destination,
@@ -573,7 +582,7 @@ impl Network {
     }
 
     /// Delivers a refusal or the answer to a ping to the socket that caused it, if it still exists.
-    fn arrive_back(&self, flight: &Flight) -> Arrival {
+    fn arrive_back(&self, flight: &PacketInFlight) -> Arrival {
         let station = &self.endpoints[&flight.to];
         let is_there = station.interface.is_usable(flight.destination);
         let mut sockets = station.sockets.iter();

@@ -1,6 +1,6 @@
 //! The one-way paths between the machines, which lose, delay, queue and duplicate packets.
 //!
-//! Scripts set each path's [`Link`] properties, and [`Network`](super::Network) asks [`Paths::carry`] what happens to each packet.
+//! Scripts set each path's [`Link`] properties, and [`Network`](super::Network) asks [`Paths::arrival_times`] what happens to each packet.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -10,7 +10,7 @@ use ringwright_config::network;
 use ringwright_node::{Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
-use super::flight::{Flight, FlightKind, kind_number};
+use super::flight::{FlightKind, PacketInFlight, kind_number};
 use super::losses::LossCause;
 use crate::Rng;
 use crate::script::{End, Link};
@@ -103,10 +103,10 @@ impl Paths {
     }
 
     /// Returns the arrival times of a packet that is sent now, and of its duplicate.
-    pub(super) fn carry(
+    pub(super) fn arrival_times(
         &mut self,
         now: Instant,
-        flight: &Flight,
+        flight: &PacketInFlight,
         rng: &mut Rng,
     ) -> Result<[Option<Instant>; 2], Fate> {
         let path = self.known.entry((flight.from, flight.to)).or_default();
@@ -164,7 +164,7 @@ pub(super) enum Fate {
 }
 
 /// Returns true if a script has requested the loss of this packet, and counts that request down.
-fn take_requested_drop(drops: &mut [(NodeId, Kind, u32)], flight: &Flight) -> bool {
+fn take_requested_drop(drops: &mut [(NodeId, Kind, u32)], flight: &PacketInFlight) -> bool {
     let drop = drops.iter_mut().find(|(to, of, count)| {
         *to == flight.to && *count > 0 && Some(of.number()) == kind_number(&flight.bytes)
     });
@@ -183,7 +183,7 @@ mod tests {
         let (mut paths, mut rng) = (Paths::default(), Rng::new(1));
         paths.set((NodeId(1), NodeId(2)), None, link);
         let carry = |&len: &usize| {
-            let flight = Flight {
+            let flight = PacketInFlight {
                 from: NodeId(1),
                 to: NodeId(2),
                 source: Ipv4Addr::LOCALHOST.into(),
@@ -193,7 +193,7 @@ mod tests {
                 bytes: vec![0; len].into(),
                 kind,
             };
-            let [at, _] = paths.carry(Instant::ZERO, &flight, &mut rng).ok()?;
+            let [at, _] = paths.arrival_times(Instant::ZERO, &flight, &mut rng).ok()?;
             Some(at?.since(Instant::ZERO).as_millis())
         };
         lengths.iter().map(carry).collect()

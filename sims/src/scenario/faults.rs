@@ -31,7 +31,7 @@ pub(super) const ALL: &[Scenario] = &[
 
 fn cut(draft: &mut CaseBuilder) -> ScenarioText {
     let alone = if draft.is_safe() { '-' } else { 'Q' };
-    let apart = draft.apart();
+    let apart = draft.split_after();
     ScenarioText {
         script: format!("{START}10s cut 1 <> 2,3; 20s heal"),
         expect: format!(
@@ -61,7 +61,7 @@ fn cut_at_start(draft: &mut CaseBuilder) -> ScenarioText {
 fn pause(draft: &mut CaseBuilder) -> ScenarioText {
     let token = draft.token();
     let pause = draft.time("p", 0.2, 4.0 * token);
-    let formed = draft.formed();
+    let formed = draft.formed_by();
     let mut expect = format!(
         "during {formed}..10+{pause:.3}: 1:{{1,2,3}}Q
          by 10.5+{pause:.3}: 1,2,3:{{1,2,3}}Q

@@ -123,7 +123,7 @@ impl CaseBuilder {
     /// corosync usually needs less than a second. But in about one start in a thousand, two nodes agree on a ring just as the third sends
     /// its JOIN. The node that received the JOIN then doesn't forward the commit token, and the other ignores JOINs until the token timeout
     /// expires. ringwright doesn't ignore them (docs/internals/protocol.md).
-    fn formed(&self) -> &'static str {
+    fn formed_by(&self) -> &'static str {
         match self.implementation {
             Implementation::Ringwright => "1",
             _ => "1+T",
@@ -132,7 +132,7 @@ impl CaseBuilder {
 
     /// Returns the time from a cut until both sides have separate rings, in the syntax of expectations. corosync waits for the token
     /// timeout `T` and then for consensus. ringwright's fast failure detection takes 2.3 s here.
-    fn apart(&self) -> &'static str {
+    fn split_after(&self) -> &'static str {
         match self.implementation {
             Implementation::Ringwright => "2.3",
             _ => "2.2T",

@@ -38,7 +38,7 @@ pub(super) const ALL: &[Scenario] = &[
 fn steady_from(draft: &mut CaseBuilder) -> String {
     match draft.implementation {
         Implementation::Ringwright => "16".to_owned(),
-        _ => format!("10+{}", draft.apart()),
+        _ => format!("10+{}", draft.split_after()),
     }
 }
 
@@ -51,7 +51,7 @@ fn send_only(draft: &mut CaseBuilder) -> ScenarioText {
         Implementation::Ringwright => ("2.4T", "33.2+2.2T"),
         _ => ("1.3T", "33.2"),
     };
-    let apart = draft.apart();
+    let apart = draft.split_after();
     let from = steady_from(draft);
     ScenarioText {
         script: format!("{START}10s cut 2,3 > 1; 32s heal"),
@@ -69,7 +69,7 @@ fn send_only(draft: &mut CaseBuilder) -> ScenarioText {
 
 fn receive_only(draft: &mut CaseBuilder) -> ScenarioText {
     let alone = if draft.is_safe() { '-' } else { 'Q' };
-    let apart = draft.apart();
+    let apart = draft.split_after();
     let (separation, given_up, period) = if draft.implementation == Implementation::Ringwright {
         // The answers of master1's host to pings are lost, and master1 learns that the others exclude it.
         ("at 10.3: 1:{1}- 2,3:{2,3}Q".to_owned(), "1", "0.66T")
@@ -98,7 +98,7 @@ fn receive_only(draft: &mut CaseBuilder) -> ScenarioText {
 /// In each round, master1 sends a commit token that master2 never receives, and resends it every quarter of the token timeout. If
 /// the path is restored after the last of these, the round fails again, and all nodes are together in the next one.
 fn one_path(draft: &mut CaseBuilder) -> ScenarioText {
-    let apart = draft.apart();
+    let apart = draft.split_after();
     // A round is the wait for the commit token, plus the pause until master1 sends or gets an answer again.
     let (period, together, left) = if draft.implementation == Implementation::Ringwright {
         // master3 forms a ring with either of the two.

@@ -44,7 +44,7 @@ pub(super) const ALL: &[Scenario] = &[
 pub(super) const START: &str = "0s start 1; 0s start 2; 0s start 3\n";
 
 fn base(draft: &mut CaseBuilder) -> ScenarioText {
-    let formed = draft.formed();
+    let formed = draft.formed_by();
     ScenarioText {
         script: START.into(),
         expect: format!("during {formed}..10: 1,2,3:{{1,2,3}}Q"),
@@ -105,7 +105,7 @@ fn key(draft: &mut CaseBuilder) -> ScenarioText {
         ),
         // These versions don't encrypt udpu, so the key isn't read.
         Implementation::Corosync3_1_7 | Implementation::Ringwright => {
-            let formed = draft.formed();
+            let formed = draft.formed_by();
             format!("during {formed}..20: 1,2,3:{{1,2,3}}Q\nby 21.6: 1,2,3:{{1,2,3}}Q")
         }
     };

@@ -93,8 +93,8 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
         script: Vec::new(),
     };
     draft.boot();
-    draft.work(length);
-    draft.faults(&settings, length);
+    draft.add_traffic(length);
+    draft.add_faults(&settings, length);
     let end_of_faults = Instant::ZERO + length;
     draft.end_faults(end_of_faults);
     let mut script = draft.script;
@@ -223,7 +223,7 @@ impl ScriptBuilder {
     }
 
     /// Adds bursts of messages from random nodes, over a run of this length.
-    fn work(&mut self, length: Duration) {
+    fn add_traffic(&mut self, length: Duration) {
         let rounds = length.as_nanos() / self.round.as_nanos();
         let bursts = self.burst_rate * u64::try_from(rounds).unwrap_or(1);
         for _ in 0..bursts {
@@ -231,7 +231,7 @@ impl ScriptBuilder {
             let node = self.node();
             let count = self.rng.range(1, 4) * self.rng.range(1, 4);
             for _ in 0..count {
-                let len = self.length();
+                let len = self.draw_message_len();
                 let pid = if self.rng.chance(700) { 1 } else { 2 };
                 let group = GROUPS[pid as usize - 1].to_owned();
                 self.put(
@@ -249,7 +249,7 @@ impl ScriptBuilder {
     }
 
     /// Draws the length of a message in bytes. Most are short, but some need fragmenting.
-    fn length(&mut self) -> usize {
+    fn draw_message_len(&mut self) -> usize {
         let max = match self.rng.below(10) {
             0..=5 => 200,
             6..=8 => 3000,
@@ -260,7 +260,7 @@ impl ScriptBuilder {
     }
 
     /// Adds overlapping faults over a run of this length, and rejoins the groups after each restart.
-    fn faults(&mut self, settings: &Settings, length: Duration) {
+    fn add_faults(&mut self, settings: &Settings, length: Duration) {
         let count = self.fault_rate * u64::try_from(length.as_millis()).unwrap_or(0)
             / (8 * u64::try_from(self.round.as_millis()).unwrap_or(1));
         let kinds = KINDS.map(|(kind, weight)| vec![kind; weight]).concat();

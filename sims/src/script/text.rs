@@ -107,7 +107,7 @@ fn entry(words: &mut Words<'_>, script: &mut Script) -> Result<(), UnplacedError
 
 /// Parses a command and its arguments.
 fn command(words: &mut Words<'_>) -> Result<Vec<ScriptCommand>, UnplacedError> {
-    let syntax = words.read(known(), CommandSyntax::find)?;
+    let syntax = words.read(expected_commands(), CommandSyntax::find)?;
     let commands = arguments(syntax.name(), words).and_then(|commands| {
         let is_over = words.is_empty();
         is_over
@@ -120,7 +120,7 @@ fn command(words: &mut Words<'_>) -> Result<Vec<ScriptCommand>, UnplacedError> {
 }
 
 /// Returns `a command: start, stop …`, which is built only once.
-fn known() -> Expected {
+fn expected_commands() -> Expected {
     static KNOWN: LazyLock<String> = LazyLock::new(|| {
         let names: Vec<&str> = COMMANDS.iter().map(CommandSyntax::name).collect();
         format!("a command: {}", names.join(", "))
@@ -185,13 +185,13 @@ fn arguments(name: &str, words: &mut Words<'_>) -> Result<Vec<ScriptCommand>, Un
             })?,
         },
         "forget" => ScriptCommand::Forget(words.nodes()?),
-        _ => machine(name, words)?,
+        _ => parse_machine_command(name, words)?,
     };
     Ok(vec![one])
 }
 
-/// Parses the commands that change a machine's disk, software or files. Any other name is passed on to [`process`].
-fn machine(name: &str, words: &mut Words<'_>) -> Result<ScriptCommand, Expected> {
+/// Parses the commands that change a machine's disk, software or files. Any other name is passed on to [`parse_process_command`].
+fn parse_machine_command(name: &str, words: &mut Words<'_>) -> Result<ScriptCommand, Expected> {
     Ok(match name {
         "disk" => ScriptCommand::Disk {
             node: words.node()?,
@@ -214,12 +214,12 @@ fn machine(name: &str, words: &mut Words<'_>) -> Result<ScriptCommand, Expected>
             to: words.node()?,
             bytes: words.read("bytes in hexadecimal", unhex)?,
         },
-        _ => process(name, words)?,
+        _ => parse_process_command(name, words)?,
     })
 }
 
 /// Parses the commands `join`, `quit` and `send`, which are actions of a client process.
-fn process(name: &str, words: &mut Words<'_>) -> Result<ScriptCommand, Expected> {
+fn parse_process_command(name: &str, words: &mut Words<'_>) -> Result<ScriptCommand, Expected> {
     let (node, pid) = words.read("a process, such as 1:1", |word| {
         let (node, pid) = word.split_once(':')?;
         Some((NodeId(node.parse().ok()?), pid.parse().ok()?))
@@ -267,7 +267,7 @@ fn link(words: &mut Words<'_>) -> Result<Link, Expected> {
     let mut link = Link::default();
     while let Some(word) = words.peek() {
         let (key, value) = word.split_once('=').unwrap_or((word, ""));
-        words.read(wanted(key), |_| set(&mut link, key, value))?;
+        words.read(expected_value(key), |_| set(&mut link, key, value))?;
     }
     Ok(link)
 }
@@ -296,7 +296,7 @@ fn set(link: &mut Link, key: &str, value: &str) -> Option<()> {
 }
 
 /// Describes the expected value of a link property.
-fn wanted(key: &str) -> Expected {
+fn expected_value(key: &str) -> Expected {
     match key {
         "loss" | "duplicate" | "reorder" | "ping-loss" => {
             "a share in permille, 0 to 1000, or in percent, such as loss=200 or loss=20%"

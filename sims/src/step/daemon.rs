@@ -134,7 +134,7 @@ impl Step {
     /// Asserts that a node has no outputs or deadlines after it has left.
     pub(super) fn assert_silent(&mut self, id: NodeId) {
         let now = self.host(id).clock.local(self.now);
-        let Some(node) = self.host(id).awake() else {
+        let Some(node) = self.host(id).responsive_node() else {
             return;
         };
         for input in [Input::Timeout, Input::Leave] {
@@ -146,7 +146,7 @@ impl Step {
 
     /// Makes a daemon shut down gracefully. A paused daemon ignores the request.
     pub(super) fn leave(&mut self, id: NodeId) {
-        if self.host(id).awake().is_some() {
+        if self.host(id).responsive_node().is_some() {
             self.input(id, Input::Leave);
         } else if !self.host(id).paused {
             // The daemon hasn't got a working socket, so it exits without announcing that it leaves.
@@ -174,7 +174,7 @@ impl Step {
             ..
         } = *boot;
         let now = self.host(id).clock.local(self.now);
-        let Some(node) = self.host(id).awake() else {
+        let Some(node) = self.host(id).responsive_node() else {
             return;
         };
         let read = Input::Reconfigure(Box::new(config.clone()));
@@ -191,7 +191,7 @@ impl Step {
     }
 
     pub(crate) fn set_clock_back(&mut self, id: NodeId, time: Duration) {
-        self.host(id).clock.lose(time);
+        self.host(id).clock.subtract_suspension(time);
     }
 
     pub(super) fn restart(&mut self, id: NodeId) {

@@ -220,7 +220,7 @@ impl Step {
         let now = self.now;
         let host = self.host(id);
         let now = host.clock.local(now);
-        let Some(node) = host.awake() else {
+        let Some(node) = host.responsive_node() else {
             return Ok(());
         };
         let answer = node.handle_input(now, Input::Quorum(QuorumCall::Device(call)));

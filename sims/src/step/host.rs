@@ -169,7 +169,7 @@ impl StepHost {
     }
 
     /// Returns the node, if it handles inputs.
-    pub(super) fn awake(&mut self) -> Option<&mut Node> {
+    pub(super) fn responsive_node(&mut self) -> Option<&mut Node> {
         match &mut self.daemon {
             Daemon::Runs(running) if !self.paused && !running.is_send_only() => {
                 Some(&mut running.node)

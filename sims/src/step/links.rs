@@ -11,7 +11,7 @@ use ringwright_knet::{Input, Knet, Output, Slots};
 use ringwright_node::{self as node, Instant, LinkHint, NodeId};
 
 use super::Step;
-use crate::host::Flight;
+use crate::host::PacketInFlight;
 use crate::implementation::{Implementation, Libknet};
 
 /// The longest IP packet that an interface sends.
@@ -186,7 +186,7 @@ impl Step {
     }
 
     /// Passes a refusal to the links of a daemon. Returns false if the datagram wasn't sent on a link of knet.
-    pub(super) fn refuse_on_link(&mut self, flight: &Flight) -> bool {
+    pub(super) fn refuse_on_link(&mut self, flight: &PacketInFlight) -> bool {
         let sockets = self.network.sockets(flight.to).iter();
         let mut own = sockets.filter(|socket| socket.address == flight.destination);
         let Some((link, port)) = own.next().and_then(|it| Some((it.link?, it.port))) else {

@@ -31,8 +31,12 @@ use ringwright_node::{
 };
 
 use crate::Rng;
-use crate::history::{AppliedCommand, History, Incarnation, MessageId, RecordKind, Sent, payload};
-use crate::host::{Arrival, Clock, Flight, FlightKind, Flights, Losses, Network, Traffic};
+use crate::history::{
+    AppliedCommand, History, Incarnation, MessageId, RecordKind, SentMessage, payload,
+};
+use crate::host::{
+    Arrival, Clock, FlightKind, Losses, Network, PacketInFlight, PacketsInFlight, Traffic,
+};
 use crate::script::{Script, ScriptCommand, group_name, phase_entered};
 use crate::settings::Settings;
 use crate::world::{Status, Unsupported, World};
@@ -58,7 +62,7 @@ pub struct Step {
     /// The network between the machines.
     network: Network,
     /// The packets that are on their way.
-    flights: Flights,
+    flights: PacketsInFlight,
     /// The next action of each host, ordered by time. The entries of `touched` hosts may be out of date.
     next_actions: BTreeSet<(Instant, NodeId, HostAction)>,
     /// Hosts whose next action may have changed.
@@ -113,7 +117,7 @@ impl World for Step {
             now: Instant::ZERO,
             hosts,
             network,
-            flights: Flights::default(),
+            flights: PacketsInFlight::default(),
             next_actions: BTreeSet::new(),
             touched: Vec::new(),
             history: History::default(),
@@ -345,7 +349,7 @@ impl Step {
     }
 
     /// Handles a packet that reaches its destination machine.
-    fn arrive(&mut self, flight: Flight) {
+    fn arrive(&mut self, flight: PacketInFlight) {
         match self.network.arrive(self.now, &flight) {
             Arrival::Received if flight.kind != FlightKind::Datagram => self.deliver_hint(&flight),
             Arrival::Received => {
@@ -374,7 +378,7 @@ impl Step {
     }
 
     /// Notifies a node of a refusal or of the answer to a ping.
-    fn deliver_hint(&mut self, flight: &Flight) {
+    fn deliver_hint(&mut self, flight: &PacketInFlight) {
         let Some(node) = self.network.peer(flight.to, flight.source) else {
             return;
         };
@@ -406,7 +410,7 @@ impl Step {
         let now = self.now;
         let host = self.host(id);
         let now = host.clock.local(now);
-        if let Some(node) = host.awake() {
+        if let Some(node) = host.responsive_node() {
             let _ = node.handle_input(now, input);
             self.carry_out(id);
         }
@@ -419,7 +423,7 @@ impl Step {
         let message = MessageId(number);
         let host = self.host(id);
         let (incarnation, local) = (host.incarnation, host.clock.local(now));
-        let Some(node) = host.awake() else {
+        let Some(node) = host.responsive_node() else {
             return;
         };
         let multicast = Input::Multicast {
@@ -428,7 +432,7 @@ impl Step {
             payload: payload(message, len),
         };
         if node.handle_input(local, multicast).is_ok() {
-            self.history.sent.push(Sent {
+            self.history.sent.push(SentMessage {
                 incarnation,
                 pid,
                 group,
@@ -442,7 +446,7 @@ impl Step {
 
     /// Carries out a node's outputs in order, and stops if the node ends.
     fn carry_out(&mut self, id: NodeId) {
-        while let Some(output) = self.host(id).awake().and_then(Node::poll_output) {
+        while let Some(output) = self.host(id).responsive_node().and_then(Node::poll_output) {
             match output {
                 Output::Store(stable) => self.store(id, stable),
                 Output::Preallocate(stable) => self.reserve(id, stable),

@@ -88,7 +88,7 @@ pub(super) enum Work {
 
 impl Work {
     /// Returns the kind of call that this work waits for.
-    fn call(&self) -> Option<Call> {
+    fn awaited_call(&self) -> Option<Call> {
         match self {
             Self::Act(..) => Some(Call::Action),
             Self::Renew(..) => Some(Call::Renewal),
@@ -224,7 +224,7 @@ impl Step {
         };
         let blocked = self.resources.environment.blocked.get(&job.of.node.0);
         // A blocked call is tried again later, until the test unblocks it.
-        if blocked.is_some_and(|call| job.work.call() == Some(*call)) {
+        if blocked.is_some_and(|call| job.work.awaited_call() == Some(*call)) {
             self.resources.queued += 1;
             let key = (self.now + REQUEST_INTERVAL, self.resources.queued);
             self.resources.jobs.insert(key, job);

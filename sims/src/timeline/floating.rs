@@ -26,7 +26,7 @@ struct Holder {
 }
 
 /// Splits the spans of all lanes where the address is added or removed.
-pub(super) fn place(lanes: &mut [Lane]) {
+pub(super) fn place_address(lanes: &mut [Lane]) {
     let mut changes: BTreeSet<Micros> = lanes
         .iter()
         .flat_map(|lane| &lane.spans)
@@ -53,7 +53,7 @@ pub(super) fn place(lanes: &mut [Lane]) {
     for lane in lanes {
         let marks = held.remove(&lane.node).unwrap_or_default();
         for (at, holds) in marks {
-            mark(lane, at, holds);
+            mark_holder(lane, at, holds);
         }
     }
 }
@@ -101,7 +101,7 @@ fn step(
         }
     }
     for group in groups(states) {
-        give(&group, states[0].0.implementation, holders);
+        assign_address(&group, states[0].0.implementation, holders);
     }
     ends.into_iter().filter(move |&end| end > now)
 }
@@ -117,7 +117,11 @@ fn lease_end(now: Micros, span: &Span, holder: &mut Holder) -> Option<Micros> {
 }
 
 /// Gives the address to a member of a quorate group, unless a node outside may still have it on a lease.
-fn give(group: &Group, implementation: Implementation, holders: &mut BTreeMap<u32, Holder>) {
+fn assign_address(
+    group: &Group,
+    implementation: Implementation,
+    holders: &mut BTreeMap<u32, Holder>,
+) {
     // A node that is back in the group reports that it has stopped the address.
     holders.retain(|node, holder| !(holder.stopped && group.members.contains(node)));
     let owners = group.members.iter().copied();
@@ -133,7 +137,7 @@ fn give(group: &Group, implementation: Implementation, holders: &mut BTreeMap<u3
 }
 
 /// Marks whether a lane holds the address from `at` on.
-fn mark(lane: &mut Lane, at: Micros, holds: bool) {
+fn mark_holder(lane: &mut Lane, at: Micros, holds: bool) {
     let place = lane.spans.partition_point(|span| span.to <= at);
     if let Some(span) = lane.spans.get_mut(place)
         && span.from < at

@@ -20,7 +20,7 @@ pub(super) fn build(history: &History, settings: &Settings, node: NodeId, until:
     };
     let records = history.records.iter();
     let own = records.filter(|record| record.incarnation.node == node);
-    let mut lane = filled(lane, own, until);
+    let mut lane = filled_lane(lane, own, until);
     // Without a quorum provider there are no verdicts, and every node may always act.
     if machine.is_some_and(|machine| machine.config().quorum.provider.is_none()) {
         for span in &mut lane.spans {
@@ -31,7 +31,7 @@ pub(super) fn build(history: &History, settings: &Settings, node: NodeId, until:
 }
 
 /// Fills a lane from the records of its node.
-pub(super) fn filled<'a>(
+pub(super) fn filled_lane<'a>(
     mut lane: Lane,
     records: impl Iterator<Item = &'a Record>,
     until: Micros,

@@ -150,7 +150,7 @@ impl Timeline {
         let mut lanes: Vec<Lane> = ids
             .map(|node| lane::build(history, settings, node, until))
             .collect();
-        floating::place(&mut lanes);
+        floating::place_address(&mut lanes);
         let faults = history.applied.iter().map(|applied| Fault {
             at: micros(applied.at),
             command: applied.command.to_string(),
@@ -181,7 +181,7 @@ impl Timeline {
                 spans: Vec::new(),
                 rings: Vec::new(),
             };
-            lane::filled(lane, records.iter(), until)
+            lane::filled_lane(lane, records.iter(), until)
         };
         Self {
             until,

@@ -154,7 +154,7 @@ impl Turmoil {
             return;
         }
         if host.is_awake() {
-            self.order(node, Request::Leave);
+            self.send_request(node, Request::Leave);
         } else {
             // The daemon hasn't got a working socket, so it exits without announcing that it leaves.
             self.end(node, RecordKind::Left);
@@ -208,7 +208,7 @@ impl Turmoil {
                 };
                 let changed = sockets(&boot, Bound::Closed).map(keep_binding);
                 self.network.set_sockets(node, changed);
-                self.order(node, Request::Reconfigure(boot));
+                self.send_request(node, Request::Reconfigure(boot));
             }
             Start::Waits if is_ours => self.leave(node),
             _ => {}

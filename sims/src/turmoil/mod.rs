@@ -25,8 +25,10 @@ use ringwright_turmoil::internal::System;
 use tokio::sync::{mpsc as orders, watch};
 
 use crate::Rng;
-use crate::history::{AppliedCommand, History, Incarnation, MessageId, RecordKind, Sent, payload};
-use crate::host::{Flights, Kernel, Losses, Network};
+use crate::history::{
+    AppliedCommand, History, Incarnation, MessageId, RecordKind, SentMessage, payload,
+};
+use crate::host::{Kernel, Losses, Network, PacketsInFlight};
 use crate::implementation::{Implementation, InterfacePoll};
 use crate::script::{Script, ScriptCommand, group_name, phase_entered};
 use crate::settings::Settings;
@@ -136,7 +138,7 @@ pub struct Turmoil {
     /// The network that carries the daemons' datagrams. It is the same model as on the `Step` engine.
     network: Network,
     /// The packets that are on their way.
-    flights: Flights,
+    flights: PacketsInFlight,
     /// The directions in which turmoil's own network, which carries the application's traffic, is cut.
     cuts: BTreeSet<(NodeId, NodeId)>,
     /// Receives what the hosts report during a tick.
@@ -203,7 +205,7 @@ impl World for Turmoil {
             sim,
             hosts,
             network,
-            flights: Flights::default(),
+            flights: PacketsInFlight::default(),
             cuts: BTreeSet::new(),
             reports,
             report_sender,
@@ -249,14 +251,14 @@ impl World for Turmoil {
                 host.sync_time = *sync_time;
                 host.update_disk();
             }
-            ScriptCommand::Reload(node) => self.order(*node, Request::Reload),
+            ScriptCommand::Reload(node) => self.send_request(*node, Request::Reload),
             ScriptCommand::Inject { to, bytes } => self.inject(*to, bytes),
             ScriptCommand::Join { node, pid, group } => {
                 self.groups.insert(group_name(group));
-                self.order(*node, Request::Join(*pid, group_name(group)));
+                self.send_request(*node, Request::Join(*pid, group_name(group)));
             }
             ScriptCommand::Quit { node, pid, group } => {
-                self.order(*node, Request::Quit(*pid, group_name(group)));
+                self.send_request(*node, Request::Quit(*pid, group_name(group)));
             }
             ScriptCommand::Send {
                 node,
@@ -289,7 +291,7 @@ impl World for Turmoil {
     }
 
     fn configure(&mut self, node: NodeId, cib: &str) {
-        self.order(node, Request::Configure(cib.to_owned()));
+        self.send_request(node, Request::Configure(cib.to_owned()));
     }
 
     /// Advances by one tick.
@@ -411,7 +413,7 @@ impl Turmoil {
     }
 
     /// Sends a request to a daemon, unless it is off or paused. Simulated clients don't retry.
-    fn order(&mut self, node: NodeId, order: Request) {
+    fn send_request(&mut self, node: NodeId, order: Request) {
         let host = self.host(node);
         if let (Daemon::Runs(orders), true) = (&host.daemon, host.is_awake()) {
             // Sending fails if the node is just shutting down, which is harmless.
@@ -423,14 +425,14 @@ impl Turmoil {
         let (incarnation, group) = (self.host(node).incarnation, group_name(group));
         let number = u32::try_from(self.history.sent.len()).expect("few messages");
         let message = MessageId(number);
-        self.history.sent.push(Sent {
+        self.history.sent.push(SentMessage {
             incarnation,
             pid,
             group: group.clone(),
             len,
         });
         let payload = payload(message, len);
-        self.order(node, Request::Send(pid, group, message, payload));
+        self.send_request(node, Request::Send(pid, group, message, payload));
     }
 
     /// Handles a report from a host. `when` commands that it triggers are added to `triggered`, and applied after the tick.

@@ -9,7 +9,7 @@ use ringwright_node::{Instant, NodeId};
 
 use super::{Turmoil, host_name};
 use crate::history::RecordKind;
-use crate::host::{Arrival, Bound, Flight, FlightKind, Socket};
+use crate::host::{Arrival, Bound, FlightKind, PacketInFlight, Socket};
 use crate::world::World;
 use ringwright_turmoil::internal::{Delivery, Outgoing};
 
@@ -75,7 +75,7 @@ impl Turmoil {
     }
 
     /// Puts a packet into the receiver's socket, or reports an ICMP error to it.
-    fn receive(&mut self, at: Instant, flight: &Flight) {
+    fn receive(&mut self, at: Instant, flight: &PacketInFlight) {
         let host = &self.hosts[&flight.to];
         let [from, to] =
             [flight.source, flight.destination].map(|ip| SocketAddr::new(ip, flight.port));

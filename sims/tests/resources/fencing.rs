@@ -150,7 +150,7 @@ fn only_a_failed_stop_causes_fencing() {
     }
 }
 
-/// Makes agents of a resource fail on every node, as if they hung.
+/// Makes the resource's monitor and stop fail on every node.
 fn break_agent(c: &mut ScriptedCluster, resource: &str) {
     let both = ["monitor", "stop"].map(|operation| format!("{operation} {resource}"));
     c.environment().failing_actions.extend(both);

@@ -39,8 +39,13 @@ fn median(summary: &Summary) -> Option<f64> {
 }
 
 /// Says how long a lost node takes, and in which scenarios each of ringwright's modes loses.
-pub(super) fn scenarios(document: &mut Document, nodes: u32, profile: Profile, runs: &Runs<'_>) {
-    let scenarios = runs.split(|job| job.trial.scenario);
+pub(super) fn describe_scenarios(
+    document: &mut Document,
+    nodes: u32,
+    profile: Profile,
+    runs: &Runs<'_>,
+) {
+    let scenarios = runs.group_by(|job| job.trial.scenario);
     let (scenario, shown) = scenarios
         .iter()
         .find(|(it, _)| *it == Scenario::Cut)
@@ -63,7 +68,10 @@ pub(super) fn scenarios(document: &mut Document, nodes: u32, profile: Profile, r
     ));
     for ours in runs.protocols.iter().filter(|it| it.is_ours()) {
         let defeat = |(scenario, runs): &(Scenario, Runs<'_>)| {
-            Some(format!("{scenario} ({})", defeat(ours, runs)?))
+            Some(format!(
+                "{scenario} ({})",
+                describe_faster_rival(ours, runs)?
+            ))
         };
         let defeats: Vec<_> = scenarios.iter().filter_map(defeat).collect();
         if !defeats.is_empty() {
@@ -77,8 +85,8 @@ pub(super) fn scenarios(document: &mut Document, nodes: u32, profile: Profile, r
 }
 
 /// Names the other program that beats `ours` in one scenario, with both times. Returns `None` if no program does.
-fn defeat(ours: &ProtocolInfo, runs: &Runs<'_>) -> Option<String> {
-    let own = median(&runs.of(ours).summary()?)?;
+fn describe_faster_rival(ours: &ProtocolInfo, runs: &Runs<'_>) -> Option<String> {
+    let own = median(&runs.of_protocol(ours).summary()?)?;
     let others = runs
         .by_protocol()
         .into_iter()
@@ -90,10 +98,10 @@ fn defeat(ours: &ProtocolInfo, runs: &Runs<'_>) -> Option<String> {
 }
 
 /// Reports the time and traffic at the largest cluster size that was measured for all protocols.
-pub(super) fn sizes(document: &mut Document, runs: &Runs<'_>) {
+pub(super) fn describe_largest_size(document: &mut Document, runs: &Runs<'_>) {
     let kills = runs
         .filter(|job| job.trial.scenario == Scenario::Kill)
-        .split(|job| job.nodes);
+        .group_by(|job| job.nodes);
     if let Some((nodes, runs)) = kills
         .iter()
         .max_by_key(|(nodes, runs)| (runs.by_protocol().len(), *nodes))
@@ -101,13 +109,13 @@ pub(super) fn sizes(document: &mut Document, runs: &Runs<'_>) {
         document.text(format!(
             "With {nodes} nodes, agreeing on a killed process takes {}. The bytes that an idle node sends each second are {}.",
             ranking(runs, median, table::seconds),
-            ranking(runs, |it| it.idle_bytes(*nodes), table::many)
+            ranking(runs, |it| it.idle_bytes(*nodes), table::format_count)
         ));
     }
 }
 
 /// Warns that Totem rings and gossip protocols give different guarantees.
-pub(super) fn guarantees(document: &mut Document, results: &Results) {
+pub(super) fn describe_guarantees(document: &mut Document, results: &Results) {
     if results.protocols.iter().any(|it| !it.is_ring) {
         document.text(
             "Gossip promises no agreement: its nodes may see changes in different orders, and their views only happen to become equal. \

@@ -26,28 +26,28 @@ pub(super) fn build(results: &Results) -> Document {
     }
     let all = Runs::new(results);
     let study = |study: Study| all.filter(|job| job.study == study);
-    let scenarios = study(Study::Scenarios).split(|job| (job.nodes, job.trial.profile));
-    let sizes = study(Study::Sizes).split(|job| job.trial.profile);
+    let scenarios = study(Study::Scenarios).group_by(|job| (job.nodes, job.trial.profile));
+    let sizes = study(Study::Sizes).group_by(|job| job.trial.profile);
     for ((nodes, profile), runs) in &scenarios {
-        answer::scenarios(&mut document, *nodes, *profile, runs);
+        answer::describe_scenarios(&mut document, *nodes, *profile, runs);
     }
     for (_, runs) in &sizes {
-        answer::sizes(&mut document, runs);
+        answer::describe_largest_size(&mut document, runs);
     }
-    answer::guarantees(&mut document, results);
+    answer::describe_guarantees(&mut document, results);
     for (index, ((nodes, profile), runs)) in scenarios.iter().enumerate() {
-        sections::scenarios(&mut document, (*nodes, *profile), runs, index == 0);
+        sections::add_scenarios(&mut document, (*nodes, *profile), runs, index == 0);
     }
     for (index, (profile, runs)) in sizes.iter().enumerate() {
-        sections::sizes(&mut document, *profile, runs, index);
+        sections::add_sizes(&mut document, *profile, runs, index);
     }
-    for (nodes, runs) in study(Study::TradeOff).split(|job| job.nodes) {
+    for (nodes, runs) in study(Study::TradeOff).group_by(|job| job.nodes) {
         sections::trade_off(&mut document, nodes, &runs);
     }
-    for (profile, real) in study(Study::Real).split(|job| job.trial.profile) {
+    for (profile, real) in study(Study::Real).group_by(|job| job.trial.profile) {
         let simulated = study(Study::RealSimulated).filter(|job| job.trial.profile == profile);
-        sections::real(&mut document, profile, &real, &simulated);
+        sections::add_real_comparison(&mut document, profile, &real, &simulated);
     }
-    sections::method(&mut document, results);
+    sections::add_method(&mut document, results);
     document
 }

@@ -32,7 +32,7 @@ impl<'a> Runs<'a> {
     }
 
     /// Groups the runs by a key, in the order of the keys.
-    pub(super) fn split<K: Ord>(&self, key: impl Fn(&Job) -> K) -> Vec<(K, Self)> {
+    pub(super) fn group_by<K: Ord>(&self, key: impl Fn(&Job) -> K) -> Vec<(K, Self)> {
         let mut groups: BTreeMap<K, Vec<&Run>> = BTreeMap::new();
         for run in &self.runs {
             groups.entry(key(&run.job)).or_default().push(run);
@@ -45,7 +45,7 @@ impl<'a> Runs<'a> {
     }
 
     /// Returns the runs of one protocol.
-    pub(super) fn of(&self, protocol: &ProtocolInfo) -> Self {
+    pub(super) fn of_protocol(&self, protocol: &ProtocolInfo) -> Self {
         self.filter(|job| job.protocol == protocol.name)
     }
 
@@ -56,7 +56,7 @@ impl<'a> Runs<'a> {
 
     /// Returns the statistics of each protocol that has runs.
     pub(super) fn by_protocol(&self) -> Vec<(&'a ProtocolInfo, Summary)> {
-        let summary = |protocol| Some((protocol, self.of(protocol).summary()?));
+        let summary = |protocol| Some((protocol, self.of_protocol(protocol).summary()?));
         self.protocols.iter().filter_map(summary).collect()
     }
 

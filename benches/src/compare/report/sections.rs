@@ -19,7 +19,7 @@ fn table<'a>(left: usize, head: impl IntoIterator<Item = &'a str>) -> Table {
 }
 
 /// Returns `text` for the first row of a group, and nothing for the others.
-fn first(index: usize, text: &impl ToString) -> String {
+fn only_in_first_row(index: usize, text: &impl ToString) -> String {
     if index == 0 {
         text.to_string()
     } else {
@@ -28,7 +28,7 @@ fn first(index: usize, text: &impl ToString) -> String {
 }
 
 /// Adds the table of all scenarios for one cluster. `explains` adds what the scenarios and columns mean.
-pub(super) fn scenarios(
+pub(super) fn add_scenarios(
     document: &mut Document,
     (nodes, profile): (u32, Profile),
     runs: &Runs<'_>,
@@ -43,7 +43,7 @@ pub(super) fn scenarios(
             "runs",
         ],
     );
-    for (scenario, runs) in runs.split(|job| job.trial.scenario) {
+    for (scenario, runs) in runs.group_by(|job| job.trial.scenario) {
         let lasting = if scenario.is_lasting() {
             " (lasting)"
         } else {
@@ -54,14 +54,14 @@ pub(super) fn scenarios(
             format!("{}{lasting}", scenario.description()),
         ]);
         for (index, (protocol, summary)) in runs.by_protocol().into_iter().enumerate() {
-            let mut row = vec![first(index, &scenario), protocol.name.clone()];
+            let mut row = vec![only_in_first_row(index, &scenario), protocol.name.clone()];
             row.extend(summary.time_cells());
             row.extend([
-                table::many(summary.view_counts().median()),
-                table::rate(summary.exclusions()),
+                table::format_count(summary.view_counts().median()),
+                table::format_rate(summary.exclusions()),
             ]);
             row.extend([
-                table::many(summary.fault_bytes(nodes)),
+                table::format_count(summary.fault_bytes(nodes)),
                 summary.runs().to_string(),
             ]);
             times.row(row);
@@ -83,7 +83,7 @@ pub(super) fn scenarios(
 }
 
 /// Adds the chart and the table of growing clusters. `index` tells the files of several networks apart.
-pub(super) fn sizes(document: &mut Document, profile: Profile, runs: &Runs<'_>, index: usize) {
+pub(super) fn add_sizes(document: &mut Document, profile: Profile, runs: &Runs<'_>, index: usize) {
     document.heading("Sizes");
     document.text(format!(
         "All protocols have their default timers. The network has {profile}."
@@ -101,19 +101,19 @@ pub(super) fn sizes(document: &mut Document, profile: Profile, runs: &Runs<'_>, 
             "runs",
         ],
     );
-    for ((scenario, nodes), runs) in runs.split(|job| (job.trial.scenario, job.nodes)) {
+    for ((scenario, nodes), runs) in runs.group_by(|job| (job.trial.scenario, job.nodes)) {
         for (index, (protocol, summary)) in runs.by_protocol().into_iter().enumerate() {
             let [median, _, max] = summary.time_cells();
             let bytes = summary
                 .idle_bytes(nodes)
-                .map_or_else(String::new, table::many);
+                .map_or_else(String::new, table::format_count);
             let (views, count) = (
-                table::many(summary.view_counts().median()),
+                table::format_count(summary.view_counts().median()),
                 summary.runs().to_string(),
             );
             rows.row(vec![
-                first(index, &scenario),
-                first(index, &nodes),
+                only_in_first_row(index, &scenario),
+                only_in_first_row(index, &nodes),
                 protocol.name.clone(),
                 median,
                 max,
@@ -136,7 +136,7 @@ pub(super) fn sizes(document: &mut Document, profile: Profile, runs: &Runs<'_>, 
 
 fn sizes_chart(profile: Profile, runs: &Runs<'_>) -> Chart {
     let time = |nodes: u32, it: &Summary| Some(it.times().point(nodes.into()));
-    let scenarios = runs.split(|job| job.trial.scenario).into_iter();
+    let scenarios = runs.group_by(|job| job.trial.scenario).into_iter();
     let mut panels: Vec<_> = scenarios
         .map(|(scenario, runs)| panel(scenario.to_string(), time_axis(), &runs, time))
         .collect();
@@ -144,7 +144,7 @@ fn sizes_chart(profile: Profile, runs: &Runs<'_>) -> Chart {
     if idle.summary().is_some() {
         let bytes = Measure {
             name: "bytes".into(),
-            label: |value| table::short(value, "B"),
+            label: |value| table::axis_label(value, "B"),
             ..time_axis()
         };
         let point =
@@ -168,7 +168,7 @@ fn sizes_chart(profile: Profile, runs: &Runs<'_>) -> Chart {
 }
 
 fn nodes_axis(runs: &Runs<'_>) -> Measure {
-    let sizes = runs.split(|job| job.nodes).into_iter();
+    let sizes = runs.group_by(|job| job.nodes).into_iter();
     Measure {
         name: "nodes".into(),
         spacing: Spacing::Logarithmic,
@@ -185,7 +185,10 @@ fn panel(
     point: impl Fn(u32, &Summary) -> Option<Point>,
 ) -> Panel {
     let line = |protocol: &ProtocolInfo| {
-        let sizes = runs.of(protocol).split(|job| job.nodes).into_iter();
+        let sizes = runs
+            .of_protocol(protocol)
+            .group_by(|job| job.nodes)
+            .into_iter();
         sizes
             .filter_map(|(nodes, runs)| point(nodes, &runs.summary()?))
             .collect()
@@ -205,17 +208,23 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
          (Chen, Toueg and Aguilera, 2002), and mind the bytes. `count` is the number of exclusions; a small count gives only a rough rate.",
     );
     let (mut panels, mut tables) = (Vec::new(), Vec::new());
-    for (profile, runs) in runs.split(|job| job.trial.profile) {
+    for (profile, runs) in runs.group_by(|job| job.trial.profile) {
         let mut rows = table(1, ["protocol", "timers"].into_iter().chain(TRADE_OFF_HEAD));
         let (mut lines, mut hours) = (Vec::new(), 0.0_f64);
         for protocol in runs.protocols {
-            let scales = runs.of(protocol).split(|job| job.scale).into_iter();
+            let scales = runs
+                .of_protocol(protocol)
+                .group_by(|job| job.scale)
+                .into_iter();
             let mut points = Vec::new();
             for (index, (scale, summary)) in scales
                 .filter_map(|(scale, it)| Some((scale, it.summary()?)))
                 .enumerate()
             {
-                let mut row = vec![first(index, &protocol.name), format!("{scale} %")];
+                let mut row = vec![
+                    only_in_first_row(index, &protocol.name),
+                    format!("{scale} %"),
+                ];
                 row.extend(summary.trade_off_cells(nodes));
                 rows.row(row);
                 points.extend(summary.trade_off_point());
@@ -234,7 +243,7 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
         panels.push((heading, lines));
         let caption = format!(
             "Each row covers {} hours, with {profile}.",
-            table::digits(hours)
+            table::three_digits(hours)
         );
         tables.extend([Block::Text(caption), Block::Table(rows)]);
     }
@@ -249,7 +258,7 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
 }
 
 /// A figure of real processes, and the same figure of their simulation.
-struct Checked {
+struct RealAndSimulated {
     /// The scenario or measure, the number of nodes, and the protocol.
     labels: [String; 3],
     /// The real runs and the simulated runs.
@@ -258,7 +267,7 @@ struct Checked {
     show: fn(f64) -> String,
 }
 
-impl Checked {
+impl RealAndSimulated {
     fn ratio(&self) -> f64 {
         self.samples[0].median() / self.samples[1].median()
     }
@@ -288,27 +297,35 @@ impl Checked {
 }
 
 /// Pairs each figure of real processes with its simulation.
-fn checked(real: &Runs<'_>, simulated: &Runs<'_>) -> Vec<Checked> {
+fn pair_with_simulation(real: &Runs<'_>, simulated: &Runs<'_>) -> Vec<RealAndSimulated> {
     let (mut figures, mut idle) = (Vec::new(), Vec::new());
-    for ((scenario, nodes), runs) in real.split(|job| (job.trial.scenario, job.nodes)) {
+    for ((scenario, nodes), runs) in real.group_by(|job| (job.trial.scenario, job.nodes)) {
         let counterpart =
             simulated.filter(|job| (job.trial.scenario, job.nodes) == (scenario, nodes));
-        let pair = |(protocol, real)| Some((protocol, [real, counterpart.of(protocol).summary()?]));
+        let pair = |(protocol, real)| {
+            Some((
+                protocol,
+                [real, counterpart.of_protocol(protocol).summary()?],
+            ))
+        };
         for (index, (protocol, pair)) in runs.by_protocol().into_iter().filter_map(pair).enumerate()
         {
             let labels = |what: &str| {
                 [
-                    first(index, &what),
-                    first(index, &nodes),
+                    only_in_first_row(index, &what),
+                    only_in_first_row(index, &nodes),
                     protocol.name.clone(),
                 ]
             };
             let (samples, show): (_, fn(f64) -> String) = if scenario.is_lasting() {
-                (pair.each_ref().map(Summary::view_counts), table::many)
+                (
+                    pair.each_ref().map(Summary::view_counts),
+                    table::format_count,
+                )
             } else {
                 (pair.each_ref().map(Summary::times), table::seconds)
             };
-            figures.push(Checked {
+            figures.push(RealAndSimulated {
                 labels: labels(scenario.as_str()),
                 samples,
                 show,
@@ -318,10 +335,10 @@ fn checked(real: &Runs<'_>, simulated: &Runs<'_>) -> Vec<Checked> {
                 && let [Some(real), Some(simulated)] =
                     pair.each_ref().map(|it| Sample::new(it.idle_bytes(nodes)))
             {
-                idle.push(Checked {
+                idle.push(RealAndSimulated {
                     labels: labels("idle B/node/s"),
                     samples: [real, simulated],
-                    show: table::many,
+                    show: table::format_count,
                 });
             }
         }
@@ -331,13 +348,13 @@ fn checked(real: &Runs<'_>, simulated: &Runs<'_>) -> Vec<Checked> {
 }
 
 /// Adds the ratios between real processes and their simulation.
-pub(super) fn real(
+pub(super) fn add_real_comparison(
     document: &mut Document,
     profile: Profile,
     real: &Runs<'_>,
     simulated: &Runs<'_>,
 ) {
-    let figures = checked(real, simulated);
+    let figures = pair_with_simulation(real, simulated);
     let mut rows = table(
         3,
         [
@@ -370,7 +387,7 @@ pub(super) fn real(
 }
 
 /// Adds what was measured, and what the simulation leaves out.
-pub(super) fn method(document: &mut Document, results: &Results) {
+pub(super) fn add_method(document: &mut Document, results: &Results) {
     document.heading("What was measured");
     for protocol in &results.protocols {
         document.text(format!("`{}`: {}.", protocol.name, protocol.about));

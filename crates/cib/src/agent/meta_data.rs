@@ -98,10 +98,10 @@ impl MetaData {
         })?;
         let root = document.root_element();
         if !root.has_tag_name("resource-agent") {
-            return Err(at(root, "expected the element resource-agent"));
+            return Err(error_at(root, "expected the element resource-agent"));
         }
-        let parameters = list(root, "parameters", "parameter");
-        let actions = list(root, "actions", "action");
+        let parameters = grouped_elements(root, "parameters", "parameter");
+        let actions = grouped_elements(root, "actions", "action");
         Ok(Self {
             name: name_of(root)?,
             api_version: text(root, "version").unwrap_or_default(),
@@ -149,7 +149,7 @@ impl MetaData {
 }
 
 /// Returns an error at the position of `node`.
-fn at(node: Node<'_, '_>, what: &str) -> MetaDataError {
+fn error_at(node: Node<'_, '_>, what: &str) -> MetaDataError {
     let position = node.document().text_pos_at(node.range().start);
     MetaDataError {
         line: position.row,
@@ -159,7 +159,7 @@ fn at(node: Node<'_, '_>, what: &str) -> MetaDataError {
 }
 
 /// Returns all elements called `name` inside the children of `root` that are called `group`.
-fn list<'a>(
+fn grouped_elements<'a>(
     root: Node<'a, 'a>,
     group: &'static str,
     name: &'static str,
@@ -175,7 +175,7 @@ fn attribute(node: Node<'_, '_>, name: &str) -> String {
 fn name_of(node: Node<'_, '_>) -> Result<String, MetaDataError> {
     match node.attribute("name") {
         Some(name) if !name.is_empty() => Ok(name.to_owned()),
-        _ => Err(at(node, "expected a name")),
+        _ => Err(error_at(node, "expected a name")),
     }
 }
 

@@ -113,11 +113,11 @@ impl MetaData {
 /// value is accepted. A word that occurs in the parameter's description (`safe` for a `boolean`) is accepted too.
 fn invalid_value(parameter: &Parameter, value: &str) -> Option<InvalidReason> {
     let default = parameter.default.as_deref().unwrap_or_default();
-    let expected = expected(parameter, value)?;
+    let expected = expected_form(parameter, value)?;
     let mut words = parameter
         .long
         .split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
-    (self::expected(parameter, default).is_none() && !words.any(|word| word == value)).then(|| {
+    (expected_form(parameter, default).is_none() && !words.any(|word| word == value)).then(|| {
         InvalidReason::Value {
             value: value.to_owned(),
             expected,
@@ -126,7 +126,7 @@ fn invalid_value(parameter: &Parameter, value: &str) -> Option<InvalidReason> {
 }
 
 /// Returns the form that the parameter's type expects, if the value doesn't have it.
-fn expected(parameter: &Parameter, value: &str) -> Option<String> {
+fn expected_form(parameter: &Parameter, value: &str) -> Option<String> {
     let (fits, expected) = match parameter.content.as_str() {
         "integer" => (value.parse::<i64>().is_ok(), "a whole number".to_owned()),
         "boolean" => (parse_bool(value).is_some(), "true or false".to_owned()),

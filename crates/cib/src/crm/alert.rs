@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use crate::edit::EditError;
 
 use super::element::set;
-use super::names::Names;
+use super::names::UsedIds;
 use super::words::{Words, quoted};
 use crate::{Attrs, Element, NvSet, Text};
 
@@ -16,7 +16,7 @@ const SELECTIONS: [&str; 3] = ["nodes", "fencing", "resources"];
 pub(super) fn read(
     words: &mut Words,
     alert: &mut Element,
-    names: &mut Names,
+    names: &mut UsedIds,
 ) -> Result<(), EditError> {
     let id = alert.attrs.id().to_owned();
     let mut count = 0;
@@ -25,7 +25,7 @@ pub(super) fn read(
             "attributes" | "meta" => values(words, alert, names)?,
             "select" => {
                 words.next();
-                alert.children.push(select(words, &id, names));
+                alert.children.push(parse_select(words, &id, names));
             }
             "to" => {
                 words.next();
@@ -54,7 +54,7 @@ pub(super) fn read(
 }
 
 /// Reads a set of `attributes` or `meta` values, and adds it to the alert or recipient `of`.
-fn values(words: &mut Words, of: &mut Element, names: &mut Names) -> Result<(), EditError> {
+fn values(words: &mut Words, of: &mut Element, names: &mut UsedIds) -> Result<(), EditError> {
     let kind = match words.next().as_deref() {
         Some("meta") => "meta_attributes",
         _ => "instance_attributes",
@@ -73,7 +73,7 @@ fn values(words: &mut Words, of: &mut Element, names: &mut Names) -> Result<(), 
 }
 
 /// Reads the kinds of events that follow `select`.
-fn select(words: &mut Words, id: &str, names: &mut Names) -> Element {
+fn parse_select(words: &mut Words, id: &str, names: &mut UsedIds) -> Element {
     let mut made = new("select");
     while let Some(word) = words.peek().map(str::to_owned) {
         if word == "attributes" {
@@ -83,7 +83,7 @@ fn select(words: &mut Words, id: &str, names: &mut Names) -> Element {
                 while let Some(name) = words.next().filter(|word| word != "}") {
                     let mut attribute = new("attribute");
                     attribute.attrs.set("name", &name);
-                    names.number(&mut attribute.attrs, id);
+                    names.assign_numbered_id(&mut attribute.attrs, id);
                     attributes.children.push(attribute);
                 }
             }

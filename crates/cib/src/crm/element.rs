@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::edit::EditError;
 
-use super::names::Names;
+use super::names::UsedIds;
 use super::rule;
 use super::words::{Words, quoted};
 use crate::{Attrs, Element, NvSet, Operation, Text};
@@ -26,14 +26,18 @@ const OPTIONS: [&str; 9] = [
 ];
 
 /// Reads `[$id=ID] [SCORE:] [rule …] NAME=VALUE…`, or `$id-ref=ID`.
-pub(super) fn set(words: &mut Words, names: &mut Names, base_id: &str) -> Result<NvSet, EditError> {
+pub(super) fn set(
+    words: &mut Words,
+    names: &mut UsedIds,
+    base_id: &str,
+) -> Result<NvSet, EditError> {
     let mut set = NvSet::default();
     words.attributes(&mut set.attrs);
     if set.attrs.get("id-ref").is_some() {
         return Ok(set);
     }
-    if let Some(score) = words.head() {
-        let score = rule::score(&score)
+    if let Some(score) = words.take_label() {
+        let score = rule::score_to_xml(&score)
             .ok_or_else(|| EditError::new(format!("`{score}` is not a score")))?;
         set.attrs.set("score", &score);
     }
@@ -41,7 +45,7 @@ pub(super) fn set(words: &mut Words, names: &mut Names, base_id: &str) -> Result
     if words.accept("rule") {
         set.rule = Some(rule::read(words, names, &id)?);
     }
-    while let Some((name, value)) = words.pair(|name| !name.starts_with('$')) {
+    while let Some((name, value)) = words.take_pair(|name| !name.starts_with('$')) {
         if value == HIDDEN_PASSWORD {
             return Err(EditError::new(format!(
                 "`{name}` is hidden by crmsh: replace {HIDDEN_PASSWORD} with the actual value"
@@ -57,16 +61,16 @@ pub(super) fn set(words: &mut Words, names: &mut Names, base_id: &str) -> Result
 }
 
 /// Reads the words after `op`.
-pub(super) fn operation(
+pub(super) fn parse_operation(
     words: &mut Words,
-    names: &mut Names,
+    names: &mut UsedIds,
     of: &str,
 ) -> Result<Operation, EditError> {
     let mut operation = Operation::default();
     let name = words.expect_word("the name of an operation")?;
     operation.attrs.set("name", &name);
     let mut own = NvSet::default();
-    while let Some((name, value)) = words.pair(|name| !name.starts_with('$')) {
+    while let Some((name, value)) = words.take_pair(|name| !name.starts_with('$')) {
         if OPTIONS.contains(&name.as_str()) {
             operation.attrs.set(&name, &value);
         } else {
@@ -101,9 +105,9 @@ pub(super) fn operation(
 }
 
 /// Creates an element without children, whose attributes are the `NAME=VALUE` words that come next.
-pub(super) fn leaf(words: &mut Words, name: &str) -> Element {
+pub(super) fn parse_leaf(words: &mut Words, name: &str) -> Element {
     let mut attrs = Attrs::default();
-    while let Some((name, value)) = words.pair(|_| true) {
+    while let Some((name, value)) = words.take_pair(|_| true) {
         attrs.set(&name, &value);
     }
     Element {
@@ -114,7 +118,7 @@ pub(super) fn leaf(words: &mut Words, name: &str) -> Element {
 }
 
 /// Formats pairs of attributes, each after a space.
-pub(super) fn pairs(attrs: &Attrs, without: &[&str]) -> String {
+pub(super) fn format_pairs(attrs: &Attrs, without: &[&str]) -> String {
     let pairs = attrs.iter().filter(|(name, _)| !without.contains(name));
     let pairs = pairs.map(|(name, value)| format!(" {name}={}", quoted(value)));
     pairs.collect::<Vec<_>>().concat()
@@ -143,7 +147,7 @@ pub(super) fn write_set(set: &NvSet, named: &[String]) -> Option<String> {
         let _ = write!(text, " $id={}", quoted(set.attrs.id()));
     }
     if let Some(score) = set.attrs.get("score") {
-        let _ = write!(text, " {}:", rule::short(score));
+        let _ = write!(text, " {}:", rule::score_to_crmsh(score));
     }
     if let Some(rule) = &set.rule {
         let _ = write!(text, " {}", rule::write(rule)?);
@@ -162,7 +166,7 @@ pub(super) fn write_set(set: &NvSet, named: &[String]) -> Option<String> {
 /// Formats an operation on its own line.
 pub(super) fn write_operation(operation: &Operation, named: &[String]) -> Option<String> {
     let name = operation.attrs.get("name")?;
-    let options = pairs(&operation.attrs, &["id", "name"]);
+    let options = format_pairs(&operation.attrs, &["id", "name"]);
     let params = write_sets("op_params", &operation.params, named)?;
     let meta = write_sets("op_meta", &operation.meta, named)?;
     Some(format!(" \\\n\top {name}{options}{params}{meta}"))

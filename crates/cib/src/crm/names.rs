@@ -6,9 +6,9 @@ use crate::Attrs;
 
 /// The ids that have been used so far in the text that is being read.
 #[derive(Debug, Default)]
-pub(super) struct Names(BTreeSet<String>);
+pub(super) struct UsedIds(BTreeSet<String>);
 
-impl Names {
+impl UsedIds {
     /// Returns the id of an element. If it has none, it is first given `base_id`, with a number appended if that id is taken.
     pub(super) fn name(&mut self, attrs: &mut Attrs, base_id: &str) -> String {
         if attrs.get("id").is_none() {
@@ -22,7 +22,7 @@ impl Names {
     }
 
     /// Gives an element without an id the first free id among `{of}-0`, `{of}-1` and so on.
-    pub(super) fn number(&mut self, attrs: &mut Attrs, of: &str) {
+    pub(super) fn assign_numbered_id(&mut self, attrs: &mut Attrs, of: &str) {
         self.0.insert(of.to_owned());
         self.name(attrs, of);
     }

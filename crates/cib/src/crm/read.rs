@@ -4,7 +4,7 @@
 //! rules and alerts to their own modules.
 
 use super::change::{COMMANDS, change};
-use super::names::Names;
+use super::names::UsedIds;
 use super::normalize::is_same;
 use super::words::{Statement, Words, statements};
 use super::{element, relation};
@@ -69,7 +69,7 @@ pub fn load(text: &str, cib: &mut Cib) -> Result<(), EditError> {
     }
     let mut reader = Reader {
         cib,
-        names: Names::default(),
+        names: UsedIds::default(),
     };
     for statement in &statements {
         reader
@@ -84,14 +84,14 @@ struct Reader<'a> {
     /// The configuration that is being changed.
     cib: &'a mut Cib,
     /// Generates the missing ids.
-    names: Names,
+    names: UsedIds,
 }
 
 impl Reader<'_> {
     /// Parses one statement and applies it to the configuration.
     fn statement(&mut self, text: &str) -> Result<(), EditError> {
         if let Some(xml) = text.strip_prefix("xml ") {
-            return self.xml(xml);
+            return self.read_xml_statement(xml);
         }
         let mut words = Words::parse(text)?;
         let kind = words.expect_word("a statement")?;
@@ -107,20 +107,20 @@ impl Reader<'_> {
                 let made = relation::read(&kind.replace("coll", "col"), words, &mut self.names)?;
                 self.constraint(made);
             }
-            "property" | "rsc_defaults" | "op_defaults" => self.options(&kind, words)?,
-            "fencing_topology" => self.levels(words),
+            "property" | "rsc_defaults" | "op_defaults" => self.read_options(&kind, words)?,
+            "fencing_topology" => self.read_fencing_levels(words),
             "tag" => self.tag(words)?,
             "alert" => self.alert(words)?,
             kind => return Err(EditError::new(format!("unknown statement `{kind}`"))),
         }
-        words.end()
+        words.expect_end()
     }
 
     fn node(&mut self, words: &mut Words) -> Result<(), EditError> {
         let mut node = Node::default();
         let id = words
-            .head()
-            .or(words.pair(|name| name == "$id").map(|(_, id)| id));
+            .take_label()
+            .or(words.take_pair(|name| name == "$id").map(|(_, id)| id));
         let name = words.expect_word("a name")?;
         let (name, kind) = name.split_once(':').unwrap_or((&name, ""));
         node.attrs.set("id", id.as_deref().unwrap_or(name));
@@ -186,7 +186,7 @@ impl Reader<'_> {
         let names = &mut self.names;
         while let Some(word) = words.peek().map(str::to_owned) {
             let of = |kind: &str| format!("{id}-{kind}");
-            if let Some((_, text)) = words.pair(|name| name == "description") {
+            if let Some((_, text)) = words.take_pair(|name| name == "description") {
                 made.attrs.set("description", &text);
             } else if word.contains('=') {
                 made.params
@@ -203,7 +203,8 @@ impl Reader<'_> {
                     }
                     "op" => {
                         let of = made.operations_attrs.get("id").unwrap_or(&id);
-                        made.operations.push(element::operation(words, names, of)?);
+                        made.operations
+                            .push(element::parse_operation(words, names, of)?);
                         continue;
                     }
                     word => return Err(unknown(word)),
@@ -228,7 +229,7 @@ impl Reader<'_> {
     ) -> Result<[Vec<NvSet>; 2], EditError> {
         let [mut params, mut meta] = [const { Vec::new() }; 2];
         while let Some(word) = words.peek().map(str::to_owned) {
-            if let Some((_, text)) = words.pair(|name| name == "description") {
+            if let Some((_, text)) = words.take_pair(|name| name == "description") {
                 attrs.set("description", &text);
                 continue;
             }
@@ -296,11 +297,11 @@ impl Reader<'_> {
         while let Some(word) = words.next() {
             let part = match word.as_str() {
                 "docker" | "podman" | "rkt" => {
-                    made.container = element::leaf(words, &word);
+                    made.container = element::parse_leaf(words, &word);
                     continue;
                 }
-                "network" => made.network.insert(element::leaf(words, &word)),
-                "storage" => made.storage.insert(element::leaf(words, &word)),
+                "network" => made.network.insert(element::parse_leaf(words, &word)),
+                "storage" => made.storage.insert(element::parse_leaf(words, &word)),
                 "meta" => {
                     let base_id = format!("{id}-meta_attributes");
                     made.meta
@@ -324,8 +325,8 @@ impl Reader<'_> {
                 "storage-mapping"
             };
             while words.accept(mapping) {
-                let mut child = element::leaf(words, mapping);
-                self.names.number(&mut child.attrs, &id);
+                let mut child = element::parse_leaf(words, mapping);
+                self.names.assign_numbered_id(&mut child.attrs, &id);
                 part.children.push(child);
             }
         }
@@ -341,15 +342,15 @@ impl Reader<'_> {
     }
 
     /// Reads `property`, `rsc_defaults` or `op_defaults`. If the set exists already, the new values are merged into it.
-    fn options(&mut self, kind: &str, words: &mut Words) -> Result<(), EditError> {
+    fn read_options(&mut self, kind: &str, words: &mut Words) -> Result<(), EditError> {
         let (sets, first) = match kind {
             "property" => (&mut self.cib.crm_config, "cib-bootstrap-options"),
             "rsc_defaults" => (&mut self.cib.rsc_defaults, "rsc-options"),
             _ => (&mut self.cib.op_defaults, "op-options"),
         };
         let id = words
-            .head()
-            .or(words.pair(|name| name == "$id").map(|(_, id)| id));
+            .take_label()
+            .or(words.take_pair(|name| name == "$id").map(|(_, id)| id));
         let id = id.unwrap_or_else(|| first.to_owned());
         let new = element::set(words, &mut self.names, &id)?;
         let Some(known) = sets.iter_mut().find(|set| set.attrs.id() == id) else {
@@ -368,7 +369,7 @@ impl Reader<'_> {
     }
 
     /// Reads `fencing_topology`, which replaces all fencing levels. Levels that come before the first target apply to every node.
-    fn levels(&mut self, words: &mut Words) {
+    fn read_fencing_levels(&mut self, words: &mut Words) {
         let nodes = self.cib.nodes.iter();
         let nodes = nodes.filter_map(|node| node.attrs.get("uname").map(str::to_owned));
         let mut targets: Vec<Vec<(&str, String)>> =
@@ -418,7 +419,7 @@ impl Reader<'_> {
 
     fn alert(&mut self, words: &mut Words) -> Result<(), EditError> {
         let id = words.expect_word("an id")?;
-        let mut alert = element::leaf(words, "alert");
+        let mut alert = element::parse_leaf(words, "alert");
         alert.attrs.set("id", &id);
         alert.attrs.set("path", &words.expect_word("a path")?);
         super::alert::read(words, &mut alert, &mut self.names)?;
@@ -427,7 +428,7 @@ impl Reader<'_> {
     }
 
     /// Reads an `xml` statement, which contains an element for which crmsh has no syntax of its own.
-    fn xml(&mut self, xml: &str) -> Result<(), EditError> {
+    fn read_xml_statement(&mut self, xml: &str) -> Result<(), EditError> {
         let name = |c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c);
         let element = xml
             .trim_start_matches('<')

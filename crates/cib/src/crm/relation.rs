@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use crate::edit::EditError;
 use crate::value::parse_bool;
 
-use super::element::pairs;
-use super::names::Names;
+use super::element::format_pairs;
+use super::names::UsedIds;
 use super::rule;
 use super::words::{Words, quoted};
 use crate::{Attrs, Colocation, Constraint, Location, Order, ResourceSet, Text, Ticket};
@@ -44,19 +44,19 @@ const TICKET: AttributeNames = AttributeNames {
 pub(super) fn read(
     kind: &str,
     words: &mut Words,
-    names: &mut Names,
+    names: &mut UsedIds,
 ) -> Result<Constraint, EditError> {
     let mut attrs = Attrs::default();
     attrs.set("id", &words.expect_word("an id")?);
     if kind == "location" {
         return location(attrs, words, names).map(Constraint::Location);
     }
-    let head = words.head();
+    let head = words.take_label();
     match (kind, &head) {
         ("rsc_ticket", Some(ticket)) => attrs.set("ticket", ticket),
         ("order", Some(head)) => attrs.set("kind", order_kind(head)?),
         ("order", None) => {}
-        ("colocation", Some(head)) => match rule::score(head) {
+        ("colocation", Some(head)) => match rule::score_to_xml(head) {
             Some(score) => attrs.set("score", &score),
             None => attrs.set("score-attribute", head),
         },
@@ -72,7 +72,7 @@ pub(super) fn read(
         _ => TICKET,
     };
     let plain_count = usize::from(!parts.then[0].is_empty()) + 1;
-    let sets = sets(words, names, &mut attrs, &parts, plain_count)?;
+    let sets = parse_sets(words, names, &mut attrs, &parts, plain_count)?;
     Ok(match kind {
         "colocation" => Constraint::Colocation(Colocation {
             attrs,
@@ -94,7 +94,7 @@ fn order_kind(head: &str) -> Result<&'static str, EditError> {
         .into_iter()
         .find(|kind| kind.eq_ignore_ascii_case(head));
     // Old configurations have a score instead of a kind: 0 means optional, and anything else mandatory.
-    let scored = rule::score(head).map(|score| {
+    let scored = rule::score_to_xml(head).map(|score| {
         if score == "0" {
             "Optional"
         } else {
@@ -108,9 +108,9 @@ fn order_kind(head: &str) -> Result<&'static str, EditError> {
 
 /// Reads the resources and options of a constraint. If there are exactly `plain_count` resources and no brackets, they are stored in `attrs` and no
 /// sets are returned. Otherwise they become resource sets.
-fn sets(
+fn parse_sets(
     words: &mut Words,
-    names: &mut Names,
+    names: &mut UsedIds,
     attrs: &mut Attrs,
     parts: &AttributeNames,
     plain_count: usize,
@@ -179,13 +179,17 @@ fn sets(
             if let Some(how) = how {
                 set.attrs.set(parts.of_set, &how);
             }
-            names.number(&mut set.attrs, &id);
+            names.assign_numbered_id(&mut set.attrs, &id);
             set
         })
         .collect())
 }
 
-fn location(mut attrs: Attrs, words: &mut Words, names: &mut Names) -> Result<Location, EditError> {
+fn location(
+    mut attrs: Attrs,
+    words: &mut Words,
+    names: &mut UsedIds,
+) -> Result<Location, EditError> {
     let mut made = Location::default();
     let word = words.expect_word("a resource")?;
     if word == "{" {
@@ -193,19 +197,19 @@ fn location(mut attrs: Attrs, words: &mut Words, names: &mut Names) -> Result<Lo
         while !words.accept("}") {
             set.members.push(Text::from(words.expect_word("`}`")?));
         }
-        names.number(&mut set.attrs, attrs.id());
+        names.assign_numbered_id(&mut set.attrs, attrs.id());
         made.sets.push(set);
     } else if let Some(pattern) = word.strip_prefix('/').and_then(|it| it.strip_suffix('/')) {
         attrs.set("rsc-pattern", pattern);
     } else {
         attrs.set("rsc", &word);
     }
-    while let Some((name, value)) = words.pair(|_| true) {
+    while let Some((name, value)) = words.take_pair(|_| true) {
         attrs.set(&name, &value);
     }
-    if let Some(head) = words.head() {
-        let score =
-            rule::score(&head).ok_or_else(|| EditError::new(format!("`{head}` is not a score")))?;
+    if let Some(head) = words.take_label() {
+        let score = rule::score_to_xml(&head)
+            .ok_or_else(|| EditError::new(format!("`{head}` is not a score")))?;
         attrs.set("score", &score);
         attrs.set("node", &words.expect_word("a node")?);
     }
@@ -234,13 +238,13 @@ pub(super) fn write(constraint: &Constraint) -> Option<String> {
             )?;
             Some(format!(
                 "colocation {id} {}:{members}{more}",
-                rule::short(score)
+                rule::score_to_crmsh(score)
             ))
         }
         Constraint::Order(it) => {
             let kind = match (get("kind"), get("score")) {
                 (Some(kind), _) => format!(" {kind}:"),
-                (None, Some(score)) => format!(" {}:", rule::short(score)),
+                (None, Some(score)) => format!(" {}:", rule::score_to_crmsh(score)),
                 (None, None) => String::new(),
             };
             let members = members(attrs, &it.sets, &ORDER)?;
@@ -273,7 +277,7 @@ fn format_option(
         .filter(|name| !known.contains(name));
     others
         .all(|name| name == option)
-        .then(|| pairs(attrs, &known))
+        .then(|| format_pairs(attrs, &known))
 }
 
 /// Formats the resources of a constraint. Returns `None` if it has none.
@@ -315,9 +319,14 @@ fn write_location(location: &Location) -> Option<String> {
         _ => return None,
     };
     text.push_str(&target);
-    text += &pairs(attrs, &["id", "rsc", "rsc-pattern", "score", "node"]);
+    text += &format_pairs(attrs, &["id", "rsc", "rsc-pattern", "score", "node"]);
     if let Some(node) = get("node") {
-        let _ = write!(text, " {}: {}", rule::short(get("score")?), quoted(node));
+        let _ = write!(
+            text,
+            " {}: {}",
+            rule::score_to_crmsh(get("score")?),
+            quoted(node)
+        );
     }
     for rule in &location.rules {
         let _ = write!(text, " \\\n\t{}", rule::write(rule)?);

@@ -1,7 +1,7 @@
 //! Reads and writes rules in crmsh's syntax: `rule [$id=ID] [$role=ROLE] [SCORE:] EXPRESSION`. Rules occur in location constraints and in
 //! sets of attributes.
 
-use super::names::Names;
+use super::names::UsedIds;
 use super::words::{Words, quoted};
 use crate::edit::EditError;
 use crate::{Attrs, DateExpression, Expression, Rule};
@@ -25,25 +25,25 @@ const DATES: [&str; 14] = [
 ];
 
 /// Reads the words after `rule`.
-pub(super) fn read(words: &mut Words, names: &mut Names, of: &str) -> Result<Rule, EditError> {
+pub(super) fn read(words: &mut Words, names: &mut UsedIds, of: &str) -> Result<Rule, EditError> {
     let mut rule = Rule::default();
     words.attributes(&mut rule.attrs);
     if rule.attrs.get("id-ref").is_some() {
         return Ok(rule);
     }
-    match words.head() {
+    match words.take_label() {
         None => rule.attrs.set("score", "INFINITY"),
-        Some(head) => match score(&head) {
+        Some(head) => match score_to_xml(&head) {
             Some(score) => rule.attrs.set("score", &score),
             None => rule.attrs.set("score-attribute", &head),
         },
     }
-    rule.expressions.push(term(words)?);
+    rule.expressions.push(parse_term(words)?);
     let join = ["or", "and"]
         .into_iter()
         .find(|word| words.peek() == Some(word));
     while join.is_some_and(|join| words.accept(join)) {
-        rule.expressions.push(term(words)?);
+        rule.expressions.push(parse_term(words)?);
     }
     if join == Some("or") {
         rule.attrs.set("boolean-op", "or");
@@ -71,7 +71,7 @@ pub(super) fn read(words: &mut Words, names: &mut Names, of: &str) -> Result<Rul
 }
 
 /// Reads one test of a node attribute or of the date.
-fn term(words: &mut Words) -> Result<Expression, EditError> {
+fn parse_term(words: &mut Words) -> Result<Expression, EditError> {
     let mut attrs = Attrs::default();
     let first = words.expect_word("an expression")?;
     let second = words.expect_word("the rest of an expression")?;
@@ -103,7 +103,7 @@ fn date(how: &str, words: &mut Words) -> Result<Expression, EditError> {
     let mut made = DateExpression::default();
     let mut parts = Attrs::default();
     let mut pairs = |attrs: &mut Attrs, parts: &mut Attrs| {
-        while let Some((name, value)) = words.pair(|name| DATES.contains(&name)) {
+        while let Some((name, value)) = words.take_pair(|name| DATES.contains(&name)) {
             let is_end = ["start", "end"].contains(&name.as_str());
             if is_end { &mut *attrs } else { &mut *parts }.set(&name, &value);
         }
@@ -134,7 +134,7 @@ fn date(how: &str, words: &mut Words) -> Result<Expression, EditError> {
 }
 
 /// Converts a score from crmsh's notation, which allows `inf`, to that of the XML. Returns `None` if the word isn't a score.
-pub(super) fn score(word: &str) -> Option<String> {
+pub(super) fn score_to_xml(word: &str) -> Option<String> {
     let (sign, number) = match word.strip_prefix('-') {
         Some(number) => ("-", number),
         None => ("", word.strip_prefix('+').unwrap_or(word)),
@@ -150,7 +150,7 @@ pub(super) fn score(word: &str) -> Option<String> {
 }
 
 /// Converts a score to crmsh's notation, in which `INFINITY` is `inf`.
-pub(super) fn short(score: &str) -> String {
+pub(super) fn score_to_crmsh(score: &str) -> String {
     score.replace("INFINITY", "inf")
 }
 
@@ -163,7 +163,7 @@ pub(super) fn write(rule: &Rule) -> Option<String> {
     let by_role = get("role").map(|role| format!(" $role={}", quoted(role)));
     let score = match get("score").or(get("score-attribute")) {
         Some("INFINITY") => String::new(),
-        Some(score) => format!(" {}:", short(score)),
+        Some(score) => format!(" {}:", score_to_crmsh(score)),
         None => return None,
     };
     let terms = rule.expressions.iter().map(write_term);

@@ -103,14 +103,14 @@ impl Words {
     }
 
     /// If the next word ends in a colon, such as the score `100:`, consumes it and returns it without the colon.
-    pub(super) fn head(&mut self) -> Option<String> {
+    pub(super) fn take_label(&mut self) -> Option<String> {
         let head = self.peek()?.strip_suffix(':')?.to_owned();
         self.at += 1;
         Some(head)
     }
 
     /// If the next word is `NAME=VALUE` and the predicate `is` accepts the name, consumes it and returns both parts.
-    pub(super) fn pair(&mut self, is: impl Fn(&str) -> bool) -> Option<(String, String)> {
+    pub(super) fn take_pair(&mut self, is: impl Fn(&str) -> bool) -> Option<(String, String)> {
         let (name, value) = self.peek()?.split_once('=').filter(|(name, _)| is(name))?;
         let pair = (name.to_owned(), value.to_owned());
         self.at += 1;
@@ -119,13 +119,13 @@ impl Words {
 
     /// Reads words such as `$id=ID`, which set the element's XML attributes.
     pub(super) fn attributes(&mut self, attrs: &mut Attrs) {
-        while let Some((name, value)) = self.pair(|name| name.starts_with('$')) {
+        while let Some((name, value)) = self.take_pair(|name| name.starts_with('$')) {
             attrs.set(&name[1..], &value);
         }
     }
 
     /// Fails if any words are left.
-    pub(super) fn end(&self) -> Result<(), EditError> {
+    pub(super) fn expect_end(&self) -> Result<(), EditError> {
         match self.peek() {
             Some(word) => Err(EditError::new(format!("unexpected word `{word}`"))),
             None => Ok(()),

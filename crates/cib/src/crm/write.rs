@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use super::element::{pairs, write_operation, write_set, write_sets};
+use super::element::{format_pairs, write_operation, write_set, write_sets};
 use super::normalize::normalized;
 use super::read::load;
 use super::words::quoted;
@@ -41,7 +41,7 @@ pub fn write(cib: &Cib) -> String {
     // The resources in containers that are written as XML. That XML defines them, so they get no statement of their own.
     let mut inside = BTreeSet::new();
     let mut statements = Vec::new();
-    for fragment in containers(cib, &named) {
+    for fragment in container_fragments(cib, &named) {
         let text = fragment
             .text
             .clone()
@@ -53,14 +53,18 @@ pub fn write(cib: &Cib) -> String {
         });
         statements.push(text);
     }
-    let single = singles(cib, &named).into_iter();
+    let single = single_element_fragments(cib, &named).into_iter();
     let single = single.filter(|fragment| {
         let mut ids = fragment.alone.resources.iter().map(|it| it.attrs().id());
         !ids.any(|id| inside.contains(id))
     });
     let mut all: Vec<String> = single.map(Fragment::statement).collect();
     all.append(&mut statements);
-    all.extend(others(cib, &named).into_iter().map(Fragment::statement));
+    all.extend(
+        remaining_fragments(cib, &named)
+            .into_iter()
+            .map(Fragment::statement),
+    );
     all.into_iter().map(|statement| statement + "\n").collect()
 }
 
@@ -157,7 +161,7 @@ fn members(resource: &mut Resource) -> Vec<Resource> {
 }
 
 /// Returns the fragments for nodes, templates and primitives.
-fn singles(cib: &Cib, named: &[String]) -> Vec<Fragment> {
+fn single_element_fragments(cib: &Cib, named: &[String]) -> Vec<Fragment> {
     let nodes = cib.nodes.iter().map(|it| {
         let fill = |alone: &mut Cib| alone.nodes.push(it.clone());
         Fragment::new("nodes", node(it, named), fill)
@@ -174,7 +178,7 @@ fn singles(cib: &Cib, named: &[String]) -> Vec<Fragment> {
 }
 
 /// Returns the fragments for groups, followed by those for clones and bundles.
-fn containers(cib: &Cib, named: &[String]) -> Vec<Fragment> {
+fn container_fragments(cib: &Cib, named: &[String]) -> Vec<Fragment> {
     let (mut groups, mut others) = (Vec::new(), Vec::new());
     for resource in &cib.resources {
         let text = match resource {
@@ -199,7 +203,7 @@ fn containers(cib: &Cib, named: &[String]) -> Vec<Fragment> {
 }
 
 /// Returns the fragments for tags, constraints, fencing levels, options, alerts and access control.
-fn others(cib: &Cib, named: &[String]) -> Vec<Fragment> {
+fn remaining_fragments(cib: &Cib, named: &[String]) -> Vec<Fragment> {
     let mut all = Vec::new();
     for tag in &cib.tags {
         let text = format!("tag {} {}", tag.attrs.id(), tag.members.join(" "));
@@ -216,7 +220,7 @@ fn others(cib: &Cib, named: &[String]) -> Vec<Fragment> {
         let fill = |alone: &mut Cib| alone.fencing_topology.clone_from(&cib.fencing_topology);
         all.push(Fragment::new(
             "fencing-topology",
-            levels(&cib.fencing_topology),
+            format_fencing_levels(&cib.fencing_topology),
             fill,
         ));
     }
@@ -290,7 +294,7 @@ fn primitive(kind: &str, it: &Primitive, named: &[String]) -> Option<String> {
     text += &write_sets("meta", &it.meta, named)?;
     text += &write_sets("utilization", &it.utilization, named)?;
     if !it.operations_attrs.is_empty() {
-        let pairs = pairs(&it.operations_attrs, &[]).replace(' ', " $");
+        let pairs = format_pairs(&it.operations_attrs, &[]).replace(' ', " $");
         let _ = write!(text, " \\\n\toperations{pairs}");
     }
     // With an `id-ref`, the model holds a copy of the referenced operations, which must not be written again.
@@ -333,9 +337,14 @@ fn bundle(it: &Bundle, named: &[String]) -> Option<String> {
         it.storage.as_ref(),
     ];
     for part in parts.into_iter().flatten() {
-        let _ = write!(text, " \\\n\t{}{}", part.name, pairs(&part.attrs, &[]));
+        let _ = write!(
+            text,
+            " \\\n\t{}{}",
+            part.name,
+            format_pairs(&part.attrs, &[])
+        );
         for child in &part.children {
-            let _ = write!(text, " {}{}", child.name, pairs(&child.attrs, &[]));
+            let _ = write!(text, " {}{}", child.name, format_pairs(&child.attrs, &[]));
         }
     }
     text += &write_sets("meta", &it.meta, named)?;
@@ -364,7 +373,7 @@ fn options(kind: &str, set: &NvSet, named: &[String]) -> Option<String> {
 }
 
 /// Formats the fencing levels. The syntax has no level numbers, so it is only faithful if each target's levels are numbered from 1.
-fn levels(levels: &[FencingLevel]) -> Option<String> {
+fn format_fencing_levels(levels: &[FencingLevel]) -> Option<String> {
     let mut text = "fencing_topology".to_owned();
     let mut last = None;
     for FencingLevel { attrs } in levels {

@@ -35,7 +35,7 @@ impl Kind {
     }
 
     /// Returns the required attribute.
-    fn key(self) -> &'static str {
+    fn required_attribute(self) -> &'static str {
         match self {
             Self::Alert => "path",
             Self::Recipient => "value",
@@ -54,7 +54,7 @@ impl Words {
                 word => part.push(pair(word)?),
             }
         }
-        let known = [kind.key(), "id", "description"];
+        let known = [kind.required_attribute(), "id", "description"];
         if let Some((name, _)) = given.own.iter().find(|(name, _)| !known.contains(&&**name)) {
             return refuse(format!(
                 "`{name}`: expected {}; other names come after `options` or `meta`",
@@ -73,7 +73,7 @@ impl Words {
     }
 
     /// Sets the values of an element.
-    fn put(&self, element: &mut Element, ids: &mut Ids) {
+    fn set_values(&self, element: &mut Element, ids: &mut Ids) {
         for (name, value) in self.own.iter().filter(|(name, _)| name != "id") {
             if value.is_empty() && name == "description" {
                 element.attrs.remove(name);
@@ -94,7 +94,7 @@ fn put_all(element: &mut Element, kind: &str, pairs: &[Pair], ids: &mut Ids) {
     }
     let place = element.children.iter().position(|it| it.name == kind);
     let place = place.unwrap_or_else(|| {
-        let id = ids.fresh(&format!("{}-{kind}", element.attrs.id()));
+        let id = ids.unused_id(&format!("{}-{kind}", element.attrs.id()));
         element.children.insert(0, new(kind, &id));
         0
     });
@@ -109,7 +109,10 @@ fn put_all(element: &mut Element, kind: &str, pairs: &[Pair], ids: &mut Ids) {
             (Some(place), false) => set.children[place].attrs.set("value", value),
             (None, true) => {}
             (None, false) => {
-                let mut pair = new("nvpair", &ids.fresh(&format!("{}-{name}", set.attrs.id())));
+                let mut pair = new(
+                    "nvpair",
+                    &ids.unused_id(&format!("{}-{name}", set.attrs.id())),
+                );
                 pair.attrs.set("name", name);
                 pair.attrs.set("value", value);
                 set.children.push(pair);
@@ -129,7 +132,7 @@ fn new(name: &str, id: &str) -> Element {
 }
 
 /// Returns the alerts.
-fn all(cib: &mut Cib) -> &mut Vec<Element> {
+fn alerts(cib: &mut Cib) -> &mut Vec<Element> {
     let alerts = cib.alerts.get_or_insert_with(|| Element {
         name: Text::from("alerts"),
         ..Element::default()
@@ -140,7 +143,7 @@ fn all(cib: &mut Cib) -> &mut Vec<Element> {
 /// Finds the alert or recipient with this id.
 fn find<'a>(cib: &'a mut Cib, kind: Kind, id: &str) -> EditResult<&'a mut Element> {
     let named = |it: &&mut Element| it.name == kind.element() && it.attrs.id() == id;
-    let mut alerts = all(cib).iter_mut();
+    let mut alerts = alerts(cib).iter_mut();
     let found = match kind {
         Kind::Alert => alerts.find(named),
         Kind::Recipient => alerts.flat_map(|alert| &mut alert.children).find(named),
@@ -155,20 +158,20 @@ pub fn create(cib: &mut Cib, of: Option<&str>, given: &Words, force: bool) -> Ed
     } else {
         Kind::Alert
     };
-    let key = kind.key();
+    let key = kind.required_attribute();
     if given.get(key).is_none_or(str::is_empty) {
         return refuse(format!("expected {key}=…"));
     }
     let mut ids = Ids::new(cib);
     let id = match (given.get("id"), of) {
         (Some(id), _) => ids.take(id).map(|()| id.to_owned())?,
-        (None, Some(alert)) => ids.fresh(&format!("{alert}-recipient")),
-        (None, None) => ids.fresh("alert"),
+        (None, Some(alert)) => ids.unused_id(&format!("{alert}-recipient")),
+        (None, None) => ids.unused_id("alert"),
     };
     let mut made = new(kind.element(), &id);
-    given.put(&mut made, &mut ids);
+    given.set_values(&mut made, &mut ids);
     let Some(alert) = of else {
-        all(cib).push(made);
+        alerts(cib).push(made);
         return Ok(());
     };
     let alert = find(cib, Kind::Alert, alert)?;
@@ -181,12 +184,12 @@ pub fn update(cib: &mut Cib, kind: Kind, id: &str, given: &Words, force: bool) -
     if given.get("id").is_some() {
         return refuse("an id can't be changed");
     }
-    if given.get(kind.key()) == Some("") {
-        return refuse(format!("`{}=` needs a value", kind.key()));
+    if given.get(kind.required_attribute()) == Some("") {
+        return refuse(format!("`{}=` needs a value", kind.required_attribute()));
     }
     let mut ids = Ids::new(cib);
-    given.put(find(cib, kind, id)?, &mut ids);
-    all(cib)
+    given.set_values(find(cib, kind, id)?, &mut ids);
+    alerts(cib)
         .iter()
         .try_for_each(|alert| check_once(alert, given, force))
 }
@@ -209,7 +212,7 @@ pub fn delete(cib: &mut Cib, kind: Kind, ids: &[String]) -> EditResult {
     for id in ids {
         find(cib, kind, id)?;
         let stays = |it: &Element| it.name != kind.element() || it.attrs.id() != id;
-        let alerts = all(cib);
+        let alerts = alerts(cib);
         alerts.retain(stays);
         for alert in alerts {
             alert.children.retain(stays);

@@ -67,11 +67,11 @@ pub(super) fn add(
     if attrs.get("id").is_some() {
         ids.take(attrs.id())?;
     } else {
-        attrs.set("id", &ids.fresh(&id_with_members(base_id, sets)));
+        attrs.set("id", &ids.unused_id(&id_with_members(base_id, sets)));
     }
     for set in sets {
         set.attrs
-            .set("id", &ids.fresh(&format!("{}_set", attrs.id())));
+            .set("id", &ids.unused_id(&format!("{}_set", attrs.id())));
     }
     cib.constraints.push(made);
     Ok(())

@@ -158,7 +158,7 @@ impl Create {
                         &mut place.after
                     } = Some(member.clone());
                 }
-                word => create.word(part, word)?,
+                word => create.add_argument(part, word)?,
             }
         }
         if matches!(part, Part::Operations) && create.operations.is_empty() {
@@ -203,7 +203,7 @@ impl Create {
     }
 
     /// Adds an argument that isn't a keyword to the part of the command that is being parsed.
-    fn word(&mut self, part: Part, word: &str) -> EditResult {
+    fn add_argument(&mut self, part: Part, word: &str) -> EditResult {
         match (part, self.operations.last_mut()) {
             (Part::Params, _) => self.params.push(option(word)?),
             (Part::Meta, _) => self.meta.push(option(word)?),
@@ -296,7 +296,7 @@ pub fn create(cib: &mut Cib, wanted: &Create, described: Option<&MetaData>) -> E
     let resource = match &wanted.clone {
         None => Resource::Primitive(primitive),
         Some(clone) => {
-            let mut made = cloned(&wanted.id, clone, primitive, &mut ids)?;
+            let mut made = wrap_in_clone(&wanted.id, clone, primitive, &mut ids)?;
             if wanted.disabled {
                 let id = made.attrs.id().to_owned();
                 put_meta(&mut made.meta, &mut ids, &id, &stopped());
@@ -450,7 +450,7 @@ fn primitive(
         }
         primitive.operations.push(operation);
     }
-    defaults(&mut primitive, wanted, described, ids);
+    add_default_operations(&mut primitive, wanted, described, ids);
     Ok(primitive)
 }
 
@@ -471,7 +471,7 @@ fn put_meta(sets: &mut Vec<NvSet>, ids: &mut Ids, id: &str, pairs: &[Pair]) {
 }
 
 /// Adds the operations that the agent suggests and that were not specified, and always a monitor.
-fn defaults(
+fn add_default_operations(
     primitive: &mut Primitive,
     wanted: &Create,
     described: Option<&MetaData>,
@@ -524,13 +524,13 @@ fn with_interval(
     if operation.attrs.get("interval") != Some(&*interval) {
         let base_id = format!("{id}-{}-interval-{interval}", hint.name);
         operation.attrs.set("interval", &interval);
-        operation.attrs.set("id", &ids.fresh(&base_id));
+        operation.attrs.set("id", &ids.unused_id(&base_id));
     }
     operation
 }
 
 /// Wraps a resource in a clone.
-pub(super) fn cloned(
+pub(super) fn wrap_in_clone(
     of: &str,
     clone: &CloneOptions,
     child: impl Into<Resource>,
@@ -541,7 +541,7 @@ pub(super) fn cloned(
             ids.take(id)?;
             id.clone()
         }
-        None => ids.fresh(&format!("{of}-clone")),
+        None => ids.unused_id(&format!("{of}-clone")),
     };
     if clone.promotable && clone.meta.iter().any(|(name, _)| name == "promotable") {
         return refuse("expected `promotable`, or `clone promotable=…`");

@@ -25,7 +25,7 @@ impl DefaultsKind {
     }
 
     /// Returns the id that pcs gives the first set of these defaults.
-    fn first(self) -> &'static str {
+    fn first_set_id(self) -> &'static str {
         match self {
             Self::Resources => "rsc_defaults-meta_attributes",
             Self::Operations => "op_defaults-meta_attributes",
@@ -95,7 +95,7 @@ fn apply(cib: &mut Cib, of: DefaultsKind, words: &[&str]) -> EditResult<Vec<Pair
                         "there are several sets: use `{command} set update ID meta NAME=VALUE`"
                     ));
                 }
-                _ => put_options(of.sets(cib), &mut ids, of.first(), &given),
+                _ => put_options(of.sets(cib), &mut ids, of.first_set_id(), &given),
             }
             Ok(given)
         }
@@ -149,7 +149,7 @@ fn create(cib: &mut Cib, of: DefaultsKind, words: &[&str]) -> EditResult<Vec<Pai
         set.attrs.set(name, value);
     }
     if set.attrs.get("id").is_none() {
-        set.attrs.set("id", &ids.fresh(of.first()));
+        set.attrs.set("id", &ids.unused_id(of.first_set_id()));
     }
     let id = set.attrs.id().to_owned();
     let mut alone = vec![set];

@@ -108,7 +108,7 @@ pub fn add_level(
     let mut attrs = Attrs::default();
     // As in pcs, invalid characters are removed from the id.
     let (_, name) = &new.target[0];
-    let id = Ids::new(cib).fresh(&format!("fl-{name}-{index}"));
+    let id = Ids::new(cib).unused_id(&format!("fl-{name}-{index}"));
     attrs.set("id", &id);
     attrs.set("index", &index.to_string());
     attrs.set("devices", &devices.join(","));

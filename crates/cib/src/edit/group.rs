@@ -1,7 +1,7 @@
 //! Puts resources into groups and clones, and takes them out again, like `pcs resource group`, `clone` and `unclone`.
 
 use super::constraint::{self, rename};
-use super::create::{CloneOptions, GroupPosition, cloned, join};
+use super::create::{CloneOptions, GroupPosition, join, wrap_in_clone};
 use super::find::{self, ResourceMut};
 use super::ids::Ids;
 use super::resource::{remove_references, without};
@@ -144,7 +144,7 @@ pub fn clone(cib: &mut Cib, id: &str, wanted: &CloneOptions) -> EditResult {
         Some(place) => cib.resources.remove(place),
         None => Resource::Primitive(detach(cib, id, None)?),
     };
-    let made = cloned(id, wanted, child, &mut ids)?;
+    let made = wrap_in_clone(id, wanted, child, &mut ids)?;
     rename(cib, id, made.attrs.id());
     cib.resources.push(Resource::Clone(made));
     Ok(())

@@ -32,7 +32,7 @@ impl Ids {
     }
 
     /// Returns a new id: `base_id` without invalid characters, with a number appended if it already exists.
-    pub(super) fn fresh(&mut self, base_id: &str) -> String {
+    pub(super) fn unused_id(&mut self, base_id: &str) -> String {
         let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
         let base_id = base_id.replace(|c| !allowed(c), "");
         let mut id = base_id.clone();

@@ -84,7 +84,7 @@ fn add(
     let mut made = Location::default();
     let id = match id {
         Some(id) => ids.take(id).map(|()| id.to_owned())?,
-        None => ids.fresh(&format!("location-{name}-{node}-{score}")),
+        None => ids.unused_id(&format!("location-{name}-{node}-{score}")),
     };
     made.attrs.set("id", &id);
     for (key, value) in [(key, name), ("node", node), ("score", score)] {
@@ -102,7 +102,7 @@ fn set_all(location: &mut Location, options: &[Pair]) {
 
 fn add_by_rule(cib: &mut Cib, resource: &str, words: &[&str], force: bool) -> EditResult {
     let (key, name) = target(cib, resource, force)?;
-    let (mut options, words) = rule::options(words)?;
+    let (mut options, words) = rule::split_off_options(words)?;
     let mut own = |wanted: &str| {
         let place = options.iter().position(|(name, _)| name == wanted)?;
         Some(options.remove(place).1)
@@ -111,7 +111,7 @@ fn add_by_rule(cib: &mut Cib, resource: &str, words: &[&str], force: bool) -> Ed
     let mut ids = Ids::new(cib);
     let id = match id {
         Some(id) => ids.take(&id).map(|()| id)?,
-        None => ids.fresh(&format!("location-{name}")),
+        None => ids.unused_id(&format!("location-{name}")),
     };
     let mut made = Location::default();
     made.attrs.set("id", &id);
@@ -144,7 +144,7 @@ fn add_by_rule(cib: &mut Cib, resource: &str, words: &[&str], force: bool) -> Ed
 pub fn rule(cib: &mut Cib, words: &[&str], _: bool) -> EditResult {
     match words {
         ["add", id, words @ ..] => {
-            let (options, words) = rule::options(words)?;
+            let (options, words) = rule::split_off_options(words)?;
             let made = rule::of_location(&mut Ids::new(cib), id, &options, words)?;
             let mut all = cib.constraints.iter_mut();
             let Some(Constraint::Location(location)) = all.find(|it| it.attrs().id() == *id) else {

@@ -145,7 +145,7 @@ pub(super) fn new(
     }
     if operation.attrs.get("id").is_none() {
         let base_id = format!("{id}-{name}-interval-{interval}");
-        operation.attrs.set("id", &ids.fresh(&base_id));
+        operation.attrs.set("id", &ids.unused_id(&base_id));
     }
     operation
 }

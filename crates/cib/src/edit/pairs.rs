@@ -94,7 +94,7 @@ pub(super) fn put_options(sets: &mut Vec<NvSet>, ids: &mut Ids, set_id: &str, pa
                 && let Some(short) = name.get(..ID_NAME_MAX)
                 && short != name
             {
-                let id = ids.fresh(&format!("{set_id}-{short}"));
+                let id = ids.unused_id(&format!("{set_id}-{short}"));
                 pair.set("id", &id);
             }
         }
@@ -127,13 +127,13 @@ pub(super) fn put(
     let plain = |set: &NvSet| set.attrs.get("id-ref").is_none() && set.rule.is_none();
     let place = sets.iter().position(plain).unwrap_or_else(|| {
         let mut set = NvSet::default();
-        set.attrs.set("id", &ids.fresh(set_id));
+        set.attrs.set("id", &ids.unused_id(set_id));
         sets.push(set);
         sets.len() - 1
     });
     let set = &mut sets[place];
     let mut pair = Attrs::default();
-    pair.set("id", &ids.fresh(&format!("{}-{name}", set.attrs.id())));
+    pair.set("id", &ids.unused_id(&format!("{}-{name}", set.attrs.id())));
     pair.set("name", name);
     pair.set("value", value);
     set.pairs.push(pair);

@@ -19,7 +19,7 @@ pub fn delete(cib: &mut Cib, id: &str) -> EditResult<Vec<String>> {
         kept.extend(without(resource, id, &mut gone));
     }
     cib.resources = kept;
-    if let Some((tag, member)) = tag::naming(cib, &gone) {
+    if let Some((tag, member)) = tag::first_tag_containing(cib, &gone) {
         return refuse(format!(
             "`{member}` has the tag `{tag}`: run `ringwright tag update {tag} remove {member}` or `ringwright tag delete {tag}` first"
         ));
@@ -253,7 +253,7 @@ impl<'a> Relocation<'a> {
     }
 
     /// Adds the location constraint `id`, replacing an earlier one with that id.
-    fn constrain(&self, cib: &mut Cib, id: &str, rsc: &str, node: &str, score: i32) {
+    fn replace_location(&self, cib: &mut Cib, id: &str, rsc: &str, node: &str, score: i32) {
         cib.constraints.retain(|c| c.attrs().id() != id);
         let mut location = Location::new(rsc, node, score)
             .set("id", id)
@@ -267,7 +267,7 @@ impl<'a> Relocation<'a> {
     }
 
     /// Describes how long a constraint applies.
-    fn end(&self, rsc: &str) -> String {
+    fn describe_expiry(&self, rsc: &str) -> String {
         match self.until {
             Some(until) => format!("until {until}, or until `resource clear {rsc}`"),
             None => format!("until `resource clear {rsc}`"),
@@ -336,8 +336,11 @@ pub fn move_to(cib: &mut Cib, relocation: &Relocation<'_>) -> EditResult<String>
     let rsc = find::constraint_target(cib, relocation.resource);
     clear(cib, relocation.resource, None)?;
     let id = format!("cli-prefer-{rsc}");
-    relocation.constrain(cib, &id, &rsc, node, INFINITY);
-    Ok(format!("{rsc} prefers {node} {}", relocation.end(&rsc)))
+    relocation.replace_location(cib, &id, &rsc, node, INFINITY);
+    Ok(format!(
+        "{rsc} prefers {node} {}",
+        relocation.describe_expiry(&rsc)
+    ))
 }
 
 /// Bans a resource from a node, or from the only one it runs on.
@@ -359,10 +362,10 @@ pub fn ban(cib: &mut Cib, relocation: &Relocation<'_>) -> EditResult<String> {
         !(c.attrs().id() == format!("cli-prefer-{rsc}") && c.attrs().get("node") == Some(node))
     });
     let id = format!("cli-ban-{rsc}-on-{node}");
-    relocation.constrain(cib, &id, &rsc, node, -INFINITY);
+    relocation.replace_location(cib, &id, &rsc, node, -INFINITY);
     Ok(format!(
         "{rsc} is banned from {node} {}",
-        relocation.end(&rsc)
+        relocation.describe_expiry(&rsc)
     ))
 }
 

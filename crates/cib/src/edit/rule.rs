@@ -43,7 +43,9 @@ enum ParsedExpression {
 }
 
 /// Splits off the options before an expression.
-pub(super) fn options<'a, 'b>(words: &'a [&'b str]) -> EditResult<(Vec<Pair>, &'a [&'b str])> {
+pub(super) fn split_off_options<'a, 'b>(
+    words: &'a [&'b str],
+) -> EditResult<(Vec<Pair>, &'a [&'b str])> {
     let known = |word: &&&str| {
         let name = word.split_once('=').map(|(name, _)| name);
         name.is_some_and(|name| OPTIONS.contains(&name))
@@ -84,7 +86,7 @@ pub(super) fn of_location(
         attrs.set(name, value);
     }
     if attrs.get("id").is_none() {
-        attrs.set("id", &ids.fresh(&format!("{constraint}-rule")));
+        attrs.set("id", &ids.unused_id(&format!("{constraint}-rule")));
     }
     match (attrs.get("score"), attrs.get("score-attribute")) {
         (Some(_), Some(_)) => return refuse("expected `score` or `score-attribute`, not both"),
@@ -103,7 +105,7 @@ pub(super) fn of_defaults(
 ) -> EditResult<Rule> {
     let expression = read(words, of)?;
     let mut attrs = Attrs::default();
-    attrs.set("id", &ids.fresh(&format!("{set}-rule")));
+    attrs.set("id", &ids.unused_id(&format!("{set}-rule")));
     attrs.set("boolean-op", "and");
     attrs.set("score", "INFINITY");
     Ok(rule(attrs, expression, ids))
@@ -114,7 +116,7 @@ fn read(words: &[&str], of: RuleTarget) -> EditResult<ParsedExpression> {
         return refuse("a rule needs an expression");
     }
     let mut words = Words {
-        all: split(words, of),
+        all: tokenize(words, of),
         at: 0,
         of,
     };
@@ -131,7 +133,7 @@ fn read(words: &[&str], of: RuleTarget) -> EditResult<ParsedExpression> {
 ///
 /// pcs 0.12 takes the whole expression as one argument, with quotes around values that contain spaces. pcs 0.11 takes a location rule as
 /// several arguments, each of which is one word even if it contains spaces. Both forms are accepted.
-fn split<'a>(words: &[&'a str], of: RuleTarget) -> Vec<&'a str> {
+fn tokenize<'a>(words: &[&'a str], of: RuleTarget) -> Vec<&'a str> {
     if of == RuleTarget::Location && words.len() > 1 {
         return words.iter().copied().flat_map(at_parentheses).collect();
     }
@@ -243,7 +245,7 @@ fn rule(attrs: Attrs, expression: ParsedExpression, ids: &mut Ids) -> Rule {
             ParsedExpression::Term(term) => with_ids(term, &id, ids),
             join @ ParsedExpression::Join(..) => {
                 let mut attrs = Attrs::default();
-                attrs.set("id", &ids.fresh(&format!("{id}-rule")));
+                attrs.set("id", &ids.unused_id(&format!("{id}-rule")));
                 attrs.set("score", "0");
                 Expression::Rule(rule(attrs, join, ids))
             }
@@ -259,7 +261,7 @@ fn with_ids(mut term: Expression, rule: &str, ids: &mut Ids) -> Expression {
         let base_id = parts.fold(format!("{rule}-{base_id}"), |id, part| {
             format!("{id}-{part}")
         });
-        attrs.set("id", &ids.fresh(&base_id));
+        attrs.set("id", &ids.unused_id(&base_id));
     };
     match &mut term {
         Expression::Attribute(attrs) => named(attrs, &[], "expr"),
@@ -273,7 +275,7 @@ fn with_ids(mut term: Expression, rule: &str, ids: &mut Ids) -> Expression {
                 (&mut date.duration, "duration"),
             ] {
                 if let Some(attrs) = child {
-                    attrs.set("id", &ids.fresh(&format!("{id}-{name}")));
+                    attrs.set("id", &ids.unused_id(&format!("{id}-{name}")));
                 }
             }
         }

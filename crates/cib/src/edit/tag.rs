@@ -120,7 +120,10 @@ pub fn named(cib: &Cib, id: &str) -> EditResult<usize> {
 }
 
 /// Finds the first tag that contains one of the resources `ids`. Returns the ids of the tag and of that resource.
-pub(super) fn naming<'a>(cib: &'a Cib, ids: &'a [String]) -> Option<(&'a str, &'a str)> {
+pub(super) fn first_tag_containing<'a>(
+    cib: &'a Cib,
+    ids: &'a [String],
+) -> Option<(&'a str, &'a str)> {
     cib.tags.iter().find_map(|tag| {
         let mut ids = ids.iter().map(String::as_str);
         let member = ids.find(|id| tag.members.iter().any(|member| **member == **id));

@@ -236,7 +236,7 @@ impl CibBuilder {
             ..agent
         };
         for (index, entry) in entries.into_iter().enumerate() {
-            let entry = completed(entry, resource, node, calls + index + 1);
+            let entry = complete_entry(entry, resource, node, calls + index + 1);
             // As in a real history, only the newest entry with a given id is kept.
             history.ops.retain(|op| op.id != entry.id);
             history.ops.push(entry);
@@ -349,7 +349,12 @@ impl CibBuilder {
 }
 
 /// Fills in the fields that a real history entry would have: its id, operation key, call id and transition key.
-fn completed(mut entry: HistoryEntry, resource: &str, node: &str, call: usize) -> HistoryEntry {
+fn complete_entry(
+    mut entry: HistoryEntry,
+    resource: &str,
+    node: &str,
+    call: usize,
+) -> HistoryEntry {
     let key = format!("{resource}_{}_{}", entry.operation, entry.interval_ms);
     if entry.call_id == 0 {
         entry.call_id = i32::try_from(call).unwrap_or(i32::MAX);

@@ -145,7 +145,7 @@ impl Cib {
         let history = state
             .history
             .iter_mut()
-            .find(|r| belongs_to(&r.id, resource) && runs(r));
+            .find(|r| belongs_to(&r.id, resource) && is_running(r));
         let Some(history) = history.map(Arc::make_mut) else {
             return Err(EventError::NotRunning(format!("{resource}@{name}")));
         };
@@ -158,8 +158,8 @@ impl Cib {
         let interval_ms = recurring.unwrap_or(interval_ms);
         history
             .ops
-            .push(failure(&history.id, interval_ms, call, now));
-        let base = base(&history.id).to_string();
+            .push(failed_monitor_entry(&history.id, interval_ms, call, now));
+        let base = base_name(&history.id).to_string();
         let operation = format!("{base}#monitor_{interval_ms}");
         let count = format!("fail-count-{operation}");
         let pairs = state.transient.iter().find_map(|set| set.get(&count));
@@ -192,7 +192,7 @@ impl Cib {
                     return true;
                 }
                 failed = true;
-                let running = runs(history);
+                let running = is_running(history);
                 let history = Arc::make_mut(history);
                 history.ops.retain(|op| !has_failed(op));
                 running && !history.ops.is_empty()
@@ -228,7 +228,7 @@ impl Cib {
         let here = |s: &&NodeState| {
             s.history
                 .iter()
-                .any(|r| belongs_to(&r.id, resource) && runs(r))
+                .any(|r| belongs_to(&r.id, resource) && is_running(r))
         };
         let running_on = self.status.nodes.iter().filter(here);
         let running_on: Vec<String> = running_on
@@ -304,7 +304,7 @@ fn set_transient(state: &mut NodeState, name: &str, value: &str) {
 }
 
 /// Returns the name without the instance number.
-fn base(id: &str) -> &str {
+fn base_name(id: &str) -> &str {
     match id.rsplit_once(':') {
         Some((base, number)) if number.bytes().all(|b| b.is_ascii_digit()) => base,
         _ => id,
@@ -313,15 +313,15 @@ fn base(id: &str) -> &str {
 
 /// Returns true if a history belongs to a resource, given by its name or an instance's.
 fn belongs_to(history: &str, resource: &str) -> bool {
-    history == resource || base(history) == resource
+    history == resource || base_name(history) == resource
 }
 
 fn is_named(p: &Primitive, resource: &str) -> bool {
-    p.attrs.id() == resource || p.attrs.id() == base(resource)
+    p.attrs.id() == resource || p.attrs.id() == base_name(resource)
 }
 
 /// Returns true if the resource is running after its newest operation; a failed monitor does not mean that it has stopped.
-fn runs(r: &HistoryResource) -> bool {
+fn is_running(r: &HistoryResource) -> bool {
     let newest = r.ops.iter().max_by_key(|op| op.call_id);
     newest.is_some_and(|op| match &*op.operation {
         "stop" => false,
@@ -346,7 +346,7 @@ fn has_failed(op: &HistoryEntry) -> bool {
 }
 
 /// Returns the history entry of a recurring monitor that has failed with a generic error.
-fn failure(id: &str, interval_ms: u32, call: i32, now: i64) -> HistoryEntry {
+fn failed_monitor_entry(id: &str, interval_ms: u32, call: i32, now: i64) -> HistoryEntry {
     let key = format!("{id}_monitor_{interval_ms}");
     HistoryEntry {
         id: Text::from(format!("{id}_last_failure_0")),

@@ -117,8 +117,8 @@ impl<'a> EntryReader<'a> {
             has_rc |= field == Field::Rc;
             if field == Field::TransitionMagic {
                 magic = Some(value);
-            } else if !number(&mut entry, field, value) {
-                let text = self.shared(index, value, &mut reader.interner);
+            } else if !set_number(&mut entry, field, value) {
+                let text = self.shared_text(index, value, &mut reader.interner);
                 match slot(&mut entry, field) {
                     Some(slot) => *slot = Some(text),
                     None if field == Field::Id => entry.id = text,
@@ -166,7 +166,7 @@ impl<'a> EntryReader<'a> {
     }
 
     /// Returns `value` as a shared text, reusing the previous entry's text if it is equal.
-    fn shared(&mut self, index: usize, value: &str, interner: &mut Interner) -> Text {
+    fn shared_text(&mut self, index: usize, value: &str, interner: &mut Interner) -> Text {
         let last = &mut self.seen[index].value;
         if **last != *value {
             *last = interner.text(value);
@@ -176,7 +176,7 @@ impl<'a> EntryReader<'a> {
 }
 
 /// Sets a numeric field. Returns true if the field is numeric.
-fn number(entry: &mut HistoryEntry, field: Field, v: &str) -> bool {
+fn set_number(entry: &mut HistoryEntry, field: Field, v: &str) -> bool {
     let count = || u32::try_from(leading_integer(v)).ok();
     match field {
         Field::Interval => {

@@ -114,7 +114,7 @@ impl Ids {
         let mut wrong = None;
         let mut take = |attrs: &Attrs| {
             let id = attrs.id();
-            if !valid(id) {
+            if !is_valid_id(id) {
                 wrong.get_or_insert(BuildError::InvalidId(id.to_string()));
             } else if !self.used.insert(id.to_string()) {
                 wrong.get_or_insert(BuildError::DuplicateId(id.to_string()));
@@ -131,7 +131,7 @@ impl Ids {
             .for_each(&mut take);
         match wrong {
             Some(error) => Err(error),
-            None => agents(cib),
+            None => check_agents(cib),
         }
     }
 
@@ -252,7 +252,7 @@ impl Ids {
 }
 
 /// Returns true for an ASCII `NCName` as defined by XML Schema.
-fn valid(id: &str) -> bool {
+fn is_valid_id(id: &str) -> bool {
     let starts = id.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
     starts
         && id
@@ -261,7 +261,7 @@ fn valid(id: &str) -> bool {
 }
 
 /// Checks that every primitive has an agent or a template.
-fn agents(cib: &Cib) -> Result<(), BuildError> {
+fn check_agents(cib: &Cib) -> Result<(), BuildError> {
     let mut wrong = None;
     for resource in &cib.resources {
         resource.visit_primitives(&mut |p| {

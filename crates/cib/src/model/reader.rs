@@ -57,7 +57,7 @@ pub(crate) fn parse(file: &str, text: &str) -> Result<Parsed, Diagnostic> {
     let mut model = ModelReader::new(file, &configuration);
     model.warnings = warnings;
     for unknown in unknown_elements {
-        model.keep(unknown);
+        model.keep_unknown(unknown);
     }
     model.configuration(&mut cib, &configuration)?;
     cib.unknown = model.unknown;
@@ -104,11 +104,11 @@ impl<'a> ModelReader<'a> {
     }
 
     fn unknown(&mut self, within: &Element, e: &Element) {
-        self.keep(Unknown::within(&within.name, within.attrs.id(), e.clone()));
+        self.keep_unknown(Unknown::within(&within.name, within.attrs.id(), e.clone()));
     }
 
     /// Preserves an unknown element, and warns about it once.
-    fn keep(&mut self, unknown: Unknown) {
+    fn keep_unknown(&mut self, unknown: Unknown) {
         let Unknown {
             within, element, ..
         } = &unknown;
@@ -157,7 +157,7 @@ impl<'a> ModelReader<'a> {
     }
 
     /// Returns the element that `id-ref` refers to, or the element itself.
-    fn referred(&mut self, e: &'a Element) -> Result<&'a Element, Diagnostic> {
+    fn resolve_id_ref(&mut self, e: &'a Element) -> Result<&'a Element, Diagnostic> {
         let mut at = e;
         for _ in 0..NESTING_MAX {
             let Some(id) = at.attrs.get("id-ref") else {
@@ -264,7 +264,7 @@ impl<'a> ModelReader<'a> {
     }
 
     fn nvset(&mut self, e: &'a Element) -> Result<NvSet, Diagnostic> {
-        let content = self.referred(e)?;
+        let content = self.resolve_id_ref(e)?;
         let mut set = NvSet {
             attrs: e.attrs.clone(),
             ..NvSet::default()
@@ -294,7 +294,7 @@ impl<'a> ModelReader<'a> {
     fn nvpair(&mut self, e: &'a Element) -> Result<Attrs, Diagnostic> {
         let mut attrs = self.leaf(e);
         if attrs.get("id-ref").is_some() {
-            let target = self.referred(e)?;
+            let target = self.resolve_id_ref(e)?;
             for key in ["name", "value"] {
                 if let (None, Some(v)) = (attrs.get(key), target.attrs.get(key)) {
                     attrs.set(key, v);
@@ -311,7 +311,7 @@ impl<'a> ModelReader<'a> {
         if depth >= NESTING_MAX {
             return Err(self.error(e, "too-deep", "rules are nested too deeply"));
         }
-        let content = self.referred(e)?;
+        let content = self.resolve_id_ref(e)?;
         let mut rule = Rule {
             attrs: with_referenced_attrs(&e.attrs, &content.attrs),
             expressions: Vec::new(),
@@ -335,12 +335,12 @@ impl<'a> ModelReader<'a> {
     fn expression(&mut self, e: &'a Element) -> Result<Attrs, Diagnostic> {
         Ok(with_referenced_attrs(
             &self.leaf(e),
-            &self.referred(e)?.attrs,
+            &self.resolve_id_ref(e)?.attrs,
         ))
     }
 
     fn date_expression(&mut self, e: &'a Element) -> Result<DateExpression, Diagnostic> {
-        let content = self.referred(e)?;
+        let content = self.resolve_id_ref(e)?;
         let mut date = DateExpression {
             attrs: with_referenced_attrs(&e.attrs, &content.attrs),
             ..DateExpression::default()
@@ -413,20 +413,20 @@ impl<'a> ModelReader<'a> {
 
     fn operations(&mut self, rsc: &mut Primitive, e: &'a Element) -> Result<(), Diagnostic> {
         rsc.operations_attrs = e.attrs.clone();
-        let content = self.referred(e)?;
+        let content = self.resolve_id_ref(e)?;
         for op in &content.children {
             if &*op.name == "op" {
                 rsc.operations.push(self.operation(op)?);
             } else {
                 let id = content.attrs.get("id").unwrap_or(rsc.attrs.id());
-                self.keep(Unknown::within("operations", id, op.clone()));
+                self.keep_unknown(Unknown::within("operations", id, op.clone()));
             }
         }
         Ok(())
     }
 
     fn operation(&mut self, e: &'a Element) -> Result<Operation, Diagnostic> {
-        let content = self.referred(e)?;
+        let content = self.resolve_id_ref(e)?;
         let mut op = Operation {
             attrs: content.attrs.clone(),
             ..Operation::default()
@@ -534,7 +534,7 @@ impl<'a> ModelReader<'a> {
             match &*child.name {
                 "rule" if &*e.name == "rsc_location" => rules.push(self.rule(child, 0)?),
                 "resource_set" => {
-                    let set = self.referred(child)?;
+                    let set = self.resolve_id_ref(child)?;
                     sets.push(ResourceSet {
                         attrs: with_referenced_attrs(&child.attrs, &set.attrs),
                         members: self.refs(set, "resource_ref"),
@@ -578,7 +578,7 @@ impl<'a> ModelReader<'a> {
         for child in &e.children {
             match &*child.name {
                 "rule" if lifetime.is_none() => lifetime = Some(self.rule(child, 0)?),
-                _ => self.keep(Unknown::within(
+                _ => self.keep_unknown(Unknown::within(
                     &e.name,
                     constraint.attrs.id(),
                     child.clone(),

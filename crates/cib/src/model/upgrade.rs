@@ -152,9 +152,9 @@ pub(super) fn upgrade(
             .children
             .iter_mut()
             .filter(|e| &*e.name == "acls")
-            .for_each(access);
+            .for_each(upgrade_acls);
     }
-    upgrade.options(configuration);
+    upgrade.upgrade_options(configuration);
     for e in &mut configuration.children {
         match &*e.name {
             "nodes" => e.children.iter_mut().for_each(node),
@@ -218,7 +218,7 @@ impl Upgrade<'_> {
     }
 
     /// Renames cluster options, or turns them into defaults.
-    fn options(&mut self, configuration: &mut Element) {
+    fn upgrade_options(&mut self, configuration: &mut Element) {
         let (mut rsc, mut op) = (Vec::new(), Vec::new());
         for section in named_mut(configuration, "crm_config") {
             for set in named_mut(section, "cluster_property_set") {
@@ -258,8 +258,8 @@ impl Upgrade<'_> {
                 |set: &Element| pairs(set).next().is_some() || set.attrs.get("id-ref").is_some();
             section.children.retain(holds);
         }
-        defaults(configuration, "rsc_defaults", rsc);
-        defaults(configuration, "op_defaults", op);
+        add_to_defaults(configuration, "rsc_defaults", rsc);
+        add_to_defaults(configuration, "op_defaults", op);
     }
 
     fn resources(&mut self, e: &mut Element) {
@@ -274,10 +274,10 @@ impl Upgrade<'_> {
 
     fn primitive(&mut self, p: &mut Element) {
         for set in named_mut(p, "instance_attributes") {
-            set.children.retain_mut(parameter);
+            set.children.retain_mut(rename_parameter);
         }
         for set in named_mut(p, "meta_attributes") {
-            self.meta(set);
+            self.upgrade_meta(set);
         }
         let empty = |e: &Element| e.children.is_empty() && e.attrs.get("id-ref").is_none();
         let is_set = |e: &Element| matches!(&*e.name, "instance_attributes" | "meta_attributes");
@@ -285,7 +285,7 @@ impl Upgrade<'_> {
         let mut requires = None;
         for operations in named_mut(p, "operations") {
             for op in named_mut(operations, "op") {
-                requires = operation(op).or(requires);
+                requires = upgrade_operation(op).or(requires);
                 op.children.retain(|e| !(is_set(e) && empty(e)));
             }
         }
@@ -300,7 +300,7 @@ impl Upgrade<'_> {
     }
 
     /// Upgrades the meta attributes of a primitive.
-    fn meta(&mut self, set: &mut Element) {
+    fn upgrade_meta(&mut self, set: &mut Element) {
         let named =
             |set: &Element, name: &str| pairs(set).any(|p| p.attrs.get("name") == Some(name));
         let has_threshold = named(set, "migration-threshold");
@@ -348,7 +348,7 @@ fn replacement_of(pair: &Element) -> Option<Replacement> {
 
 /// Adds the former cluster options `moved` to the first set of defaults in `section` that has no rule. A name that already has a default is
 /// skipped.
-fn defaults(configuration: &mut Element, section: &str, mut moved: Vec<Element>) {
+fn add_to_defaults(configuration: &mut Element, section: &str, mut moved: Vec<Element>) {
     for existing in configuration.named(section).flat_map(|e| &e.children) {
         let names: Vec<&str> = pairs(existing)
             .filter_map(|p| p.attrs.get("name"))
@@ -384,7 +384,7 @@ fn defaults(configuration: &mut Element, section: &str, mut moved: Vec<Element>)
 }
 
 /// Renames a parameter. Returns false if it must be removed.
-fn parameter(pair: &mut Element) -> bool {
+fn rename_parameter(pair: &mut Element) -> bool {
     let name = pair.attrs.get("name").unwrap_or_default();
     if name == "pcmk_arg_map" {
         let value = pair.attrs.get("value").unwrap_or_default();
@@ -400,7 +400,7 @@ fn parameter(pair: &mut Element) -> bool {
 }
 
 /// Moves meta attributes out of an operation's parameters. Returns the value of `requires`, which now belongs to the resource.
-fn operation(op: &mut Element) -> Option<Text> {
+fn upgrade_operation(op: &mut Element) -> Option<Text> {
     let counts = matches!(op.attrs.get("name"), Some("start" | "promote"));
     let mut requires = op.attrs.text("requires").cloned();
     op.attrs.remove("requires");
@@ -447,7 +447,7 @@ fn constraint(e: &mut Element) {
 }
 
 /// Converts access control from before 2.0: users with their own permissions, or with roles.
-fn access(acls: &mut Element) {
+fn upgrade_acls(acls: &mut Element) {
     let mut now = Vec::new();
     for mut e in core::mem::take(&mut acls.children) {
         e.children.iter_mut().for_each(permission);

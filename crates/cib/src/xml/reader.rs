@@ -60,7 +60,7 @@ const SHAPES: usize = 8;
 
 /// A cache entry: the attribute names that an element with a given name had last time.
 #[derive(Default)]
-struct Shape<'a> {
+struct AttributeNames<'a> {
     /// The name of the element.
     element: &'a str,
     /// The names of its attributes, in order.
@@ -83,7 +83,7 @@ pub(crate) struct Reader<'a> {
     open: Vec<&'a str>,
     /// The attribute names of recent elements, indexed by the length of the element's name. The next element with that name usually has the
     /// same attributes.
-    shapes: [Shape<'a>; SHAPES],
+    shapes: [AttributeNames<'a>; SHAPES],
     /// True if the current element is self-closing (`<a/>`), so that the next call returns its `End`.
     empty: bool,
     /// True once the root element has started.
@@ -442,8 +442,10 @@ fn value_len(bytes: &[u8], quote: u8) -> (Option<usize>, bool) {
     let mut at = 0;
     for word in bytes.as_chunks::<8>().0 {
         let word = u64::from_le_bytes(*word);
-        let special =
-            equal(word, quote) | equal(word, b'&') | equal(word, b'<') | control_bytes(word);
+        let special = contains_byte(word, quote)
+            | contains_byte(word, b'&')
+            | contains_byte(word, b'<')
+            | control_bytes(word);
         if special != 0 {
             // Only the lowest set bit is reliable. It marks the first quote or special byte.
             at += special.trailing_zeros() as usize / 8;
@@ -468,7 +470,7 @@ const ONES: u64 = u64::MAX / 255;
 const HIGHS: u64 = ONES << 7;
 
 /// Returns a non-zero value if one of eight bytes equals `byte`.
-fn equal(word: u64, byte: u8) -> u64 {
+fn contains_byte(word: u64, byte: u8) -> u64 {
     let differs = word ^ (ONES * u64::from(byte));
     differs.wrapping_sub(ONES) & !differs & HIGHS
 }

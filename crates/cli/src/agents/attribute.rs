@@ -12,7 +12,7 @@ use ringwright_cib::{INFINITY, Score};
 use ringwright_control::Request;
 use ringwright_control::resources::Change;
 
-use super::{CommandError, CommandResult, configuration, control, find, nodes, status};
+use super::{CommandError, CommandResult, configuration, control_socket, find, nodes, status};
 
 /// Pacemaker's message for an attribute that doesn't exist.
 const NOT_FOUND: &str = "Error performing operation: No such device or address";
@@ -101,8 +101,8 @@ impl Attribute {
         }
         let name = self.name()?;
         match self.scope()? {
-            Scope::Status => self.transient(&name),
-            scope => self.permanent(scope, &name),
+            Scope::Status => self.access_transient(&name),
+            scope => self.access_permanent(scope, &name),
         }
     }
 
@@ -140,16 +140,19 @@ impl Attribute {
     }
 
     /// Reads or sets an attribute that lasts until its node leaves.
-    fn transient(&self, name: &str) -> CommandResult {
+    fn access_transient(&self, name: &str) -> CommandResult {
         let nodes = nodes()?;
         let node = find(&nodes, self.node.as_deref())?;
-        if !self.changes() {
+        if !self.is_update() {
             let value = node.attributes.get(name).filter(|value| !value.is_empty());
             return self.formatted("status", name, value.cloned());
         }
         let current = node.attributes.get(name).map_or("", String::as_str);
-        let value = self.update.as_ref().map(|value| expand(value, current));
-        control().ask::<String>(&Request::Change(Change::Attribute {
+        let value = self
+            .update
+            .as_ref()
+            .map(|value| expand_increment(value, current));
+        control_socket().ask::<String>(&Request::Change(Change::Attribute {
             node: node.name,
             name: name.to_owned(),
             value,
@@ -160,7 +163,7 @@ impl Attribute {
     }
 
     /// Reads or sets a value in the configuration, which stays when its node leaves.
-    fn permanent(&self, scope: Scope, name: &str) -> CommandResult {
+    fn access_permanent(&self, scope: Scope, name: &str) -> CommandResult {
         let node = match scope {
             Scope::Options => None,
             _ => Some(find(&nodes()?, self.node.as_deref())?.name),
@@ -184,9 +187,9 @@ impl Attribute {
         } else {
             "crm_config"
         };
-        if !self.changes() {
+        if !self.is_update() {
             let value = found.map(|found| found.value);
-            let value = value.or_else(|| node.is_none().then(|| builtin(name)).flatten());
+            let value = value.or_else(|| node.is_none().then(|| builtin_option(name)).flatten());
             return self.formatted(section, name, value);
         }
         let value = self.update.as_deref().unwrap_or_default();
@@ -205,7 +208,7 @@ impl Attribute {
     }
 
     /// Returns true if the command sets or deletes the attribute, and false if it reads it.
-    fn changes(&self) -> bool {
+    fn is_update(&self) -> bool {
         !self.query && (self.delete || self.update.is_some())
     }
 
@@ -223,11 +226,11 @@ impl Attribute {
 }
 
 /// Returns the value of a cluster option that Pacemaker would have set by itself, and that agents therefore expect.
-fn builtin(name: &str) -> Option<String> {
+fn builtin_option(name: &str) -> Option<String> {
     match name {
         "cluster-infrastructure" => Some("corosync".to_owned()),
         "have-watchdog" => Some("false".to_owned()),
-        "cluster-name" => control().cluster_name().ok()?,
+        "cluster-name" => control_socket().cluster_name().ok()?,
         _ => None,
     }
 }
@@ -297,7 +300,7 @@ impl Updater {
     pub(super) fn run(self) -> CommandResult {
         let nodes = nodes()?;
         let delay = match &self.delay {
-            Some(text) => Some(delay(text).ok_or_else(|| {
+            Some(text) => Some(parse_delay(text).ok_or_else(|| {
                 CommandError(
                     status::USAGE,
                     format!("invalid delay '{text}': expected a time such as 5s"),
@@ -315,12 +318,12 @@ impl Updater {
             stored.cloned().unwrap_or_default()
         };
         let value = match value {
-            Some(value) => expand(value, &current()),
+            Some(value) => expand_increment(value, &current()),
             None if self.delete => String::new(),
             None if self.update_delay => current(),
             None => return self.formatted(&nodes.nodes, &node.name),
         };
-        control().ask::<String>(&Request::Change(Change::Attribute {
+        control_socket().ask::<String>(&Request::Change(Change::Attribute {
             node: node.name,
             name: self.name,
             value: Some(value),
@@ -356,12 +359,12 @@ impl Updater {
 }
 
 /// Parses seconds, or a number with a unit.
-fn delay(text: &str) -> Option<Duration> {
+fn parse_delay(text: &str) -> Option<Duration> {
     parse_duration(text, Strictness::Documented)
 }
 
 /// Expands `value++` and `value+=N` in the new value of a transient attribute, as Pacemaker does.
-fn expand(new: &str, current: &str) -> String {
+fn expand_increment(new: &str, current: &str) -> String {
     let step = match new.strip_prefix("value+") {
         Some("+") => Some(1),
         rest => rest
@@ -384,7 +387,7 @@ mod tests {
             ("value++", "INFINITY", "1000000"),
             ("value", "2", "value"),
         ] {
-            assert_eq!(expand(new, current), expected);
+            assert_eq!(expand_increment(new, current), expected);
         }
     }
 }

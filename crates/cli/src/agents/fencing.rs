@@ -6,7 +6,7 @@ use std::fmt::Write;
 use clap::Parser;
 use ringwright_control::resources::{NodeState, Resources};
 
-use super::{CommandError, CommandResult, control, status};
+use super::{CommandError, CommandResult, control_socket, status};
 
 /// Options of `stonith_admin`.
 #[derive(Debug, Parser)]
@@ -35,7 +35,7 @@ pub(super) struct Options {
 
 impl Options {
     pub(super) fn run(self) -> CommandResult {
-        let state = control().resources()?;
+        let state = control_socket().resources()?;
         let Some(node) = self.reboot else {
             return Ok(self.history(&state));
         };
@@ -46,7 +46,7 @@ impl Options {
                 format!("no node is called {node}"),
             ));
         }
-        crate::command::stonith::fence(&control(), &node)?;
+        crate::command::stonith::fence(&control_socket(), &node)?;
         Ok(String::new())
     }
 

@@ -56,26 +56,26 @@ pub(crate) fn run() -> Option<ExitCode> {
     let called = env::args_os().next()?;
     let name = Path::new(&called).file_name().and_then(OsStr::to_str)?;
     match name {
-        "crm_attribute" => Some(answer(name, attribute::Attribute::run)),
-        "crm_master" => Some(answer(name, attribute::Attribute::run_for_promotion)),
-        "attrd_updater" => Some(answer(name, attribute::Updater::run)),
-        "crm_node" => Some(answer(name, node::Options::run)),
-        "crm_resource" => Some(answer(name, resource::Options::run)),
+        "crm_attribute" => Some(run_command(name, attribute::Attribute::run)),
+        "crm_master" => Some(run_command(name, attribute::Attribute::run_for_promotion)),
+        "attrd_updater" => Some(run_command(name, attribute::Updater::run)),
+        "crm_node" => Some(run_command(name, node::Options::run)),
+        "crm_resource" => Some(run_command(name, resource::Options::run)),
         "pacemakerd" => {
             // Debian's agents ask for the version, and use `crm_node` if it is on the first and only line.
             println!("Pacemaker 2.1.5");
             Some(ExitCode::SUCCESS)
         }
-        "crm_simulate" => Some(answer(name, simulate::Options::run)),
-        "stonith_admin" => Some(answer(name, fencing::Options::run)),
-        "cibadmin" => Some(answer(name, query::Options::run)),
-        "crm_mon" => Some(answer(name, monitor::Options::run)),
+        "crm_simulate" => Some(run_command(name, simulate::Options::run)),
+        "stonith_admin" => Some(run_command(name, fencing::Options::run)),
+        "cibadmin" => Some(run_command(name, query::Options::run)),
+        "crm_mon" => Some(run_command(name, monitor::Options::run)),
         _ => None,
     }
 }
 
 /// Parses the command line, runs the command, and prints its output or its error as Pacemaker's command `name` would.
-fn answer<P: Parser>(name: &str, run: impl FnOnce(P) -> CommandResult) -> ExitCode {
+fn run_command<P: Parser>(name: &str, run: impl FnOnce(P) -> CommandResult) -> ExitCode {
     let said = match P::try_parse() {
         Ok(options) => run(options),
         Err(error)
@@ -101,17 +101,17 @@ fn answer<P: Parser>(name: &str, run: impl FnOnce(P) -> CommandResult) -> ExitCo
 }
 
 /// Returns the control socket of the daemon that runs the agent, whose path the daemon has put into the environment.
-fn control() -> Control {
+fn control_socket() -> Control {
     Control::at(env::var_os(CONTROL).map_or_else(default_path, Into::into))
 }
 
 fn configuration() -> Configuration {
-    Configuration::new(control())
+    Configuration::new(control_socket())
 }
 
 /// Asks the daemon for all nodes with their attributes.
 fn nodes() -> Result<Nodes, CommandError> {
-    Ok(control().ask(&Request::Nodes)?)
+    Ok(control_socket().ask(&Request::Nodes)?)
 }
 
 /// Returns the node with this name; without a name, the local node.

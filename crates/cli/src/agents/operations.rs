@@ -9,13 +9,13 @@ use ringwright_cib::HistoryEntry;
 use ringwright_cib::primitive::base_id;
 use ringwright_control::resources::Resource;
 
-use super::{CommandResult, configuration, control};
+use super::{CommandResult, configuration, control_socket};
 use crate::text::TIME;
 
 /// Returns a line for each operation of the resource `wanted`, or of all resources if `wanted` is empty. Agents only read the last word of
 /// each line, the status.
 pub(super) fn list(wanted: &str, node: Option<&str>) -> CommandResult {
-    let (state, cib) = (control().resources()?, configuration().read()?);
+    let (state, cib) = (control_socket().resources()?, configuration().read()?);
     let mut output = String::new();
     let mut print = |resource: &Resource, on: &str, entry: &HistoryEntry| {
         let is_wanted = wanted.is_empty() || base_id(&resource.id) == wanted;

@@ -39,27 +39,27 @@ impl Options {
         if let Some(scope) = &self.scope {
             let mut all = root.descendants();
             let found = all.find(|it| it.has_tag_name(&**scope));
-            return Ok(found.map_or_else(|| format!("<{scope}/>\n"), |it| shown(it, "")));
+            return Ok(found.map_or_else(|| format!("<{scope}/>\n"), |it| reindented_xml(it, "")));
         }
         let Some(path) = &self.xpath else {
             return Ok(text);
         };
-        let steps = steps(path).ok_or_else(|| {
+        let steps = parse_steps(path).ok_or_else(|| {
             let why = format!("'{path}' is not supported: only names and [@attribute='value']");
             CommandError(status::USAGE, why)
         })?;
         let mut found = vec![root];
         for step in &steps {
-            found = step.follow(&found);
+            found = step.select_below(&found);
         }
         match &found[..] {
             [] => Err(CommandError(
                 status::NO_SUCH,
                 "Call cib_query failed: No such device or address".to_owned(),
             )),
-            [only] => Ok(shown(*only, "")),
+            [only] => Ok(reindented_xml(*only, "")),
             all => {
-                let all: String = all.iter().map(|it| shown(*it, "  ")).collect();
+                let all: String = all.iter().map(|it| reindented_xml(*it, "  ")).collect();
                 Ok(format!("<xpath-query>\n{all}</xpath-query>\n"))
             }
         }
@@ -79,7 +79,7 @@ struct Step<'a> {
 
 impl Step<'_> {
     /// Returns the elements that this step selects below any element of `from`, without duplicates.
-    fn follow<'a, 'b>(&self, from: &[Node<'a, 'b>]) -> Vec<Node<'a, 'b>> {
+    fn select_below<'a, 'b>(&self, from: &[Node<'a, 'b>]) -> Vec<Node<'a, 'b>> {
         let is_selected = |it: &Node<'_, '_>| {
             let mut attributes = self.attributes.iter();
             it.has_tag_name(self.name)
@@ -103,7 +103,7 @@ impl Step<'_> {
 }
 
 /// Parses an `XPath` expression into steps. Returns `None` if it uses anything that [`Step`] can't express.
-fn steps(path: &str) -> Option<Vec<Step<'_>>> {
+fn parse_steps(path: &str) -> Option<Vec<Step<'_>>> {
     let mut rest = path;
     let mut steps = Vec::new();
     while !rest.is_empty() {
@@ -137,7 +137,7 @@ fn steps(path: &str) -> Option<Vec<Step<'_>>> {
 }
 
 /// Returns an element's XML, with its original indentation replaced by `indent`.
-fn shown(node: Node<'_, '_>, indent: &str) -> String {
+fn reindented_xml(node: Node<'_, '_>, indent: &str) -> String {
     let text = node.document().input_text();
     let range = node.range();
     let line = text[..range.start].rfind('\n').map_or(0, |at| at + 1);
@@ -157,11 +157,11 @@ mod tests {
     #[test]
     fn xpath_steps_are_parsed() {
         let path = "//node_state[@crmd='online']//nvpair[@name=\"a/b\"]";
-        let read = steps(path).unwrap();
+        let read = parse_steps(path).unwrap();
         assert_eq!(read.len(), 2);
         assert_eq!(read[1].attributes, [("name", "a/b")]);
         assert!(read.iter().all(|step| step.deep));
-        assert!(!steps("/cib/configuration").unwrap()[1].deep);
+        assert!(!parse_steps("/cib/configuration").unwrap()[1].deep);
         for other in [
             "",
             "nvpair",
@@ -172,7 +172,7 @@ mod tests {
             "//*",
             "//a[@b='c",
         ] {
-            assert_eq!(steps(other), None, "{other}");
+            assert_eq!(parse_steps(other), None, "{other}");
         }
     }
 }

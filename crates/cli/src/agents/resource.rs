@@ -10,7 +10,9 @@ use ringwright_cib::{NvSet, Primitive, Resource};
 use ringwright_control::Request;
 use ringwright_control::resources::Change;
 
-use super::{CommandError, CommandResult, configuration, control, find, nodes, operations, status};
+use super::{
+    CommandError, CommandResult, configuration, control_socket, find, nodes, operations, status,
+};
 
 /// Options of `crm_resource`.
 #[derive(Debug, Parser)]
@@ -84,7 +86,7 @@ impl Options {
         }
         if self.fail {
             let node = find(&nodes()?, self.node.as_deref())?.name;
-            control().ask::<String>(&Request::Change(Change::Fail {
+            control_socket().ask::<String>(&Request::Change(Change::Fail {
                 resource: self.resource,
                 node,
             }))?;
@@ -131,7 +133,7 @@ impl Options {
 
     /// Returns the output of `--locate`: the nodes on which the resource or its members run.
     fn locate(&self) -> CommandResult {
-        let state = control().resources()?;
+        let state = control_socket().resources()?;
         let cib = configuration().read()?;
         let ids = inside(&cib, &self.resource);
         let own = |id: &str| id == self.resource || ids.contains(&base_id(id));

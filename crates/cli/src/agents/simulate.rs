@@ -3,7 +3,7 @@
 
 use clap::Parser;
 
-use super::{CommandResult, control};
+use super::{CommandResult, control_socket};
 
 /// Options of `crm_simulate`.
 #[derive(Debug, Parser)]
@@ -23,7 +23,7 @@ pub(super) struct Options {
 impl Options {
     #[expect(clippy::unused_self, reason = "the options change nothing")]
     pub(super) fn run(self) -> CommandResult {
-        let running = control().resources()?.running;
+        let running = control_socket().resources()?.running;
         let lines = running.iter().flat_map(|action| ["  * ", action, "\n"]);
         Ok(["Transition Summary:\n"].into_iter().chain(lines).collect())
     }

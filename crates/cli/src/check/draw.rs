@@ -7,7 +7,7 @@ use ringwright_config::Severity;
 use ringwright_config::lint::{Finding, Label};
 use ringwright_term::{snippet, source, width, wrapped};
 
-use super::Checked;
+use super::CheckedFiles;
 
 /// Maximum width of a finding in columns.
 pub(super) const WIDTH: usize = 100;
@@ -15,9 +15,9 @@ pub(super) const WIDTH: usize = 100;
 const NOTE_MIN: usize = 24;
 
 /// Draws all findings; those that occur in several files are merged.
-pub(super) fn all(
+pub(super) fn draw_all(
     out: &mut dyn Write,
-    found: &Checked,
+    found: &CheckedFiles,
     merged: &[Vec<&Finding>],
 ) -> io::Result<()> {
     let files = found.cluster.files().iter();
@@ -26,13 +26,22 @@ pub(super) fn all(
         .collect();
     let width = width(WIDTH);
     for together in merged {
-        writeln!(out, "{}\n", drawn(found, &sources, together, width))?;
+        writeln!(
+            out,
+            "{}\n",
+            render_finding(found, &sources, together, width)
+        )?;
     }
     Ok(())
 }
 
 /// Renders one finding. `together` has the finding first, and then the same finding in other places.
-fn drawn(found: &Checked, sources: &[String], together: &[&Finding], width: usize) -> String {
+fn render_finding(
+    found: &CheckedFiles,
+    sources: &[String],
+    together: &[&Finding],
+    width: usize,
+) -> String {
     let (finding, others) = (together[0], &together[1..]);
     let rule = finding.rule;
     let level = match rule.severity {
@@ -58,7 +67,7 @@ fn drawn(found: &Checked, sources: &[String], together: &[&Finding], width: usiz
     let (beside, below): (Vec<&Label>, Vec<&Label>) = finding
         .places
         .iter()
-        .partition(|place| end(&sources[place.file], place) <= columns);
+        .partition(|place| label_end_column(&sources[place.file], place) <= columns);
     for file in files {
         let places = finding.places.iter().enumerate();
         let here = places.filter(|(_, place)| place.file == file);
@@ -93,7 +102,7 @@ fn drawn(found: &Checked, sources: &[String], together: &[&Finding], width: usiz
 
 /// Returns the notes below the source lines: labels that don't fit beside their place, then the rule's explanation.
 fn notes<'a>(
-    found: &Checked,
+    found: &CheckedFiles,
     finding: &'a Finding,
     below: &[&'a Label],
 ) -> Vec<(Level<'static>, String, &'a str)> {
@@ -124,7 +133,7 @@ fn notes<'a>(
 }
 
 /// Returns the column in which a place's text would end beside its mark; a tab is drawn as four spaces.
-fn end(source: &str, place: &Label) -> usize {
+fn label_end_column(source: &str, place: &Label) -> usize {
     let before = &source.as_bytes()[..place.span.end];
     let line = before.rsplit(|&b| b == b'\n').next().unwrap_or_default();
     let line = String::from_utf8_lossy(line);
@@ -147,7 +156,7 @@ mod tests {
         let sources = [report.to_owned()];
         let cluster = ClusterConfigs::new([ringwright_config::parse("report.conf", report)]);
         let findings = lint(&cluster);
-        let found = Checked {
+        let found = CheckedFiles {
             cluster,
             findings,
             fixable: BTreeSet::new(),
@@ -156,7 +165,7 @@ mod tests {
         };
         for width in [80, 100] {
             for finding in &found.findings {
-                let drawn = drawn(&found, &sources, &[finding], width);
+                let drawn = render_finding(&found, &sources, &[finding], width);
                 let drawn = anstream::adapter::strip_str(&drawn).to_string();
                 let longest = drawn.lines().map(|line| line.chars().count()).max();
                 assert!(longest <= Some(width), "{longest:?} of {width}:\n{drawn}");

@@ -11,14 +11,14 @@ use anstyle::{AnsiColor, Style};
 use ringwright_term::{Failure, File, Outcome, STDIN, UNUSABLE, counted, unusable};
 use similar::TextDiff;
 
-use super::{Options, fixed, load, report, text};
+use super::{Options, apply_fixes, load, report, text};
 
 /// Shows the changes. Unless `dry_run` is set, writes them, after asking unless `yes` is set, and reports the remaining findings.
 pub(crate) fn fix(options: &Options, mut files: Vec<File>, dry_run: bool, yes: bool) -> Outcome {
     let mut changed = Vec::new();
     let cluster = load(options, &files)?;
     for (index, file) in files.iter().enumerate() {
-        let fixed = fixed(options, &cluster, index, file);
+        let fixed = apply_fixes(options, &cluster, index, file);
         if fixed.bytes != file.bytes {
             show(&file.name, &file.bytes, &fixed.bytes)?;
             changed.push((index, fixed.bytes));
@@ -29,7 +29,7 @@ pub(crate) fn fix(options: &Options, mut files: Vec<File>, dry_run: bool, yes: b
     }
     if changed.is_empty() {
         anstream::eprintln!("nothing to fix");
-    } else if !yes && !confirmed(changed.len())? {
+    } else if !yes && !ask_confirmation(changed.len())? {
         return Err(Failure::with_status(UNUSABLE, "nothing was written"));
     }
     for (index, bytes) in changed {
@@ -74,7 +74,7 @@ fn show(name: &str, before: &[u8], after: &[u8]) -> io::Result<()> {
 }
 
 /// Asks for confirmation; fails without a terminal.
-fn confirmed(files: usize) -> Result<bool, Failure> {
+fn ask_confirmation(files: usize) -> Result<bool, Failure> {
     if !io::stdin().is_terminal() {
         let message = "nothing was written: standard input is not a terminal; confirm with --yes";
         return Err(Failure::with_status(UNUSABLE, message));

@@ -6,10 +6,10 @@ use ringwright_config::Severity;
 use ringwright_config::lint::{Finding, Label};
 use serde_json::{Value, json};
 
-use super::{Checked, count};
+use super::{CheckedFiles, count};
 
 /// Prints an object per finding, then the counts.
-pub(crate) fn json(out: &mut dyn Write, found: &Checked) -> io::Result<()> {
+pub(crate) fn json(out: &mut dyn Write, found: &CheckedFiles) -> io::Result<()> {
     for finding in &found.findings {
         writeln!(out, "{}", object(found, finding))?;
     }
@@ -26,19 +26,19 @@ pub(crate) fn json(out: &mut dyn Write, found: &Checked) -> io::Result<()> {
 }
 
 /// Lists the reasons why a ringwright node would not run the files.
-pub(super) fn unsupported(found: &Checked) -> Value {
+pub(super) fn unsupported(found: &CheckedFiles) -> Value {
     let reasons = found.unsupported.iter();
     let reasons =
         reasons.map(|reason| json!({"file": found.name(reason.file), "why": reason.reason}));
     reasons.collect()
 }
 
-fn object(found: &Checked, finding: &Finding) -> Value {
+fn object(found: &CheckedFiles, finding: &Finding) -> Value {
     let rule = finding.rule;
     let places: Vec<Value> = finding
         .places
         .iter()
-        .map(|place| self::place(found, place))
+        .map(|place| position_json(found, place))
         .collect();
     json!({
         "rule": rule.name,
@@ -54,7 +54,7 @@ fn object(found: &Checked, finding: &Finding) -> Value {
 }
 
 /// Converts a position in a file to JSON. Lines and columns count from 1, and bytes from 0. A column is one character.
-fn place(found: &Checked, place: &Label) -> Value {
+fn position_json(found: &CheckedFiles, place: &Label) -> Value {
     json!({
         "file": found.name(place.file),
         "line": place.span.line,

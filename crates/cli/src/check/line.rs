@@ -12,31 +12,31 @@ use ringwright_term::{counted, width, wrapped};
 
 use super::explain::colour;
 use super::unsupported::Unsupported;
-use super::{Checked, count, draw, sanitized, settings};
+use super::{CheckedFiles, count, draw, sanitized, settings};
 
 /// The longest line, in columns.
 const WIDTH: usize = 118;
 const BOLD: Style = Style::new().bold();
 
 /// Prints all findings, the options that ringwright doesn't support, and the counts.
-pub(crate) fn text(out: &mut dyn Write, found: &Checked) -> io::Result<()> {
-    let merged = merged(&found.findings);
+pub(crate) fn text(out: &mut dyn Write, found: &CheckedFiles) -> io::Result<()> {
+    let merged = group_findings(&found.findings);
     if found.verbose {
-        draw::all(out, found, &merged)?;
+        draw::draw_all(out, found, &merged)?;
     } else {
         for together in &merged {
             writeln!(out, "{}", line(found, together))?;
         }
     }
-    settings::all(out, &found.cluster, found.verbose)?;
-    unsupported(out, found)?;
+    settings::print_all(out, &found.cluster, found.verbose)?;
+    print_unsupported(out, found)?;
     let reported: Vec<&Finding> = merged.iter().map(|together| together[0]).collect();
-    summary(out, found, &reported)
+    print_summary(out, found, &reported)
 }
 
 /// Groups the findings that are printed as one: the same finding in several files, and all uses of one unknown key. The groups are in the
 /// order of their first finding.
-fn merged(findings: &[Finding]) -> Vec<Vec<&Finding>> {
+fn group_findings(findings: &[Finding]) -> Vec<Vec<&Finding>> {
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
     let mut open: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     for found in findings {
@@ -61,7 +61,7 @@ fn merged(findings: &[Finding]) -> Vec<Vec<&Finding>> {
 }
 
 /// Formats a finding: place and problem in a line, and below it the remedy and the rule's name.
-fn line(found: &Checked, together: &[&Finding]) -> String {
+fn line(found: &CheckedFiles, together: &[&Finding]) -> String {
     let finding = together[0];
     let place = |finding: &Finding| {
         let place = finding.place();
@@ -96,7 +96,7 @@ fn line(found: &Checked, together: &[&Finding]) -> String {
 }
 
 /// Prints the reasons why a ringwright node would not run the files; reasons that apply to several files are merged.
-fn unsupported(out: &mut dyn Write, found: &Checked) -> io::Result<()> {
+fn print_unsupported(out: &mut dyn Write, found: &CheckedFiles) -> io::Result<()> {
     let mut files: Vec<(&Unsupported, Vec<usize>)> = Vec::new();
     for reason in &found.unsupported {
         match files
@@ -123,7 +123,11 @@ fn unsupported(out: &mut dyn Write, found: &Checked) -> io::Result<()> {
 }
 
 /// Prints the last line: the number of findings of each severity, and how many `--fix` can correct.
-fn summary(out: &mut dyn Write, found: &Checked, reported: &[&Finding]) -> io::Result<()> {
+fn print_summary(
+    out: &mut dyn Write,
+    found: &CheckedFiles,
+    reported: &[&Finding],
+) -> io::Result<()> {
     let severities = [Severity::Error, Severity::Warning, Severity::Info];
     let counts: Vec<String> = severities
         .into_iter()

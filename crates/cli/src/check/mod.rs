@@ -46,7 +46,7 @@ pub(crate) struct Options {
 
 /// The files and their findings.
 #[derive(Debug)]
-pub(crate) struct Checked {
+pub(crate) struct CheckedFiles {
     /// The parsed files.
     cluster: ClusterConfigs,
     /// What the rules have found, sorted by severity with errors first.
@@ -63,7 +63,7 @@ pub(crate) struct Checked {
 pub(crate) fn report(
     options: &Options,
     files: &[File],
-    show: fn(&mut dyn Write, &Checked) -> io::Result<()>,
+    show: fn(&mut dyn Write, &CheckedFiles) -> io::Result<()>,
 ) -> Outcome {
     let found = run(options, files)?;
     let mut out = io::BufWriter::new(anstream::stdout().lock());
@@ -128,16 +128,16 @@ fn looks_like_conf(file: &File) -> bool {
 }
 
 /// Runs the enabled rules on the files, and finds out which findings can be fixed.
-fn run(options: &Options, files: &[File]) -> Result<Checked, Failure> {
+fn run(options: &Options, files: &[File]) -> Result<CheckedFiles, Failure> {
     let cluster = load(options, files)?;
     let mut findings = lint(&cluster);
     findings.retain(|found| options.is_enabled(found.rule.name));
     let mut fixable = BTreeSet::new();
     for (index, file) in files.iter().enumerate() {
-        let fixed = fixed(options, &cluster, index, file);
+        let fixed = apply_fixes(options, &cluster, index, file);
         fixable.extend(fixed.findings.iter().map(|found| (index, found.rule.name)));
     }
-    Ok(Checked {
+    Ok(CheckedFiles {
         unsupported: unsupported::unsupported(&cluster, options.version),
         cluster,
         findings,
@@ -147,7 +147,7 @@ fn run(options: &Options, files: &[File]) -> Result<Checked, Failure> {
 }
 
 /// Applies the fixes that the options allow to a file.
-fn fixed(options: &Options, cluster: &ClusterConfigs, index: usize, file: &File) -> Fixed {
+fn apply_fixes(options: &Options, cluster: &ClusterConfigs, index: usize, file: &File) -> Fixed {
     let key = cluster.key_file(index);
     lint::fix(&file.name, &file.bytes, key, |rule| {
         options.is_enabled(rule.name)
@@ -155,7 +155,7 @@ fn fixed(options: &Options, cluster: &ClusterConfigs, index: usize, file: &File)
 }
 
 /// Returns the exit status: 1 if a finding is at least as severe as `--deny`, else 0.
-fn status(options: &Options, found: &Checked) -> ExitCode {
+fn status(options: &Options, found: &CheckedFiles) -> ExitCode {
     let denied = |finding: &Finding| finding.rule.severity <= options.deny;
     ExitCode::from(u8::from(found.findings.iter().any(denied)))
 }
@@ -166,7 +166,7 @@ impl Options {
     }
 }
 
-impl Checked {
+impl CheckedFiles {
     /// Returns the edits that fix a finding in its first file; empty if it can't be fixed automatically.
     fn edits(&self, finding: &Finding) -> Vec<Edit> {
         let file = finding.place().file;

@@ -11,13 +11,13 @@ use serde_json::{Value, json};
 
 use super::json::unsupported;
 
-use super::Checked;
+use super::CheckedFiles;
 
 const SCHEMA: &str =
     "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json";
 
 /// Prints the complete log.
-pub(crate) fn sarif(out: &mut dyn Write, found: &Checked) -> io::Result<()> {
+pub(crate) fn sarif(out: &mut dyn Write, found: &CheckedFiles) -> io::Result<()> {
     let results = found.findings.iter().map(|finding| result(found, finding));
     let log = json!({
         "$schema": SCHEMA,
@@ -64,7 +64,7 @@ fn rule(rule: &Rule) -> Value {
 }
 
 /// Converts a finding to a SARIF `result`, with its fix if it has one.
-fn result(found: &Checked, finding: &Finding) -> Value {
+fn result(found: &CheckedFiles, finding: &Finding) -> Value {
     let index = rules().position(|rule| rule.name == finding.rule.name);
     let message = match &finding.help {
         Some(help) => format!("{} ({help})", finding.message),
@@ -75,12 +75,12 @@ fn result(found: &Checked, finding: &Finding) -> Value {
         "ruleIndex": index,
         "level": level(finding.rule.severity),
         "message": {"text": message},
-        "locations": [physical(found, finding.place())],
+        "locations": [physical_location(found, finding.place())],
     });
     if finding.places.len() > 1 {
         let related = finding.places.iter().skip(1);
         let related = related.enumerate().map(|(id, place)| {
-            let mut location = physical(found, place);
+            let mut location = physical_location(found, place);
             location["id"] = json!(id + 1);
             location["message"] = json!({"text": place.text});
             location
@@ -111,7 +111,7 @@ fn result(found: &Checked, finding: &Finding) -> Value {
 }
 
 /// Converts a position in a file to a SARIF `location`.
-fn physical(found: &Checked, place: &Label) -> Value {
+fn physical_location(found: &CheckedFiles, place: &Label) -> Value {
     let document = &found.cluster.files()[place.file].document;
     let span = place.span;
     let width = document.text(span).chars().count();
@@ -156,7 +156,7 @@ fn position(document: &Document, byte: usize) -> (usize, usize) {
     (line.span.line, document.text(before).chars().count() + 1)
 }
 
-fn location(found: &Checked, file: usize) -> Value {
+fn location(found: &CheckedFiles, file: usize) -> Value {
     json!({"uri": uri(found.name(file)), "index": file})
 }
 

@@ -16,7 +16,11 @@ const LONG_STOP_SECONDS: f64 = 30.0;
 
 /// Prints the settings of every file that corosync 3 accepts; files with equal settings are merged. Without `verbose`, prints only
 /// the effect of a lost or paused node.
-pub(super) fn all(out: &mut dyn Write, cluster: &ClusterConfigs, verbose: bool) -> io::Result<()> {
+pub(super) fn print_all(
+    out: &mut dyn Write,
+    cluster: &ClusterConfigs,
+    verbose: bool,
+) -> io::Result<()> {
     let mut shown: Vec<(String, Vec<String>)> = Vec::new();
     for file in cluster.files() {
         if file
@@ -31,11 +35,15 @@ pub(super) fn all(out: &mut dyn Write, cluster: &ClusterConfigs, verbose: bool) 
             format!(
                 "{}\n  {}\n  {}\n",
                 settings(config),
-                losses(config),
-                detection(config)
+                describe_node_loss(config),
+                describe_detection(config)
             )
         } else {
-            format!("{}\n  {}", losses(config), detection(config))
+            format!(
+                "{}\n  {}",
+                describe_node_loss(config),
+                describe_detection(config)
+            )
         };
         let name = sanitized(file.document.name());
         match shown.iter_mut().find(|(other, _)| *other == settings) {
@@ -68,13 +76,13 @@ fn settings(config: &Config) -> String {
         timing.consensus().as_millis(),
     );
     for link in config.links() {
-        text.push_str(&line(&link));
+        text.push_str(&describe_link(&link));
     }
     text
 }
 
 /// Describes whether the file makes the ring fast or patient, and the longest pause of a host that the ring survives.
-fn detection(config: &Config) -> String {
+fn describe_detection(config: &Config) -> String {
     let timing = &config.totem.timing;
     let [fast, patient] = [timing, &timing.patient()].map(|it| it.pause_survived().as_secs_f32());
     // ufw drops all packets for about half a second while it reloads.
@@ -95,7 +103,7 @@ fn detection(config: &Config) -> String {
 }
 
 /// Describes how long the cluster stops when a node is lost, and how many losses it survives.
-fn losses(config: &Config) -> String {
+fn describe_node_loss(config: &Config) -> String {
     let timing = &config.totem.timing;
     let stop = (timing.token() + timing.consensus()).as_secs_f64();
     let count = config.nodes.len();
@@ -117,7 +125,7 @@ fn losses(config: &Config) -> String {
     if options.two_node != 0 && count > 2 {
         return format!("{stops}; with `two_node`, one or two isolated nodes also continue");
     }
-    let mut text = match survived(&options) {
+    let mut text = match tolerated_losses(&options) {
         0 => format!("{stops}, and can't lose any"),
         1 => format!("{stops}, and survives the loss of any one"),
         several => format!("{stops}, and survives the loss of any {several} at once"),
@@ -133,7 +141,7 @@ fn losses(config: &Config) -> String {
 
 /// Returns how many nodes may be lost at once without losing quorum. It assumes the worst case, that the nodes with the most votes are
 /// lost, and that a quorum device votes for the remaining nodes.
-fn survived(options: &Options) -> usize {
+fn tolerated_losses(options: &Options) -> usize {
     let mut votes: Vec<u32> = options.nodes.iter().map(|(_, votes)| *votes).collect();
     votes.sort_unstable();
     let others = u32::try_from(votes.len())
@@ -163,7 +171,7 @@ fn survived(options: &Options) -> usize {
 }
 
 /// Describes one knet link and its timers.
-fn line(link: &Link) -> String {
+fn describe_link(link: &Link) -> String {
     let protocol = match link.protocol {
         LinkProtocol::Udp => "UDP",
         LinkProtocol::Sctp => "SCTP",
@@ -190,7 +198,7 @@ mod tests {
             let node = |id| format!("node {{\nnodeid: {id}\nring0_addr: 10.0.0.{id}\n}}\n");
             let nodes: String = (1..=nodes).map(node).collect();
             let text = format!("totem {{\nversion: 2\n}}\nnodelist {{\n{nodes}}}\n");
-            losses(&ringwright_config::parse("corosync.conf", text).config)
+            describe_node_loss(&ringwright_config::parse("corosync.conf", text).config)
         };
         assert!(of(28).contains("43.8 s when one is lost (longer than some watchdogs wait)"));
         assert!(!of(3).contains("watchdog"));
@@ -205,7 +213,7 @@ mod tests {
             let text = format!(
                 "totem {{\nversion: 2\ncluster_name: c\n}}\nnodelist {{\n{nodes}}}\n{quorum}"
             );
-            losses(&ringwright_config::parse("corosync.conf", text).config)
+            describe_node_loss(&ringwright_config::parse("corosync.conf", text).config)
         };
         assert!(
             of("votes: 1\n").ends_with(
@@ -219,10 +227,10 @@ mod tests {
     fn a_cluster_survives_losses_that_leave_a_majority() {
         let of = |nodes: u32| Options::new(1..=nodes);
         for (nodes, lost) in [(1, 0), (2, 0), (3, 1), (4, 1), (5, 2), (7, 3)] {
-            assert_eq!(survived(&of(nodes)), lost, "{nodes} nodes");
+            assert_eq!(tolerated_losses(&of(nodes)), lost, "{nodes} nodes");
         }
         assert_eq!(
-            survived(&Options {
+            tolerated_losses(&Options {
                 two_node: 1,
                 ..of(2)
             }),
@@ -232,9 +240,9 @@ mod tests {
             votes: Some(1),
             ..DeviceOptions::default()
         });
-        assert_eq!(survived(&Options { device, ..of(2) }), 1);
+        assert_eq!(tolerated_losses(&Options { device, ..of(2) }), 1);
         assert_eq!(
-            survived(&Options {
+            tolerated_losses(&Options {
                 expected_votes: 5,
                 ..of(3)
             }),
@@ -245,12 +253,16 @@ mod tests {
             ..of(4)
         };
         assert_eq!(
-            survived(&low),
+            tolerated_losses(&low),
             1,
             "a lower value than the total has no effect"
         );
         let mut heavy = of(3);
         heavy.nodes[0].1 = 3;
-        assert_eq!(survived(&heavy), 0, "one node has most of the votes");
+        assert_eq!(
+            tolerated_losses(&heavy),
+            0,
+            "one node has most of the votes"
+        );
     }
 }

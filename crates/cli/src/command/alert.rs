@@ -151,7 +151,7 @@ impl AlertArgs {
 
     /// Fails unless `-f FILE` was given: in a ringwright cluster, an alert would have no effect.
     fn check_file(&self) -> Result<(), Failure> {
-        match self.configuration.cluster() {
+        match self.configuration.require_cluster() {
             Err(_) => Ok(()),
             Ok(_) => Err(Failure::new(
                 "only Pacemaker runs alerts: a program can follow `ringwright events --json`, and -f FILE edits a file for \

@@ -78,7 +78,7 @@ pub(crate) struct Check {
     #[arg(long, value_name = "LEVEL", default_value = "error")]
     deny: Level,
     /// Skip these rules
-    #[arg(long, value_name = "RULE", value_delimiter = ',', value_parser = rules(), hide_possible_values = true)]
+    #[arg(long, value_name = "RULE", value_delimiter = ',', value_parser = rule_name_parser(), hide_possible_values = true)]
     allow: Vec<String>,
     /// The files are the `config.yaml` or `k3s.service` of all k3s servers: find errors that prevent one from joining
     #[arg(long, conflicts_with_all = ["fix", "json", "sarif", "local", "corosync", "verbose"])]
@@ -87,7 +87,7 @@ pub(crate) struct Check {
     #[arg(long, value_name = "ADDRESS", requires = "k3s")]
     floating: Option<String>,
     /// Describe a rule
-    #[arg(long, value_name = "RULE", value_parser = rules(), hide_possible_values = true, exclusive = true)]
+    #[arg(long, value_name = "RULE", value_parser = rule_name_parser(), hide_possible_values = true, exclusive = true)]
     explain: Option<String>,
     /// List all rules
     #[arg(long, exclusive = true)]
@@ -106,7 +106,7 @@ enum Level {
 }
 
 /// Returns a parser that accepts the name of any rule.
-fn rules() -> PossibleValuesParser {
+fn rule_name_parser() -> PossibleValuesParser {
     let rules = RULES.iter().copied().flatten();
     PossibleValuesParser::new(rules.map(|rule: &Rule| rule.name))
 }

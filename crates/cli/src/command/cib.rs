@@ -134,7 +134,7 @@ impl Cib {
                 of,
             } => {
                 // `replace` only works on a running cluster, so refuse `-f FILE` before reading anything.
-                of.cluster()?;
+                of.require_cluster()?;
                 let (_, cib) = input::cib(&document)?;
                 if !force {
                     check(&of.read()?, &cib)?;

@@ -133,7 +133,7 @@ fn watch(mut connection: Connection, json: bool) -> Outcome {
         if json {
             writeln!(out, "{}", serde_json::json!(event))?;
         } else {
-            writeln!(out, "{}", line(&event))?;
+            writeln!(out, "{}", format_event(&event))?;
         }
         out.flush()?;
     }
@@ -141,12 +141,12 @@ fn watch(mut connection: Connection, json: bool) -> Outcome {
 }
 
 /// Formats an event as one line. A process is written as `NODE:PID`.
-fn line(event: &GroupEvent) -> String {
+fn format_event(event: &GroupEvent) -> String {
     let process = |Sender { node, pid }: &Sender| format!("{node}:{pid}");
     match event {
         GroupEvent::Message { from, payload } => {
             let text = match payload {
-                Payload::Text(text) => visible(text),
+                Payload::Text(text) => escape_controls(text),
                 Payload::Hex(hex) => format!("0x{hex}"),
             };
             format!("{} {text}", process(from))
@@ -169,7 +169,7 @@ fn line(event: &GroupEvent) -> String {
 }
 
 /// Escapes control characters, including line endings, so that the text fits on one line.
-fn visible(text: &str) -> String {
+fn escape_controls(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
         if c.is_control() && c != '\t' {
@@ -183,11 +183,11 @@ fn visible(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::visible;
+    use super::escape_controls;
 
     #[test]
     fn control_characters_are_escaped() {
-        assert_eq!(visible("a\nmembers 1:2"), "a\\nmembers 1:2");
-        assert_eq!(visible("\u{1b}[31mred\tü"), "\\u{1b}[31mred\tü");
+        assert_eq!(escape_controls("a\nmembers 1:2"), "a\\nmembers 1:2");
+        assert_eq!(escape_controls("\u{1b}[31mred\tü"), "\\u{1b}[31mred\tü");
     }
 }

@@ -48,7 +48,7 @@ impl Destination {
             ));
         }
         let limit = Duration::from_secs(self.target.wait.take().unwrap_or(MOVE_MAX));
-        let cluster = self.target.configuration.cluster().map_err(|_| {
+        let cluster = self.target.configuration.require_cluster().map_err(|_| {
             Failure::new("`move` needs a running cluster; `ringwright resource move-with-constraint` can change a file")
         })?;
         self.check_node(cluster)?;
@@ -61,7 +61,7 @@ impl Destination {
                 "{id} {runs} nowhere: see `ringwright status`"
             )));
         }
-        self.constrain(None, resource::move_to)?;
+        self.apply_edit(None, resource::move_to)?;
         cluster.wait_idle(limit)?;
         let now = self.target.configuration.read()?;
         let mut after = self.current_nodes(&now, promoted);
@@ -102,11 +102,11 @@ impl Destination {
         mut self,
         edit: fn(&mut Cib, &Relocation<'_>) -> EditResult<String>,
     ) -> Result<(), Failure> {
-        if let Ok(cluster) = self.target.configuration.cluster() {
+        if let Ok(cluster) = self.target.configuration.require_cluster() {
             self.check_node(cluster)?;
         }
         let until = self.expiry()?;
-        let description = self.constrain(until.as_deref(), edit)?;
+        let description = self.apply_edit(until.as_deref(), edit)?;
         Ok(writeln!(anstream::stdout(), "{description}")?)
     }
 
@@ -146,7 +146,7 @@ impl Destination {
     }
 
     /// Applies `edit` to the configuration, and returns its description of the new constraint. The constraint expires at `until`.
-    fn constrain(
+    fn apply_edit(
         &self,
         until: Option<&str>,
         edit: fn(&mut Cib, &Relocation<'_>) -> EditResult<String>,
@@ -180,7 +180,7 @@ impl Destination {
         let end = end.ok_or_else(|| {
             Failure::new(format!("`{word}`: expected lifetime=PT30M, PT1H or P1D"))
         })?;
-        Ok(Some(written(&end)))
+        Ok(Some(format_utc(&end)))
     }
 
     /// Removes the constraints of `move` and `ban`, or only those that have expired.
@@ -190,7 +190,7 @@ impl Destination {
             return Err(Failure::new(format!("`{word}` is for `move` and `ban`")));
         }
         let node = self.node.as_deref();
-        let now = written(&jiff::ZonedDateTime::now().with_time_zone(jiff::tz::TimeZone::UTC));
+        let now = format_utc(&jiff::ZonedDateTime::now().with_time_zone(jiff::tz::TimeZone::UTC));
         let gone = self.target.change(|cib| {
             if expired {
                 return resource::clear_expired(cib, &self.resource, node, &now);
@@ -206,7 +206,7 @@ impl Destination {
 }
 
 /// Formats a time in UTC like Pacemaker's tools do in constraints that expire.
-fn written(time: &jiff::ZonedDateTime) -> String {
+fn format_utc(time: &jiff::ZonedDateTime) -> String {
     time.strftime("%Y-%m-%d %H:%M:%SZ").to_string()
 }
 

@@ -34,7 +34,7 @@ pub(super) struct SafetyOptions {
 impl SafetyOptions {
     /// Returns true if the resources should now be disabled, and false after `--simulate`, which only prints the affected resources. Fails
     /// if `--safe` finds that others would be affected.
-    pub(super) fn allows(
+    pub(super) fn should_proceed(
         &self,
         configuration: &Configuration,
         ids: &[String],
@@ -42,7 +42,7 @@ impl SafetyOptions {
         if !self.simulate && !self.safe {
             return Ok(true);
         }
-        let affected = self.affected(configuration, ids)?;
+        let affected = self.affected_resources(configuration, ids)?;
         if self.simulate {
             let mut out = anstream::stdout().lock();
             affected.iter().try_for_each(|id| writeln!(out, "{id}"))?;
@@ -56,7 +56,7 @@ impl SafetyOptions {
     }
 
     /// Returns the other resources that would stop, move or be demoted if `ids` were disabled.
-    fn affected(
+    fn affected_resources(
         &self,
         configuration: &Configuration,
         ids: &[String],

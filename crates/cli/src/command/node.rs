@@ -155,7 +155,7 @@ impl Command {
             target,
         } = nodes;
         if names.is_empty() && !all {
-            names.push(target.configuration.cluster()?.resources()?.node);
+            names.push(target.configuration.require_cluster()?.resources()?.node);
         }
         target.change(|cib| switch(cib, &names, mode, on))?;
         Ok(ExitCode::SUCCESS)

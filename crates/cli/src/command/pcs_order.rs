@@ -40,7 +40,7 @@ const SYNONYMS: [(&str, &str); 8] = [
 ];
 
 /// Returns the words after the program's name, with the options that precede or interrupt the command's name moved behind it.
-pub(crate) fn reordered(words: Vec<OsString>) -> Vec<OsString> {
+pub(crate) fn reorder_options(words: Vec<OsString>) -> Vec<OsString> {
     let text = |word: &OsString| word.to_string_lossy().into_owned();
     let mut words = std::collections::VecDeque::from(words);
     let (mut options, mut path, mut has_ended) =
@@ -134,7 +134,7 @@ mod tests {
             ("explain -v -- -log", "explain -v -- -log"),
             ("--help", "--help"),
         ] {
-            let words = reordered(theirs.split(' ').map(OsString::from).collect());
+            let words = reorder_options(theirs.split(' ').map(OsString::from).collect());
             assert_eq!(words.join(" ".as_ref()), ours);
         }
     }

@@ -119,7 +119,7 @@ pub(crate) struct Place {
     )]
     quorum: Option<Quorum>,
     /// Current time: seconds since 1970, or a timestamp such as 2026-11-25T12:00:00Z (UTC if there is no offset)
-    #[arg(long, value_name = "TIME", value_parser = place::time, help_heading = "What if")]
+    #[arg(long, value_name = "TIME", value_parser = place::parse_time, help_heading = "What if")]
     now: Option<i64>,
 }
 

@@ -124,7 +124,7 @@ impl Change {
         match self {
             Self::Expected { votes: 0, .. } => Err(Failure::new("expected votes must be positive")),
             Self::Expected { votes, control } => {
-                done(control.ask(&Request::SetExpected { votes }), || {
+                to_exit_status(control.ask(&Request::SetExpected { votes }), || {
                     "unable to set expected votes".into()
                 })
             }
@@ -132,11 +132,11 @@ impl Change {
                 node,
                 votes,
                 control,
-            } => done(control.ask(&Request::SetVotes { node, votes }), || {
+            } => to_exit_status(control.ask(&Request::SetVotes { node, votes }), || {
                 format!("unable to set votes {votes} for node {node}")
             }),
             Self::CancelWaitForAll { control } => {
-                done(control.ask(&Request::CancelWaitForAll), || {
+                to_exit_status(control.ask(&Request::CancelWaitForAll), || {
                     "unable to cancel wait for all".into()
                 })
             }
@@ -151,7 +151,7 @@ impl Change {
 }
 
 /// Converts the daemon's answer to an exit status, and adds `context` to an error.
-fn done(result: Result<(), Failure>, context: impl FnOnce() -> String) -> Outcome {
+fn to_exit_status(result: Result<(), Failure>, context: impl FnOnce() -> String) -> Outcome {
     match result {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(failure) => Err(failure.while_doing(&context())),

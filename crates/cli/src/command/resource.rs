@@ -23,11 +23,11 @@ use super::defaults::Defaults;
 use super::destination::Destination;
 use super::disable::SafetyOptions;
 use super::installed::{Agents, Description, check_device, full_name};
-use super::restart::{Cleanup, FailCount, Members, Restart, instances};
-use super::structure::{Structure, check_promotable};
+use super::restart::{Cleanup, FailCount, Members, Restart, possibly_running_count};
+use super::structure::{StructureCommand, check_promotable};
 use super::utilization::Utilization;
 use super::validate::{validate_with_agent, warn_of_unknown};
-use crate::configuration::{Configuration, Target, parsed};
+use crate::configuration::{Configuration, Target, parse_cib};
 use crate::describe::describe;
 use crate::text;
 
@@ -274,7 +274,7 @@ Examples:
     #[command(after_help = "Example:\n  ringwright resource utilization db memory=4096")]
     Utilization(Utilization),
     #[command(flatten)]
-    Structure(Structure),
+    Structure(StructureCommand),
     /// Set or show default meta attributes for all resources
     #[command(after_help = "\
 Examples:
@@ -309,7 +309,7 @@ impl Resource {
             Command::Refresh(cleanup) => cleanup.run(Members::All)?,
             Command::Enable(which) => which.enable()?,
             Command::Disable { which, caution } => {
-                if caution.allows(&which.target.configuration, &which.resources)? {
+                if caution.should_proceed(&which.target.configuration, &which.resources)? {
                     which.disable()?;
                 }
             }
@@ -400,7 +400,7 @@ impl CreateArgs {
 
 /// Fails if an online node is waiting to be fenced. A new or newly enabled fence device would switch that node off at once.
 fn check_no_pending_fencing(configuration: &Configuration) -> Result<(), Failure> {
-    let Ok(cluster) = configuration.cluster() else {
+    let Ok(cluster) = configuration.require_cluster() else {
         return Ok(());
     };
     let state = cluster.resources()?;
@@ -439,7 +439,7 @@ fn print_deleted(gone: &[String]) -> Result<(), Failure> {
 
 impl ResourceArgs {
     /// Returns the arguments unchanged if all the resources are fence devices, and fails otherwise.
-    pub(super) fn devices(self) -> Result<Self, Failure> {
+    pub(super) fn require_fence_devices(self) -> Result<Self, Failure> {
         let cib = self.target.configuration.read()?;
         let mut ids = self.resources.iter();
         ids.try_for_each(|id| fencing::check_exists(&cib, id))?;
@@ -452,12 +452,12 @@ impl ResourceArgs {
     }
 
     pub(super) fn enable(&self) -> Result<(), Failure> {
-        self.each(|cib, id| resource::set_disabled(cib, id, false))?;
+        self.edit_each(|cib, id| resource::set_disabled(cib, id, false))?;
         self.check_running(true)
     }
 
     pub(super) fn disable(&self) -> Result<(), Failure> {
-        self.each(|cib, id| resource::set_disabled(cib, id, true))?;
+        self.edit_each(|cib, id| resource::set_disabled(cib, id, true))?;
         self.check_running(false)
     }
 
@@ -467,10 +467,12 @@ impl ResourceArgs {
             return Ok(());
         }
         let cib = self.target.configuration.read()?;
-        let state = self.target.configuration.cluster()?.resources()?;
+        let state = self.target.configuration.require_cluster()?.resources()?;
         for id in tag::resolved(&cib, &self.resources) {
             let is_device = agent_of(&cib, &id).is_some_and(|agent| agent.is_device());
-            if !is_device && (instances(&state, &resource::inside(&cib, &id)) > 0) != wanted {
+            if !is_device
+                && (possibly_running_count(&state, &resource::inside(&cib, &id)) > 0) != wanted
+            {
                 let found = if wanted { "is not" } else { "is still" };
                 return Err(Failure::new(format!(
                     "{id} {found} running: see `ringwright status`"
@@ -481,7 +483,7 @@ impl ResourceArgs {
     }
 
     /// Applies `edit` to each named resource, with tags replaced by their members, in one change.
-    fn each(&self, edit: fn(&mut Cib, &str) -> EditResult) -> Result<(), Failure> {
+    fn edit_each(&self, edit: fn(&mut Cib, &str) -> EditResult) -> Result<(), Failure> {
         self.target.change(|cib| {
             let resources = tag::resolved(cib, &self.resources);
             resources.iter().try_for_each(|id| edit(cib, id))
@@ -512,7 +514,7 @@ impl ResourceArgs {
 
 impl Values {
     /// Returns the arguments unchanged if the resource is a fence device, and fails otherwise.
-    pub(super) fn device(self) -> Result<Self, Failure> {
+    pub(super) fn require_fence_device(self) -> Result<Self, Failure> {
         fencing::check_exists(&self.target.configuration.read()?, &self.resource)?;
         Ok(self)
     }
@@ -542,8 +544,8 @@ impl Values {
 
 impl Update {
     /// Returns the arguments unchanged if the resource is a fence device, and fails otherwise.
-    pub(super) fn device(self) -> Result<Self, Failure> {
-        let values = self.values.device()?;
+    pub(super) fn require_fence_device(self) -> Result<Self, Failure> {
+        let values = self.values.require_fence_device()?;
         Ok(Self { values })
     }
 
@@ -596,7 +598,7 @@ impl ListArgs {
         let mut out = anstream::stdout().lock();
         let mut cib: resources::Cib = self.control.ask(&Request::PlacedCib)?;
         if !ids.is_empty() {
-            let mut document = parsed(&cib)?;
+            let mut document = parse_cib(&cib)?;
             let wanted = tag::resolved(&document, ids);
             let mut all = wanted.iter();
             let exist = all.try_for_each(|id| resource::check_exists(&document, id));
@@ -620,7 +622,7 @@ impl ListArgs {
             cib.xml = document.to_xml();
         }
         if self.json {
-            let state = text::explained(&state, &cib)?;
+            let state = text::with_reasons(&state, &cib)?;
             writeln!(out, "{}", serde_json::json!(state.resources))?;
         } else {
             write!(out, "{}", text::resources(&cib, &state)?)?;

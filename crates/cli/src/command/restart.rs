@@ -55,7 +55,7 @@ impl Restart {
         }
         let there = self.node.as_ref().map(|node| format!(" on {node}"));
         let there = there.unwrap_or_default();
-        let runs = self.running(&inside)?;
+        let runs = self.running_count(&inside)?;
         if runs == 0 {
             return Err(Failure::new(format!(
                 "{id} is not running{there}: see `ringwright status`"
@@ -73,11 +73,11 @@ impl Restart {
             let before = cib.clone();
             self.stop(cib).map(|()| before)
         })?;
-        let stopped = self.until(&mut poller, |now| now == 0, &inside);
+        let stopped = self.poll_until(&mut poller, |now| now == 0, &inside);
         // Enable it again even after an error.
         self.configuration.change(|cib| self.resume(cib, &before))?;
         stopped?;
-        self.until(&mut poller, |now| now >= runs, &inside)?;
+        self.poll_until(&mut poller, |now| now >= runs, &inside)?;
         Ok(writeln!(anstream::stdout(), "{id} was restarted{there}")?)
     }
 
@@ -101,26 +101,26 @@ impl Restart {
     }
 
     /// Returns the number of running instances of the resources `inside`, only on the node if one is named.
-    fn running(&self, inside: &[String]) -> Result<usize, Failure> {
-        let mut state = self.configuration.cluster()?.resources()?;
+    fn running_count(&self, inside: &[String]) -> Result<usize, Failure> {
+        let mut state = self.configuration.require_cluster()?.resources()?;
         if let Some(node) = &self.node {
             for resource in &mut state.resources {
                 resource.nodes.retain(|it| it == node);
                 resource.maybe.retain(|it| it == node);
             }
         }
-        Ok(instances(&state, inside))
+        Ok(possibly_running_count(&state, inside))
     }
 
     /// Polls until `is_done` accepts the number of running instances. Fails after `--wait` seconds, or on a signal.
-    fn until(
+    fn poll_until(
         &self,
         poller: &mut Poller,
         is_done: impl Fn(usize) -> bool,
         inside: &[String],
     ) -> Result<(), Failure> {
         let mut polls = 0_u64;
-        while !is_done(self.running(inside)?) {
+        while !is_done(self.running_count(inside)?) {
             polls += 1;
             if polls > self.wait * u64::from(POLLS_PER_SECOND) {
                 return Err(Failure::new(format!(
@@ -128,14 +128,14 @@ impl Restart {
                     self.resource, self.wait
                 )));
             }
-            poller.once()?;
+            poller.wait_for_next_query()?;
         }
         Ok(())
     }
 }
 
 /// Returns the number of instances of these resources that run or may run.
-pub(super) fn instances(state: &Resources, ids: &[impl AsRef<str>]) -> usize {
+pub(super) fn possibly_running_count(state: &Resources, ids: &[impl AsRef<str>]) -> usize {
     let is_member = |id: &str| ids.iter().any(|it| it.as_ref() == base_id(id));
     let members = state.resources.iter().filter(|it| is_member(&it.id));
     members.map(|it| it.nodes.len() + it.maybe.len()).sum()
@@ -186,7 +186,7 @@ impl Poller {
     }
 
     /// Sleeps until the next query. Fails if a signal arrives.
-    fn once(&mut self) -> Result<(), Failure> {
+    fn wait_for_next_query(&mut self) -> Result<(), Failure> {
         let pause = Duration::from_secs(1) / POLLS_PER_SECOND;
         let has_elapsed = self.runtime.block_on(async {
             tokio::select! {
@@ -224,7 +224,7 @@ impl FailCount {
             [id] => Some(id.as_str()),
             _ => return Err(Failure::new("expected one resource")),
         };
-        let resources = self.configuration.cluster()?.resources()?;
+        let resources = self.configuration.require_cluster()?.resources()?;
         let mut out = anstream::stdout().lock();
         let mut is_empty = true;
         for node in &resources.nodes {
@@ -293,21 +293,21 @@ impl Cleanup {
             if !left.any(|history| history.id == **id) {
                 resource::check_exists(&cib, id)?;
             }
-            let mut others = related(&cib, id, self.strict);
+            let mut others = related_primitives(&cib, id, self.strict);
             others.retain(|other| members == Members::All || has_failed(&cib, other));
             resources.extend(others.into_iter().map(|other| Some(other.to_owned())));
         }
         for resource in resources {
             let node = node.clone();
             let request = Request::Change(Change::Cleanup { resource, node });
-            let _: String = self.configuration.cluster()?.ask(&request)?;
+            let _: String = self.configuration.require_cluster()?.ask(&request)?;
         }
         Ok(())
     }
 }
 
 /// Returns the other primitives in the outermost group or clone around a resource; with `strict`, only those inside the resource itself.
-fn related<'a>(cib: &'a Cib, id: &str, strict: bool) -> Vec<&'a str> {
+fn related_primitives<'a>(cib: &'a Cib, id: &str, strict: bool) -> Vec<&'a str> {
     let mut all = cib.resources.iter();
     let outermost = all.find(|it| it.ids().contains(&base_id(id)));
     let mut ids = outermost.map(Resource::ids).unwrap_or_default();
@@ -355,7 +355,11 @@ mod tests {
             ("sites", false, &["ip", "web"]),
             ("mail", false, &[]),
         ] {
-            assert_eq!(related(&cib, id, strict), others, "{id} {strict}");
+            assert_eq!(
+                related_primitives(&cib, id, strict),
+                others,
+                "{id} {strict}"
+            );
         }
     }
 }

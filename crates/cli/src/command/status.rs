@@ -21,7 +21,7 @@ use super::Outcome;
 use super::members::Members;
 use super::quorum::Quorum;
 use super::resource::ListArgs;
-use crate::configuration::{Configuration, parsed};
+use crate::configuration::{Configuration, parse_cib};
 use crate::text;
 
 /// The longest time between two updates of `--watch`. The time left on a lease changes without any event.
@@ -133,8 +133,8 @@ impl Part {
             Self::Xml { configuration } => {
                 // As in `status`, use the CIB as the daemon plans with it. That marks the resources that it leaves unmanaged, and shows
                 // that lost nodes hold no leases.
-                let cib = match configuration.cluster() {
-                    Ok(control) => parsed(&control.ask(&Request::PlacedCib)?)?,
+                let cib = match configuration.require_cluster() {
+                    Ok(control) => parse_cib(&control.ask(&Request::PlacedCib)?)?,
                     Err(_) => configuration.read()?,
                 };
                 write!(anstream::stdout().lock(), "{}", text::status_xml(&cib)?)?;
@@ -168,7 +168,7 @@ impl Status {
         if self.watch {
             return self.watch();
         }
-        let view = self.view(self.wait_members)?;
+        let view = self.render(self.wait_members)?;
         anstream::stdout().lock().write_all(view.as_bytes())?;
         Ok(ExitCode::SUCCESS)
     }
@@ -189,13 +189,13 @@ impl Status {
     }
 
     /// Returns the whole output, as text or JSON.
-    fn view(&self, wait_members: Option<usize>) -> Result<String, Failure> {
+    fn render(&self, wait_members: Option<usize>) -> Result<String, Failure> {
         let Snapshot { node, cluster } = self.snapshot(wait_members)?;
         if self.json {
             let mut object = serde_json::json!(node);
             object["cluster"] = match &cluster {
                 Some((name, resources, cib)) => {
-                    let mut object = serde_json::json!(text::explained(resources, cib)?);
+                    let mut object = serde_json::json!(text::with_reasons(resources, cib)?);
                     object["name"] = serde_json::json!(name);
                     object
                 }
@@ -227,7 +227,7 @@ impl Status {
         let mut event_thread = None;
         let mut last = String::new();
         loop {
-            let view = match self.view(None) {
+            let view = match self.render(None) {
                 Ok(view) => view,
                 // The daemon may come back.
                 Err(failure) if screen => format!("{failure}\n"),
@@ -253,7 +253,7 @@ impl Status {
             out.flush()?;
             drop(out);
             if event_thread.as_ref().is_none_or(JoinHandle::is_finished) {
-                event_thread = self.follow(event_sender.clone());
+                event_thread = self.signal_on_events(event_sender.clone());
             }
             if event_receiver.recv_timeout(REFRESH).is_ok() {
                 // Combine simultaneous events into one update.
@@ -263,7 +263,7 @@ impl Status {
     }
 
     /// Starts a thread that signals `event_sender` at each resource event, until the daemon closes the connection.
-    fn follow(&self, event_sender: mpsc::Sender<()>) -> Option<JoinHandle<()>> {
+    fn signal_on_events(&self, event_sender: mpsc::Sender<()>) -> Option<JoinHandle<()>> {
         let mut events = self.control.connect(&Request::ResourceEvents).ok()?;
         Some(thread::spawn(move || {
             while let Ok(Some(_)) = events.answer::<ResourceEvent>() {

@@ -231,17 +231,17 @@ impl Stonith {
             }
             Command::Create(new) => new.run_device()?,
             Command::Config(shown) => shown.run(true)?,
-            Command::Delete(unwanted) => unwanted.which.devices()?.delete()?,
+            Command::Delete(unwanted) => unwanted.which.require_fence_devices()?.delete()?,
             Command::Enable { which, force } => {
-                let devices = which.devices()?;
+                let devices = which.require_fence_devices()?;
                 if !force {
                     devices.check_pending()?;
                 }
                 devices.enable()?;
             }
-            Command::Disable(which) => which.devices()?.disable()?,
-            Command::Update(update) => update.device()?.run()?,
-            Command::Meta(values) => values.device()?.set_meta()?,
+            Command::Disable(which) => which.require_fence_devices()?.disable()?,
+            Command::Update(update) => update.require_fence_device()?.run()?,
+            Command::Meta(values) => values.require_fence_device()?.set_meta()?,
             Command::Op(op) => op.run()?,
             Command::Defaults(defaults) => defaults.run(DefaultsKind::Resources)?,
             Command::List(agents) => agents.run(true)?,
@@ -256,7 +256,9 @@ impl Stonith {
                 ..
             } => {
                 let change = resources::Change::ConfirmFenced { node };
-                let _: String = configuration.cluster()?.ask(&Request::Change(change))?;
+                let _: String = configuration
+                    .require_cluster()?
+                    .ask(&Request::Change(change))?;
             }
         }
         Ok(ExitCode::SUCCESS)

@@ -18,7 +18,7 @@ use crate::describe::describe;
 
 /// These are commands of `ringwright resource`.
 #[derive(Debug, Subcommand)]
-pub(super) enum Structure {
+pub(super) enum StructureCommand {
     /// Put resources into groups, whose members run together and start in order
     #[command(subcommand)]
     Group(Grouping),
@@ -176,7 +176,7 @@ Examples:
     Defaults(Defaults),
 }
 
-impl Structure {
+impl StructureCommand {
     pub(super) fn run(self) -> Result<(), Failure> {
         match self {
             Self::Group(Grouping::List { configuration }) => {

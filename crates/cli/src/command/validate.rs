@@ -143,7 +143,7 @@ fn unknown_references(cib: &Cib, constraint: &Constraint) -> Vec<String> {
         location
             .rules
             .iter()
-            .for_each(|rule| names(rule, &mut named_nodes));
+            .for_each(|rule| collect_node_names(rule, &mut named_nodes));
     }
     let unknown = named_nodes
         .into_iter()
@@ -158,10 +158,10 @@ fn unknown_references(cib: &Cib, constraint: &Constraint) -> Vec<String> {
 }
 
 /// Adds to `found` the node names with which a rule compares `#uname`.
-fn names<'a>(rule: &'a Rule, found: &mut Vec<&'a str>) {
+fn collect_node_names<'a>(rule: &'a Rule, found: &mut Vec<&'a str>) {
     for expression in &rule.expressions {
         match expression {
-            Expression::Rule(rule) => names(rule, found),
+            Expression::Rule(rule) => collect_node_names(rule, found),
             Expression::Attribute(attrs) if attrs.get("attribute") == Some("#uname") => {
                 found.extend(attrs.get("value"));
             }

@@ -10,7 +10,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
 
-use record::Recorded;
+use record::RecordedHistory;
 use ringwright_term::{Failure, counted};
 use ringwright_totem::quorum::scenario::{Mismatch, Op, Order, QuorumCluster, Scenario, Step};
 
@@ -60,7 +60,7 @@ pub(crate) fn replay(
 }
 
 /// Reads the histories in a file; errors contain its name and the line.
-fn read(path: &Path) -> Result<impl Iterator<Item = Result<Recorded, Failure>>, Failure> {
+fn read(path: &Path) -> Result<impl Iterator<Item = Result<RecordedHistory, Failure>>, Failure> {
     let name = path.display().to_string();
     let input: Box<dyn BufRead> = if name == "-" {
         Box::new(BufReader::new(io::stdin()))
@@ -72,7 +72,7 @@ fn read(path: &Path) -> Result<impl Iterator<Item = Result<Recorded, Failure>>, 
         let at = |reason: String| Failure::new(format!("{name}:{}: {reason}", i + 1));
         match line {
             Ok(line) if line.trim().is_empty() => None,
-            Ok(line) => Some(Recorded::parse(&line).map_err(at)),
+            Ok(line) => Some(RecordedHistory::parse(&line).map_err(at)),
             Err(error) => Some(Err(at(error.to_string()))),
         }
     }))
@@ -80,8 +80,13 @@ fn read(path: &Path) -> Result<impl Iterator<Item = Result<Recorded, Failure>>, 
 
 impl Tally {
     /// Replays one history, prints its differences, and adds it to the tally. With `verbose`, also prints each step.
-    fn play(&mut self, recorded: &Recorded, verbose: bool, out: &mut dyn Write) -> io::Result<()> {
-        let Recorded { seed, scenario } = recorded;
+    fn play(
+        &mut self,
+        recorded: &RecordedHistory,
+        verbose: bool,
+        out: &mut dyn Write,
+    ) -> io::Result<()> {
+        let RecordedHistory { seed, scenario } = recorded;
         let mut steps = Vec::new();
         let found = scenario.replay(Order::default(), |number, step, cluster| {
             if verbose {
@@ -89,7 +94,7 @@ impl Tally {
             }
         });
         if verbose {
-            writeln!(out, "seed {seed}: {}", described(scenario))?;
+            writeln!(out, "seed {seed}: {}", short_description(scenario))?;
         }
         for line in steps {
             writeln!(out, "{line}")?;
@@ -123,7 +128,7 @@ fn line(seed: u64, disagreement: &Mismatch) -> String {
 }
 
 /// Summarises a history in a few words.
-fn described(scenario: &Scenario) -> String {
+fn short_description(scenario: &Scenario) -> String {
     match scenario.startup_error_rule {
         Some(rule) => format!("no node starts, by rule {rule}"),
         None => format!(

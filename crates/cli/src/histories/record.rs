@@ -13,7 +13,7 @@ use serde_json::Value;
 
 /// A history and its seed.
 #[derive(Debug)]
-pub(super) struct Recorded {
+pub(super) struct RecordedHistory {
     /// The seed from which the history was generated. It serves as the history's name.
     pub(super) seed: u64,
     /// The configuration, the steps and the recorded views.
@@ -222,7 +222,7 @@ enum BoolOrNumber {
     Number(u32),
 }
 
-impl Recorded {
+impl RecordedHistory {
     /// Parses a line; an error contains the position in it.
     pub(super) fn parse(line: &str) -> Result<Self, String> {
         let raw: RawScenario =

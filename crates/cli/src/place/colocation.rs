@@ -37,7 +37,7 @@ pub(super) fn missing_colocations(
         })
     };
     let pairs = active().filter_map(|constraint| match constraint {
-        Constraint::Colocation(colocation) => Some(pairs(cib, colocation)),
+        Constraint::Colocation(colocation) => Some(colocated_pairs(cib, colocation)),
         _ => None,
     });
     let pairs: Vec<[Side<'_>; 2]> = pairs.flatten().collect();
@@ -47,10 +47,10 @@ pub(super) fn missing_colocations(
             continue;
         };
         let (promoted, after) = promotions(order);
-        if !after.iter().any(|name| outer(cib, name) == own) {
+        if !after.iter().any(|name| top_level_id(cib, name) == own) {
             continue;
         }
-        let promoted = promoted.iter().map(|name| outer(cib, name));
+        let promoted = promoted.iter().map(|name| top_level_id(cib, name));
         for first in promoted.filter(|first| *first != own) {
             let mut shown = before.resources.iter();
             let is_bundle = shown.any(|it| *it.id == *first && it.kind == ResourceKind::Bundle);
@@ -84,7 +84,7 @@ pub(super) fn top_level<'c>(cib: &'c Cib, name: &str) -> Option<&'c Resource> {
 }
 
 /// Returns the id of the top-level resource for a name, or the name itself if there is none.
-fn outer<'c>(cib: &'c Cib, name: &'c str) -> &'c str {
+fn top_level_id<'c>(cib: &'c Cib, name: &'c str) -> &'c str {
     top_level(cib, name).map_or(name, |resource| resource.attrs().id())
 }
 
@@ -111,7 +111,7 @@ fn names(sets: &[ResourceSet]) -> Vec<&str> {
 }
 
 /// Returns the pairs of resources that a colocation keeps together.
-fn pairs<'c>(cib: &'c Cib, colocation: &'c Colocation) -> Vec<[Side<'c>; 2]> {
+fn colocated_pairs<'c>(cib: &'c Cib, colocation: &'c Colocation) -> Vec<[Side<'c>; 2]> {
     let attrs = &colocation.attrs;
     if attrs
         .get("score")
@@ -120,7 +120,7 @@ fn pairs<'c>(cib: &'c Cib, colocation: &'c Colocation) -> Vec<[Side<'c>; 2]> {
         return Vec::new();
     }
     let side = |name: &'c str, role: Option<&str>| Side {
-        outer: outer(cib, name),
+        outer: top_level_id(cib, name),
         promoted: matches!(role, Some("Promoted" | "Master")),
     };
     let ends = [("rsc", "rsc-role"), ("with-rsc", "with-rsc-role")];

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use ringwright_placement::{Graph, Step};
 
-use super::graph::tasks;
+use super::graph::step_cells;
 
 /// Draws a box for each step, with arrows from the steps it depends on. Dashed steps execute nothing; fencing is red.
 pub(super) fn graph(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
@@ -33,7 +33,7 @@ pub(super) fn graph(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
 
 /// Returns the label of a step's box: its action, resource and node on separate lines.
 fn lines(step: &Step) -> String {
-    let parts = tasks(step);
+    let parts = step_cells(step);
     let parts: Vec<&str> = parts
         .iter()
         .map(String::as_str)

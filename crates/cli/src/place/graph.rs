@@ -3,7 +3,7 @@
 use ringwright_placement::Step;
 
 /// Returns the action, the resource and the node.
-pub(super) fn tasks(step: &Step) -> [String; 3] {
+pub(super) fn step_cells(step: &Step) -> [String; 3] {
     let task = match (&step.fence, step.interval_ms) {
         (Some(how), _) => format!("fence ({how})"),
         (None, 0) if step.task == "monitor" => "probe".into(),
@@ -24,7 +24,7 @@ pub(super) fn tasks(step: &Step) -> [String; 3] {
 
 /// Returns the action, the resource and the node as one text.
 pub(super) fn name(step: &Step) -> String {
-    let parts = tasks(step);
+    let parts = step_cells(step);
     let parts: Vec<&str> = parts
         .iter()
         .map(|part| &**part)

@@ -78,7 +78,7 @@ pub(super) fn paths(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
 }
 
 /// Returns the name of a case: the file's name without its extensions.
-pub(super) fn case(path: &Path) -> String {
+pub(super) fn case_name(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let name = name.strip_suffix(".bz2").unwrap_or(&name);
     name.strip_suffix(".xml").unwrap_or(name).to_owned()
@@ -131,7 +131,7 @@ fn from_xml(content: Content, name: String) -> Result<(String, Cib), Failure> {
 }
 
 /// Returns the running cluster's configuration and status. `options` are the command's options, for the hint in an error.
-pub(super) fn cluster(control: &Control, options: &str) -> Result<Cib, Failure> {
+pub(super) fn fetch_live_cib(control: &Control, options: &str) -> Result<Cib, Failure> {
     let instead = format!(
         "with Pacemaker: `cibadmin --query | ringwright place {options}-`; with a file: `ringwright place {options}FILE`"
     );
@@ -167,7 +167,7 @@ fn read(path: &Path, name: &str) -> Result<Content, Failure> {
         let mut file = fs::File::open(path).map_err(unusable)?;
         let size = file.metadata().map_err(unusable)?.len();
         if (LARGE..=BYTES_MAX).contains(&size) {
-            paged(&mut file, size).map_err(unusable)?
+            read_into_huge_pages(&mut file, size).map_err(unusable)?
         } else {
             Content::Heap(bytes(file).map_err(unusable)?)
         }
@@ -192,7 +192,7 @@ fn bytes(from: impl Read) -> io::Result<Vec<u8>> {
 }
 
 /// Reads a file of `size` bytes into huge pages, if the system supports them.
-fn paged(file: &mut fs::File, size: u64) -> io::Result<Content> {
+fn read_into_huge_pages(file: &mut fs::File, size: u64) -> io::Result<Content> {
     // The kernel aligns mappings of this size to huge pages.
     let len = size.next_multiple_of(HUGE);
     let mut pages = MmapMut::map_anon(usize::try_from(len).map_err(io::Error::other)?)?;
@@ -253,7 +253,7 @@ fn with_source_line(text: &str, error: &Diagnostic) -> String {
 }
 
 /// Lists unsupported features, one per line, with their position if the message names the element.
-pub(super) fn refusal(name: &str, cib: &Cib, refused: &UnsupportedFeatures) -> String {
+pub(super) fn describe_unsupported(name: &str, cib: &Cib, refused: &UnsupportedFeatures) -> String {
     let line = |feature: &String| {
         let id = feature.split('`').nth(1).unwrap_or_default();
         let found = cib

@@ -4,12 +4,15 @@ use ringwright_placement::{Active, Change, Reason, UnsupportedFeatures, Verb, ac
 use serde_json::{Value, json};
 
 use super::graph::label;
-use super::{Placed, input};
+use super::{PlacedCluster, input};
 
 /// Returns placements, actions and graph, and optionally the scores and the constraints without effect.
-pub(super) fn object(placed: &Placed<'_>, scores: bool) -> Result<Value, UnsupportedFeatures> {
+pub(super) fn object(
+    placed: &PlacedCluster<'_>,
+    scores: bool,
+) -> Result<Value, UnsupportedFeatures> {
     let active = active(placed.after, placed.options)?;
-    let case = input::case(std::path::Path::new(placed.name));
+    let case = input::case_name(std::path::Path::new(placed.name));
     let steps = &placed.placement.graph.steps;
     let labels: Vec<String> = steps.iter().map(label::step).collect();
     let edges = steps.iter().enumerate();

@@ -92,7 +92,7 @@ pub(crate) enum StatusChange {
 }
 
 /// A cluster before and after placement.
-struct Placed<'a> {
+struct PlacedCluster<'a> {
     /// The name of the input for messages: a file, or `cluster`.
     name: &'a str,
     /// The cluster before the plan, with the simulated events applied.
@@ -165,7 +165,7 @@ fn place_file(
         };
         (
             "cluster".to_owned(),
-            input::cluster(&settings.control, &why)?,
+            input::fetch_live_cib(&settings.control, &why)?,
         )
     } else {
         input::cib_or_crm(path)?
@@ -181,7 +181,7 @@ fn place_file(
             .map_err(|error| Failure::new(format!("{name}: {error}")))?;
     }
     let refused = |refused: UnsupportedFeatures| {
-        Failure::with_status(UNUSABLE, input::refusal(&name, &cib, &refused))
+        Failure::with_status(UNUSABLE, input::describe_unsupported(&name, &cib, &refused))
     };
     let placement = plan(&name, &cib, options).map_err(refused)?;
     let mut out = io::BufWriter::new(anstream::stdout().lock());
@@ -191,8 +191,8 @@ fn place_file(
         } else {
             Overview::default()
         };
-        text::plan(&mut out, &placement, &before)?;
-        text::stuck(&mut out, &placement.graph, &cib, options)?;
+        text::print_plan(&mut out, &placement, &before)?;
+        text::print_stuck_steps(&mut out, &placement.graph, &cib, options)?;
     } else {
         let after = placement.graph.simulate(&cib);
         let idle = match settings.form {
@@ -200,7 +200,7 @@ fn place_file(
             Format::Json(_) if !settings.scores => Vec::new(),
             _ => ineffective_constraints(&cib, options).map_err(refused)?,
         };
-        let placed = Placed {
+        let placed = PlacedCluster {
             name: &name,
             cib: &cib,
             placement: &placement,
@@ -242,7 +242,7 @@ fn show(
     out: &mut dyn Write,
     settings: &PlaceSettings,
     path: &Path,
-    placed: &Placed<'_>,
+    placed: &PlacedCluster<'_>,
     refused: &dyn Fn(UnsupportedFeatures) -> Failure,
 ) -> Result<(), Failure> {
     let both = || -> Result<(Overview, Overview), Failure> {
@@ -253,14 +253,14 @@ fn show(
     match &settings.form {
         Format::Text => {
             let (before, after) = both()?;
-            text::full(out, placed, &before, &after, settings.scores)?;
+            text::print_all(out, placed, &before, &after, settings.scores)?;
         }
         Format::Json(directory) => {
             let json = json::object(placed, settings.scores).map_err(refused)?;
             match directory {
                 None => writeln!(out, "{json}")?,
                 Some(directory) => {
-                    let file = directory.join(format!("{}.json", input::case(path)));
+                    let file = directory.join(format!("{}.json", input::case_name(path)));
                     let written = fs::write(&file, format!("{json}\n"));
                     written.map_err(|error| unusable(&file.display().to_string(), error))?;
                 }
@@ -301,7 +301,7 @@ fn apply_event(cib: &mut Cib, event: &StatusChange, options: &Options) -> Result
 }
 
 /// Parses a time on the command line, and returns it in seconds since 1970.
-pub(crate) fn time(text: &str) -> Result<i64, String> {
+pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
     if let Ok(seconds) = text.parse() {
         return Ok(seconds);
     }

@@ -8,12 +8,12 @@ use ringwright_cib::{Attrs, Cib, Constraint, Expression, Location, Resource, Rul
 use ringwright_placement::{Overview, Role, active};
 
 use super::colocation::{is_promotable, top_level};
-use super::{GOOD, Placed, TITLE};
+use super::{GOOD, PlacedCluster, TITLE};
 
 /// Shows where the clone of `resource` is promoted, the constraints on that, and each node's values of the attributes that decide.
 pub(super) fn explain(
     out: &mut dyn Write,
-    placed: &Placed<'_>,
+    placed: &PlacedCluster<'_>,
     before: &Overview,
     resource: &str,
 ) -> io::Result<()> {

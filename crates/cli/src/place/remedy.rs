@@ -15,7 +15,7 @@ use ringwright_placement::{Cause, NodeOverview, Reason, ResourceOverview};
 
 use super::colocation::top_level;
 use super::graph::label;
-use super::{Overview, Placed};
+use super::{Overview, PlacedCluster};
 
 /// Maximum number of resources considered: the resource itself and those tied to it by constraints.
 const RELATED_MAX: usize = 8;
@@ -82,7 +82,7 @@ pub(super) fn preference(cib: &Cib, id: &str, node: &str, score: Score, promoted
     };
     Remedy {
         is_preference: true,
-        ..place(
+        ..add_location(
             format!("make {id} prefer {node} with score {score}{old}"),
             words,
         )
@@ -96,7 +96,7 @@ fn promotion_rule(id: &str, node: &str, score: Score) -> String {
 }
 
 /// Adds a location constraint; `words` are the arguments of `constraint location`, quoted for a shell.
-fn place(what: String, words: String) -> Remedy {
+fn add_location(what: String, words: String) -> Remedy {
     Remedy::new(what, &format!("constraint location {words}"), move |cib| {
         let words: Vec<&str> = words.split(' ').map(|it| it.trim_matches('\'')).collect();
         // The resource manager adds the bans for unplugged interfaces itself, so the new constraint must not replace them.
@@ -116,14 +116,14 @@ fn is_unplugged(constraint: &Constraint) -> bool {
 }
 
 /// Returns the changes that may help to put the top-level resource `outer` on `node`, the least invasive first.
-pub(super) fn all(
-    placed: &Placed<'_>,
+pub(super) fn candidate_remedies(
+    placed: &PlacedCluster<'_>,
     before: &Overview,
     outer: &Resource,
     node: &NodeOverview,
     preference: Remedy,
 ) -> Vec<Remedy> {
-    let related = related(placed.cib, outer);
+    let related = related_resources(placed.cib, outer);
     let mut all = of_node(node);
     // A node in maintenance keeps what it runs.
     let others = before.nodes.iter();
@@ -145,7 +145,7 @@ pub(super) fn all(
     all.extend(of_tickets(&here));
     if here.iter().any(|reason| reason.cause == Cause::Capacity) {
         let what = "ignore capacity";
-        all.push(option(what, "placement-strategy", "default"));
+        all.push(set_option(what, "placement-strategy", "default"));
     }
     all.extend(of_locations(placed.cib, outer, &here));
     all.push(preference);
@@ -161,7 +161,9 @@ pub(super) fn all(
 
 /// Returns drastic changes, for a resource that waits for another one: deleting the bans on related resources, and then their orders.
 pub(super) fn last_resorts(cib: &Cib, outer: &Resource) -> Vec<Remedy> {
-    let ids = related(cib, outer).into_iter().flat_map(Resource::ids);
+    let ids = related_resources(cib, outer)
+        .into_iter()
+        .flat_map(Resource::ids);
     let named: BTreeSet<&str> = ids.flat_map(|id| constraint::naming(cib, id)).collect();
     let tied = || {
         let all = cib.constraints.iter();
@@ -228,7 +230,7 @@ fn of_modes(node: &NodeOverview) -> Vec<Remedy> {
 }
 
 /// Sets a cluster option.
-fn option(what: &str, name: &'static str, value: &'static str) -> Remedy {
+fn set_option(what: &str, name: &'static str, value: &'static str) -> Remedy {
     let command = format!("property set {name}={value}");
     Remedy::new(what, &command, move |cib| {
         property::set(cib, &[(name.to_owned(), value.to_owned())], true)
@@ -253,18 +255,18 @@ fn of_cluster(cib: &Cib, before: &Overview) -> Vec<Remedy> {
         ("maintenance-mode", "end maintenance of the cluster"),
     ] {
         if is_set(name) {
-            all.push(option(what, name, "false"));
+            all.push(set_option(what, name, "false"));
         }
     }
     if before.lacks_fencing {
         let what = "create a fence device, or turn fencing off";
-        all.push(option(what, "stonith-enabled", "false"));
+        all.push(set_option(what, "stonith-enabled", "false"));
     }
     all
 }
 
 /// Returns a resource and those tied to it by constraints, directly or not.
-fn related<'c>(cib: &'c Cib, outer: &'c Resource) -> Vec<&'c Resource> {
+fn related_resources<'c>(cib: &'c Cib, outer: &'c Resource) -> Vec<&'c Resource> {
     let mut found = vec![outer];
     let mut next = 0;
     while next < found.len() && found.len() < RELATED_MAX {
@@ -306,7 +308,7 @@ fn of_resource(cib: &Cib, before: &Overview, outer: &Resource) -> Vec<Remedy> {
             resource::set_disabled(cib, &id, false)
         }));
     }
-    if any(shown, |it| it.unmanaged) {
+    if any_inside(shown, |it| it.unmanaged) {
         let (id, command) = (top.clone(), format!("resource manage {top}"));
         all.push(Remedy::new(format!("manage {id}"), &command, move |cib| {
             resource::set_managed(cib, &id, true, false)
@@ -348,8 +350,8 @@ fn primitives(resource: &Resource) -> Vec<&Primitive> {
 }
 
 /// Returns true if `is` holds for a resource or for anything inside it.
-fn any(resource: &ResourceOverview, is: fn(&ResourceOverview) -> bool) -> bool {
-    is(resource) || resource.children.iter().any(|child| any(child, is))
+fn any_inside(resource: &ResourceOverview, is: fn(&ResourceOverview) -> bool) -> bool {
+    is(resource) || resource.children.iter().any(|child| any_inside(child, is))
 }
 
 /// With `symmetric-cluster=false`, resources only run where a constraint allows them. Returns such a constraint for each resource that is
@@ -371,7 +373,7 @@ fn of_opt_in(cib: &Cib, related: &[&Resource], node: &NodeOverview) -> Vec<Remed
     });
     let prefer = |other: &&Resource| {
         let (id, node) = (other.attrs().id(), &node.name);
-        place(
+        add_location(
             format!("make {id} prefer {node}"),
             format!("{id} prefers {node}"),
         )
@@ -488,12 +490,12 @@ fn move_partner(colocation: &Attrs, other: &str, node: &str) -> Remedy {
     };
     if is_negative(colocation) {
         let what = format!("ban {other} from {node}");
-        place(what, format!("{other} avoids {node}"))
+        add_location(what, format!("{other} avoids {node}"))
     } else if matches!(role, Some("Promoted" | "Master")) {
         let what = format!("promote {other} on {node}");
-        place(what, promotion_rule(other, node, INFINITY))
+        add_location(what, promotion_rule(other, node, INFINITY))
     } else {
         let what = format!("move {other} to {node}");
-        place(what, format!("{other} prefers {node}"))
+        add_location(what, format!("{other} prefers {node}"))
     }
 }

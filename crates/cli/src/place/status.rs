@@ -7,7 +7,11 @@ use ringwright_placement::{NodeOverview, Overview, ResourceKind, ResourceOvervie
 use super::{BAD, CAREFUL, FAINT, GOOD, TITLE};
 
 /// Prints the nodes, then the resources as a tree.
-pub(super) fn tables(out: &mut dyn Write, title: &str, overview: &Overview) -> io::Result<()> {
+pub(super) fn print_tables(
+    out: &mut dyn Write,
+    title: &str,
+    overview: &Overview,
+) -> io::Result<()> {
     writeln!(out, "{TITLE}{title}{TITLE:#}")?;
     let width = overview
         .nodes

@@ -8,37 +8,37 @@ use ringwright_placement::{
     Role, ScoreEntry, Verb, overview, place,
 };
 
-use super::graph::{label, name, tasks};
-use super::{BAD, CAREFUL, FAINT, GOOD, Placed, TITLE, status};
+use super::graph::{label, name, step_cells};
+use super::{BAD, CAREFUL, FAINT, GOOD, PlacedCluster, TITLE, status};
 
 /// How many further plans are tried to find out whether Pacemaker stays stuck.
 const PLANS_MAX: usize = 5;
 
 /// Prints all four parts, and also the scores if `scores` is set, and any constraints without effect.
-pub(super) fn full(
+pub(super) fn print_all(
     out: &mut dyn Write,
-    placed: &Placed<'_>,
+    placed: &PlacedCluster<'_>,
     before: &Overview,
     after: &Overview,
     scores: bool,
 ) -> io::Result<()> {
-    status::tables(out, "Current status", before)?;
+    status::print_tables(out, "Current status", before)?;
     writeln!(out)?;
     if scores {
         print_scores(out, &placed.placement.scores)?;
     }
-    plan(out, placed.placement, before)?;
+    print_plan(out, placed.placement, before)?;
     writeln!(out)?;
     if !placed.placement.graph.steps.is_empty() {
-        steps(out, &placed.placement.graph)?;
-        stuck(out, &placed.placement.graph, placed.cib, placed.options)?;
+        print_steps(out, &placed.placement.graph)?;
+        print_stuck_steps(out, &placed.placement.graph, placed.cib, placed.options)?;
         writeln!(out)?;
     }
     if !placed.ineffective.is_empty() {
         without_effect(out, placed.ineffective)?;
         writeln!(out)?;
     }
-    status::tables(out, "Revised status", after)
+    status::print_tables(out, "Revised status", after)
 }
 
 /// Lists constraints without effect, with the reasons.
@@ -57,7 +57,7 @@ fn without_effect(out: &mut dyn Write, idle: &[IneffectiveConstraint]) -> io::Re
 pub(super) const LACKS_FENCING: &str = "nothing is started, as fencing is on without a fence device: create one, or set stonith-enabled=false";
 
 /// Prints the planned actions, one per line.
-pub(super) fn plan(
+pub(super) fn print_plan(
     out: &mut dyn Write,
     placement: &Placement,
     before: &Overview,
@@ -143,7 +143,7 @@ fn cells(change: &Change) -> [String; 3] {
 }
 
 /// Prints the executed steps, in an order that respects their dependencies.
-fn steps(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
+fn print_steps(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
     writeln!(out, "{TITLE}Steps{TITLE:#}")?;
     let sequence = graph.sequence();
     let mut numbers = vec![0; graph.steps.len()];
@@ -152,7 +152,7 @@ fn steps(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
     }
     let rows: Vec<_> = sequence
         .iter()
-        .map(|place| tasks(&graph.steps[*place]))
+        .map(|place| step_cells(&graph.steps[*place]))
         .collect();
     let width = |cell: fn(&[String; 3]) -> &String| {
         rows.iter()
@@ -179,7 +179,7 @@ fn steps(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
         if after.is_empty() {
             writeln!(out, "  {style}{}{style:#}", line.trim_end())?;
         } else {
-            let after = ranges(&after);
+            let after = format_ranges(&after);
             writeln!(
                 out,
                 "  {style}{line}{style:#}  {FAINT}after {after}{FAINT:#}"
@@ -205,7 +205,7 @@ fn stays_stuck(graph: &Graph, cib: &Cib, options: &Options) -> bool {
 }
 
 /// If some steps can never run, says so, and lists what they wait for.
-pub(super) fn stuck(
+pub(super) fn print_stuck_steps(
     out: &mut dyn Write,
     graph: &Graph,
     cib: &Cib,
@@ -230,7 +230,7 @@ pub(super) fn stuck(
     let shown = overview(cib, options).unwrap_or_default();
     for step in &graph.steps {
         for first in &step.waits_for_unrunnable {
-            let why = unmanaged(&shown.resources, first);
+            let why = unmanaged_resource(&shown.resources, first);
             let why = why.map_or_else(String::new, |id| format!(": {id} is unmanaged"));
             let name = name(step);
             writeln!(out, "  {name} waits for {first}, which can't run{why}")?;
@@ -246,16 +246,16 @@ pub(super) fn stuck(
 }
 
 /// Returns the resource of an action with the key `ID_TASK_INTERVAL`, if that resource is unmanaged.
-fn unmanaged<'a>(resources: &'a [ResourceOverview], key: &str) -> Option<&'a str> {
+fn unmanaged_resource<'a>(resources: &'a [ResourceOverview], key: &str) -> Option<&'a str> {
     resources.iter().find_map(|it| {
         let is_owner = key.rsplitn(3, '_').nth(2) == Some(&*it.id);
         let own = (is_owner && it.unmanaged).then_some(&*it.id);
-        own.or_else(|| unmanaged(&it.children, key))
+        own.or_else(|| unmanaged_resource(&it.children, key))
     })
 }
 
 /// Formats ascending numbers, with consecutive ones as `3-5`.
-fn ranges(numbers: &[usize]) -> String {
+fn format_ranges(numbers: &[usize]) -> String {
     let mut parts: Vec<(usize, usize)> = Vec::new();
     for &number in numbers {
         match parts.last_mut() {
@@ -282,11 +282,11 @@ fn print_scores(out: &mut dyn Write, scores: &[ScoreEntry]) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::ranges;
+    use super::format_ranges;
 
     #[test]
     fn consecutive_numbers_become_ranges() {
-        assert_eq!(ranges(&[1, 2, 3, 5, 7, 8]), "1-3, 5, 7, 8");
-        assert_eq!(ranges(&[4]), "4");
+        assert_eq!(format_ranges(&[1, 2, 3, 5, 7, 8]), "1-3, 5, 7, 8");
+        assert_eq!(format_ranges(&[4]), "4");
     }
 }

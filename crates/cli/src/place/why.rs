@@ -14,13 +14,13 @@ use super::colocation::{missing_colocations, top_level};
 use super::graph::{label, name};
 use super::status::condition;
 use super::text::{self, LACKS_FENCING};
-use super::{BAD, CAREFUL, FAINT, GOOD, Placed, TITLE, promotion};
+use super::{BAD, CAREFUL, FAINT, GOOD, PlacedCluster, TITLE, promotion};
 
 /// Explains a resource and its members: each node's score and its reasons, how the node was chosen, and what each action depends
 /// on.
 pub(super) fn explain(
     out: &mut dyn Write,
-    placed: &Placed<'_>,
+    placed: &PlacedCluster<'_>,
     before: &Overview,
     resource: &str,
 ) -> Result<(), Failure> {
@@ -42,8 +42,8 @@ pub(super) fn explain(
         let targets = targets(placed, r);
         explain_one(out, placed, before, r, &targets)?;
     }
-    constraints(out, placed, before, resource)?;
-    Ok(text::stuck(
+    print_ineffective_constraints(out, placed, before, resource)?;
+    Ok(text::print_stuck_steps(
         out,
         &placed.placement.graph,
         placed.cib,
@@ -52,9 +52,9 @@ pub(super) fn explain(
 }
 
 /// Lists the resource's constraints that have no effect or lack a colocation.
-fn constraints(
+fn print_ineffective_constraints(
     out: &mut dyn Write,
-    placed: &Placed<'_>,
+    placed: &PlacedCluster<'_>,
     before: &Overview,
     resource: &str,
 ) -> io::Result<()> {
@@ -72,7 +72,7 @@ fn constraints(
 }
 
 /// Returns the nodes on which a resource will run after the plan.
-fn targets<'a>(placed: &'a Placed<'_>, r: &'a ResourceOverview) -> Vec<&'a str> {
+fn targets<'a>(placed: &'a PlacedCluster<'_>, r: &'a ResourceOverview) -> Vec<&'a str> {
     let changes = &placed.placement.changes;
     let change = changes.iter().find(|c| c.resource == r.id && !c.blocked);
     match change.map(|c| (c.verb, c.dest.as_ref().or(c.source.as_ref()))) {
@@ -105,7 +105,7 @@ fn find<'a>(
 /// Prints the explanation for one resource or instance, which will run on `targets`.
 fn explain_one(
     out: &mut dyn Write,
-    placed: &Placed<'_>,
+    placed: &PlacedCluster<'_>,
     before: &Overview,
     r: &ResourceOverview,
     targets: &[&str],
@@ -124,15 +124,15 @@ fn explain_one(
         }
     }
     let rows = rows(placed, before, r);
-    table(out, &rows, targets)?;
+    print_scores(out, &rows, targets)?;
     if primitive {
         if before.lacks_fencing && targets.is_empty() {
             writeln!(out, "  {CAREFUL}{LACKS_FENCING}{CAREFUL:#}")?;
         } else {
-            writeln!(out, "  {}", choice(&rows, r, targets))?;
+            writeln!(out, "  {}", print_choice(&rows, r, targets))?;
         }
-        changes(out, placed, r)?;
-        steps(out, placed, r)?;
+        print_changes(out, placed, r)?;
+        print_dependencies(out, placed, r)?;
     }
     Ok(())
 }
@@ -156,7 +156,11 @@ impl Row<'_> {
 }
 
 /// Returns a row for each node, with its final score.
-fn rows<'a>(placed: &'a Placed<'_>, before: &'a Overview, r: &ResourceOverview) -> Vec<Row<'a>> {
+fn rows<'a>(
+    placed: &'a PlacedCluster<'_>,
+    before: &'a Overview,
+    r: &ResourceOverview,
+) -> Vec<Row<'a>> {
     let (scores, reasons) = (&placed.placement.scores, &placed.placement.reasons);
     let row = |node: &'a NodeOverview| {
         let reasons: Vec<&Reason> = reasons
@@ -178,7 +182,7 @@ fn rows<'a>(placed: &'a Placed<'_>, before: &'a Overview, r: &ResourceOverview) 
 }
 
 /// Prints the rows, with the nodes in `targets` highlighted.
-fn table(out: &mut dyn Write, rows: &[Row<'_>], targets: &[&str]) -> io::Result<()> {
+fn print_scores(out: &mut dyn Write, rows: &[Row<'_>], targets: &[&str]) -> io::Result<()> {
     let score = |row: &Row<'_>| row.score.map_or_else(|| "-".to_owned(), label::number);
     let width = |cell: &dyn Fn(&Row<'_>) -> usize| rows.iter().map(cell).max().unwrap_or(0);
     let name = width(&|r| r.node.name.chars().count());
@@ -216,7 +220,7 @@ fn format_reason(reason: &Reason) -> String {
 }
 
 /// Explains how the node was chosen.
-fn choice(rows: &[Row<'_>], r: &ResourceOverview, targets: &[&str]) -> String {
+fn print_choice(rows: &[Row<'_>], r: &ResourceOverview, targets: &[&str]) -> String {
     let usable = || rows.iter().filter(|row| row.usable());
     let best = usable().filter_map(|row| row.score).max();
     let Some(best) = best.filter(|score| *score >= 0) else {
@@ -245,7 +249,11 @@ fn choice(rows: &[Row<'_>], r: &ResourceOverview, targets: &[&str]) -> String {
 }
 
 /// Prints the planned actions of a resource, with their reasons.
-fn changes(out: &mut dyn Write, placed: &Placed<'_>, r: &ResourceOverview) -> io::Result<()> {
+fn print_changes(
+    out: &mut dyn Write,
+    placed: &PlacedCluster<'_>,
+    r: &ResourceOverview,
+) -> io::Result<()> {
     for change in placed
         .placement
         .changes
@@ -265,7 +273,11 @@ fn changes(out: &mut dyn Write, placed: &Placed<'_>, r: &ResourceOverview) -> io
 }
 
 /// Prints the dependencies of each action by name.
-fn steps(out: &mut dyn Write, placed: &Placed<'_>, r: &ResourceOverview) -> io::Result<()> {
+fn print_dependencies(
+    out: &mut dyn Write,
+    placed: &PlacedCluster<'_>,
+    r: &ResourceOverview,
+) -> io::Result<()> {
     let steps = &placed.placement.graph.steps;
     let name = |place: usize| name(&steps[place]);
     let own = |place: &usize| steps[*place].resource.as_ref() == Some(&r.id);

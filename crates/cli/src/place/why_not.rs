@@ -12,8 +12,8 @@ use ringwright_placement::{Options, Overview, Role, active};
 use ringwright_term::Failure;
 
 use super::colocation::{is_promotable, top_level};
-use super::remedy::{Remedy, all, last_resorts, preference};
-use super::{BAD, CAREFUL, GOOD, Placed, TITLE, is_run_by_ringwright, plan};
+use super::remedy::{Remedy, candidate_remedies, last_resorts, preference};
+use super::{BAD, CAREFUL, GOOD, PlacedCluster, TITLE, is_run_by_ringwright, plan};
 
 /// What the user wants: a resource running, or promoted, on a node.
 struct Goal<'a> {
@@ -65,7 +65,7 @@ impl Goal<'_> {
 /// Explains what would put `resource` on `node`.
 pub(super) fn explain(
     out: &mut dyn Write,
-    placed: &Placed<'_>,
+    placed: &PlacedCluster<'_>,
     before: &Overview,
     resource: &str,
     node: &str,
@@ -79,7 +79,7 @@ pub(super) fn explain(
     let there = there.ok_or_else(|| missing("node", node))?;
     let mut goal = Goal {
         file: placed.name,
-        names: names(outer, resource),
+        names: active_names(outer, resource),
         node,
         promoted: false,
         options: Options {
@@ -108,7 +108,7 @@ pub(super) fn explain(
     let id = outer.attrs().id();
     let remedies = || {
         let preference = preference(placed.cib, id, node, INFINITY, goal.promoted);
-        all(placed, before, outer, there, preference)
+        candidate_remedies(placed, before, outer, there, preference)
     };
     let mut found = search(placed.cib, &goal, id, remedies());
     if found.is_empty() {
@@ -124,7 +124,7 @@ pub(super) fn explain(
         _ => "these changes together put it there",
     };
     writeln!(out, "  {title}:")?;
-    let program = program(placed);
+    let program = configuration_tool(placed);
     for remedy in found {
         let command = remedy
             .command
@@ -158,14 +158,14 @@ fn search(cib: &Cib, goal: &Goal<'_>, id: &str, mut remedies: Vec<Remedy>) -> Ve
     }
     if let Some(place) = remedies.iter().position(|remedy| remedy.is_preference) {
         remedies.remove(place);
-        let least = least(cib, goal, id, &remedies);
+        let least = lowest_sufficient_preference(cib, goal, id, &remedies);
         remedies.insert(place, least);
     }
     remedies
 }
 
 /// Returns the preference with the lowest score that suffices together with the other changes, found by binary search.
-fn least(cib: &Cib, goal: &Goal<'_>, id: &str, others: &[Remedy]) -> Remedy {
+fn lowest_sufficient_preference(cib: &Cib, goal: &Goal<'_>, id: &str, others: &[Remedy]) -> Remedy {
     let preference = |score| preference(cib, id, goal.node, score, goal.promoted);
     let (mut low, mut high) = (0, INFINITY);
     while high - low > 1 {
@@ -182,7 +182,7 @@ fn least(cib: &Cib, goal: &Goal<'_>, id: &str, others: &[Remedy]) -> Remedy {
 }
 
 /// Returns the names under which a resource is active.
-fn names<'a>(outer: &'a Resource, resource: &'a str) -> Vec<&'a str> {
+fn active_names<'a>(outer: &'a Resource, resource: &'a str) -> Vec<&'a str> {
     let plain = base_id(resource);
     let members = |resource: &'a Resource| match resource {
         Resource::Group(group) => group.members.iter().map(|it| it.attrs.id()).collect(),
@@ -200,7 +200,7 @@ fn names<'a>(outer: &'a Resource, resource: &'a str) -> Vec<&'a str> {
 }
 
 /// Describes where the resource will run, or be promoted, without any change.
-fn describe_placement(placed: &Placed<'_>, goal: &Goal<'_>) -> String {
+fn describe_placement(placed: &PlacedCluster<'_>, goal: &Goal<'_>) -> String {
     let active = active(placed.after, placed.options).unwrap_or_default();
     let own = active.iter().filter(|it| {
         goal.names.contains(&base_id(&it.resource)) && (!goal.promoted || it.role == Role::Promoted)
@@ -218,7 +218,7 @@ fn describe_placement(placed: &Placed<'_>, goal: &Goal<'_>) -> String {
 /// Lists the remaining reasons against the node.
 fn explain_reasons_against(
     out: &mut dyn Write,
-    placed: &Placed<'_>,
+    placed: &PlacedCluster<'_>,
     goal: &Goal<'_>,
 ) -> io::Result<()> {
     writeln!(out, "  {CAREFUL}no known change puts it there{CAREFUL:#}")?;
@@ -241,7 +241,7 @@ fn explain_reasons_against(
 }
 
 /// Returns the program that configures this cluster.
-fn program(placed: &Placed<'_>) -> &'static str {
+fn configuration_tool(placed: &PlacedCluster<'_>) -> &'static str {
     if is_run_by_ringwright(placed.name, placed.cib) {
         "ringwright"
     } else {

@@ -93,7 +93,7 @@ fn header(cluster: &ClusterView<'_>, cib: &ringwright_cib::Cib) -> String {
     );
     line(
         "Last updated",
-        &format_args!("{} on {}", time(cluster.now), snapshot.node),
+        &format_args!("{} on {}", format_local_time(cluster.now), snapshot.node),
     );
     let written = cib.attrs.get("cib-last-written");
     let change = [
@@ -165,7 +165,7 @@ fn parsed(cib: &Cib) -> Result<ringwright_cib::Cib, failure::Failure> {
 }
 
 /// Formats seconds since 1970 in the local time zone.
-fn time(seconds: u64) -> String {
+fn format_local_time(seconds: u64) -> String {
     let seconds = i64::try_from(seconds).unwrap_or_default();
     Timestamp::from_second(seconds).map_or_else(
         |_| "?".to_owned(),
@@ -230,7 +230,7 @@ fn word(state: NodeState) -> &'static str {
 }
 
 /// Adds the reason to each resource that doesn't run.
-pub(crate) fn explained(snapshot: &Resources, cib: &Cib) -> Result<Resources, failure::Failure> {
+pub(crate) fn with_reasons(snapshot: &Resources, cib: &Cib) -> Result<Resources, failure::Failure> {
     let mut reasons = reasons(&parsed(cib)?, snapshot);
     let mut snapshot = snapshot.clone();
     for resource in &mut snapshot.resources {
@@ -347,7 +347,7 @@ impl List<'_> {
     }
 
     /// Returns why a resource doesn't run, only the first time.
-    fn why(&mut self, id: &str) -> Option<String> {
+    fn reason_once(&mut self, id: &str) -> Option<String> {
         self.reasons.remove(base_id(id))
     }
 
@@ -366,7 +366,9 @@ impl List<'_> {
                     None => state(resource, &self.online),
                 };
                 let clean = format!("fix the cause, then run `ringwright resource cleanup {id}`");
-                let why = self.why(id).or_else(|| resource.failed.then_some(clean));
+                let why = self
+                    .reason_once(id)
+                    .or_else(|| resource.failed.then_some(clean));
                 self.rows.push(Row {
                     name: format!("{}{id}", " ".repeat(depth)),
                     agent: format!("({}):", resource.agent.as_deref().unwrap_or("?")),
@@ -390,7 +392,7 @@ impl List<'_> {
                 } else {
                     ""
                 };
-                let why = self.why(inner);
+                let why = self.reason_once(inner);
                 self.title(
                     resource,
                     depth,
@@ -545,14 +547,14 @@ fn current_state(text: &mut String, snapshot: &Resources) {
     part("Cannot be planned", snapshot.impossible.clone());
     let failures = snapshot.failures.iter().flat_map(|failure| {
         let log = failure.log.iter().map(|line| format!("  | {line}"));
-        std::iter::once(failed(failure)).chain(log)
+        std::iter::once(format_failure(failure)).chain(log)
     });
     part("Failed actions", failures.collect());
     part("Warnings", snapshot.warnings.clone());
 }
 
 /// Formats a failed action on one line.
-fn failed(failure: &Failure) -> String {
+fn format_failure(failure: &Failure) -> String {
     let reason = match failure.reason.as_str() {
         "" => String::new(),
         reason => format!(", reason='{reason}'"),
@@ -565,17 +567,17 @@ fn failed(failure: &Failure) -> String {
         if failure.status == 2 {
             "timed out"
         } else {
-            exit(failure.code)
+            describe_exit_code(failure.code)
         },
         failure.code,
         failure.call,
-        time(failure.at),
+        format_local_time(failure.at),
         failure.took_ms,
     )
 }
 
 /// Describes an OCF exit code.
-pub(super) fn exit(code: u8) -> &'static str {
+pub(super) fn describe_exit_code(code: u8) -> &'static str {
     match code {
         0 => "ok",
         1 => "error",

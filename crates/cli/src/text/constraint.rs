@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use ringwright_cib::value::parse_bool;
 use ringwright_cib::{Cib, Constraint, Location, ResourceSet};
 
-use super::outline::{Outline, identified};
-use super::rule::{given, sorted};
+use super::outline::{Outline, id_suffix};
+use super::rule::{format_set_attributes, format_sorted_attributes};
 
 /// Formats the output of `ringwright constraint list`; with `all`, also the titles of kinds without a constraint.
 pub(crate) fn constraints(cib: &Cib, all: bool) -> String {
@@ -20,7 +20,7 @@ pub(crate) fn constraints(cib: &Cib, all: bool) -> String {
             continue;
         }
         text.title(&format!("{title} Constraints:"), "");
-        text.below(|text| text.list(&of_kind));
+        text.write_indented(|text| text.list(&of_kind));
     }
     text.out
 }
@@ -59,11 +59,11 @@ impl Outline {
         }
         for (of, locations) in locations {
             self.line(&of);
-            self.below(|text| text.locations(&locations));
+            self.write_indented(|text| text.locations(&locations));
         }
         if !with_sets.is_empty() {
             self.line("Resource Sets:");
-            self.below(|text| with_sets.into_iter().for_each(|it| text.sets_of(it)));
+            self.write_indented(|text| with_sets.into_iter().for_each(|it| text.sets_of(it)));
         }
     }
 
@@ -80,7 +80,7 @@ impl Outline {
                 continue;
             }
             self.line(title);
-            self.below(|text| {
+            self.write_indented(|text| {
                 for it in of_title {
                     let get = |name| it.attrs.get(name).unwrap_or_default();
                     let more = bracketed(&it.attrs, "=", &["resource-discovery", "role"]);
@@ -92,7 +92,7 @@ impl Outline {
         for it in locations.iter().filter(|it| !it.rules.is_empty()) {
             let more = bracketed(&it.attrs, "=", &["resource-discovery"]);
             self.line(&format!("Constraint: {}{more}", it.attrs.id()));
-            self.below(|text| it.rules.iter().for_each(|rule| text.rule(rule)));
+            self.write_indented(|text| it.rules.iter().for_each(|rule| text.rule(rule)));
         }
     }
 
@@ -104,7 +104,7 @@ impl Outline {
             Constraint::Order(it) => sets(&it.sets),
             Constraint::Ticket(it) => sets(&it.sets),
         };
-        let options = match sorted(constraint.attrs()) {
+        let options = match format_sorted_attributes(constraint.attrs()) {
             none if none.is_empty() => none,
             some => format!(" setoptions{some}"),
         };
@@ -145,7 +145,7 @@ fn line(constraint: &Constraint) -> String {
                 .get("rsc-role")
                 .map(|role| format!("{role} "))
                 .unwrap_or_default();
-            let options = given(attrs, &["loss-policy", "ticket"]);
+            let options = format_set_attributes(attrs, &["loss-policy", "ticket"]);
             format!("{role}{}{options}", part("rsc", "?"))
         }
         Constraint::Colocation(_) | Constraint::Location(_) => {
@@ -173,8 +173,8 @@ fn sets(sets: &[ResourceSet]) -> String {
         let members = set.members.join(" ");
         format!(
             " set {members}{} {}",
-            sorted(&set.attrs),
-            identified(set.attrs.id())
+            format_sorted_attributes(&set.attrs),
+            id_suffix(set.attrs.id())
         )
     };
     sets.iter().map(set).collect()

@@ -3,7 +3,7 @@
 use ringwright_cib::{Attrs, Cib, NvSet, Operation, Primitive, Resource};
 
 use super::outline::Outline;
-use super::rule::given;
+use super::rule::format_set_attributes;
 
 /// Formats the resources with these ids. Without ids, formats all fence devices if `devices` is set, and otherwise all other resources. The
 /// error is the first id that doesn't exist.
@@ -38,9 +38,9 @@ pub(crate) fn defaults(sets: &[NvSet]) -> String {
         let id = set.attrs.id();
         text.line(&format!(
             "Meta Attrs: {id}{}",
-            given(&set.attrs, &["score"])
+            format_set_attributes(&set.attrs, &["score"])
         ));
-        text.below(|text| {
+        text.write_indented(|text| {
             text.pairs(set);
             set.rule.iter().for_each(|rule| text.rule(rule));
         });

@@ -55,11 +55,11 @@ fn canonical(cib: &Cib) -> String {
     for name in STATE_ATTRIBUTES {
         cib.attrs.remove(name);
     }
-    cib.to_xml().lines().map(sorted).collect()
+    cib.to_xml().lines().map(sort_attributes).collect()
 }
 
 /// Sorts the attributes in a line of the XML writer, which escapes quotes within values.
-fn sorted(line: &str) -> String {
+fn sort_attributes(line: &str) -> String {
     let Some((start, rest)) = line.split_once(' ').filter(|_| line.contains("=\"")) else {
         return format!("{line}\n");
     };

@@ -19,7 +19,7 @@ mod xml;
 
 pub(crate) use alert::alerts;
 pub(crate) use cluster::{
-    ClusterView, TIME, cluster, explained, node_attributes, nodes, resources, summary,
+    ClusterView, TIME, cluster, node_attributes, nodes, resources, summary, with_reasons,
 };
 pub(crate) use cmap::cmap;
 pub(crate) use constraint::constraints;

@@ -25,7 +25,7 @@ impl Outline {
 
     /// Writes a line that ends with an id.
     pub(super) fn line_of(&mut self, line: &str, id: &str) {
-        self.line(&format!("{line} {}", identified(id)));
+        self.line(&format!("{line} {}", id_suffix(id)));
     }
 
     pub(super) fn title(&mut self, title: &str, more: &str) {
@@ -33,7 +33,7 @@ impl Outline {
     }
 
     /// Writes indented lines below the last one.
-    pub(super) fn below(&mut self, write: impl FnOnce(&mut Self)) {
+    pub(super) fn write_indented(&mut self, write: impl FnOnce(&mut Self)) {
         self.depth += 1;
         write(self);
         self.depth -= 1;
@@ -41,6 +41,6 @@ impl Outline {
 }
 
 /// Formats an element's id as pcs appends it to a line: `(id:…)`.
-pub(super) fn identified(id: &str) -> String {
+pub(super) fn id_suffix(id: &str) -> String {
     format!("{FAINT}(id:{id}){FAINT:#}")
 }

@@ -8,10 +8,10 @@ impl Outline {
     pub(super) fn rule(&mut self, rule: &Rule) {
         let names = ["boolean-op", "role", "score", "score-attribute"];
         self.line_of(
-            &format!("Rule:{}", given(&rule.attrs, &names)),
+            &format!("Rule:{}", format_set_attributes(&rule.attrs, &names)),
             rule.attrs.id(),
         );
-        self.below(|text| {
+        self.write_indented(|text| {
             for expression in &rule.expressions {
                 text.expression(expression);
             }
@@ -22,14 +22,17 @@ impl Outline {
         let (words, attrs) = match expression {
             Expression::Rule(rule) => return self.rule(rule),
             Expression::Date(date) => return self.date(date),
-            Expression::Attribute(attrs) => (compared(attrs), attrs),
+            Expression::Attribute(attrs) => (format_comparison(attrs), attrs),
             Expression::Resource(attrs) => {
                 let parts = ["class", "provider", "type"].map(|name| attrs.get(name).unwrap_or(""));
                 (format!("resource {}", parts.join(":")), attrs)
             }
             Expression::Operation(attrs) => {
                 let name = attrs.get("name").unwrap_or_default();
-                (format!("op {name}{}", given(attrs, &["interval"])), attrs)
+                (
+                    format!("op {name}{}", format_set_attributes(attrs, &["interval"])),
+                    attrs,
+                )
             }
         };
         self.line_of(&format!("Expression: {words}"), attrs.id());
@@ -47,11 +50,14 @@ impl Outline {
             }
         };
         self.line_of(&format!("Expression:{words}"), date.attrs.id());
-        self.below(|text| {
+        self.write_indented(|text| {
             let parts = [("Date Spec:", &date.spec), ("Duration:", &date.duration)];
             for (title, part) in parts {
                 if let Some(attrs) = part {
-                    text.line_of(&format!("{title}{}", sorted(attrs)), attrs.id());
+                    text.line_of(
+                        &format!("{title}{}", format_sorted_attributes(attrs)),
+                        attrs.id(),
+                    );
                 }
             }
         });
@@ -59,7 +65,7 @@ impl Outline {
 }
 
 /// Formats a test of an attribute, such as `pingd lt integer 1`.
-fn compared(attrs: &Attrs) -> String {
+fn format_comparison(attrs: &Attrs) -> String {
     let get = |name| attrs.get(name).unwrap_or_default();
     let (attribute, operation) = (get("attribute"), get("operation"));
     if operation.ends_with("defined") {
@@ -71,15 +77,15 @@ fn compared(attrs: &Attrs) -> String {
 }
 
 /// Formats the attributes that are set, each after a space.
-pub(super) fn given(attrs: &Attrs, names: &[&str]) -> String {
+pub(super) fn format_set_attributes(attrs: &Attrs, names: &[&str]) -> String {
     let pair = |name: &&str| Some(format!(" {name}={}", attrs.get(name)?));
     names.iter().filter_map(pair).collect()
 }
 
 /// Formats all attributes but the id, sorted by name, each after a space.
-pub(super) fn sorted(attrs: &Attrs) -> String {
+pub(super) fn format_sorted_attributes(attrs: &Attrs) -> String {
     let mut names: Vec<&str> = attrs.iter().map(|(name, _)| name).collect();
     names.retain(|name| *name != "id");
     names.sort_unstable();
-    given(attrs, &names)
+    format_set_attributes(attrs, &names)
 }

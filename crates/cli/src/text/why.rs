@@ -25,7 +25,7 @@ pub(crate) fn reasons(cib: &Cib, snapshot: &Resources) -> BTreeMap<String, Strin
     let (Ok(shown), Ok(placed)) = (overview(cib, &options), place(cib, &options)) else {
         return BTreeMap::new();
     };
-    let view = View {
+    let view = Explainer {
         cib,
         snapshot,
         placed: &placed,
@@ -39,7 +39,7 @@ pub(crate) fn reasons(cib: &Cib, snapshot: &Resources) -> BTreeMap<String, Strin
 }
 
 /// Everything from which the explanations are derived.
-struct View<'a> {
+struct Explainer<'a> {
     /// The configuration and status.
     cib: &'a Cib,
     /// The state of the daemon's resource manager.
@@ -50,7 +50,7 @@ struct View<'a> {
     shown: &'a Overview,
 }
 
-impl View<'_> {
+impl Explainer<'_> {
     /// Adds the explanations for a resource and for everything inside it.
     fn collect(&self, resource: &ResourceOverview, reasons: &mut BTreeMap<String, String>) {
         match resource.kind {
@@ -59,7 +59,7 @@ impl View<'_> {
                 reasons.insert(base_id(&resource.id).to_owned(), why);
             }
             ResourceKind::Clone if resource.children.iter().any(|child| self.runs(child)) => {
-                reasons.extend(self.unpromoted(resource));
+                reasons.extend(self.why_not_promoted(resource));
             }
             ResourceKind::Clone => {
                 if let Some(first) = resource.children.first() {
@@ -74,7 +74,7 @@ impl View<'_> {
     }
 
     /// Explains why no instance is promoted, if none has a promotion score.
-    fn unpromoted(&self, clone: &ResourceOverview) -> Option<(String, String)> {
+    fn why_not_promoted(&self, clone: &ResourceOverview) -> Option<(String, String)> {
         let id = base_id(&clone.children.first()?.id);
         let is_promoted = |child: &ResourceOverview| child.role == Role::Promoted;
         if !clone.promotable
@@ -163,7 +163,7 @@ impl View<'_> {
             let failed = failed.map_or_else(String::new, |why| format!("; {why}"));
             return format!("it waits for a node to be fenced: {fence}{failed}");
         }
-        if let Some((node, why)) = self.unfenced(maybe) {
+        if let Some((node, why)) = self.unfenced_node(maybe) {
             if self.is_member(node) {
                 return format!("{node} is not fenced: {why}");
             }
@@ -180,7 +180,7 @@ impl View<'_> {
 
     /// Returns the actions in progress that the resource's start waits for. If none of them precedes the start in the plan, returns all of
     /// them, because the next plan needs their results.
-    fn awaited(&self, id: &str) -> Vec<&str> {
+    fn awaited_actions(&self, id: &str) -> Vec<&str> {
         let steps = &self.placed.graph.steps;
         let starts = (0..steps.len()).filter(|index| {
             let step = &steps[*index];
@@ -249,7 +249,7 @@ impl View<'_> {
 
     /// Returns a node that waits to be fenced, with the reason why it hasn't been. It prefers a node in `maybe`, which may still run the
     /// resource.
-    fn unfenced(&self, maybe: &[String]) -> Option<(&String, &String)> {
+    fn unfenced_node(&self, maybe: &[String]) -> Option<(&String, &String)> {
         let mut unfenced = self.snapshot.unfenced.iter();
         let holder = unfenced.clone().find(|(node, _)| maybe.contains(node));
         holder.or_else(|| unfenced.next())
@@ -259,7 +259,7 @@ impl View<'_> {
     fn by_nodes(&self, id: &str) -> Option<String> {
         let mut causes: BTreeMap<(String, Option<String>), Vec<&str>> = BTreeMap::new();
         for node in &self.shown.nodes {
-            let cause = self.against(id, node)?;
+            let cause = self.why_not_on_node(id, node)?;
             causes.entry(cause).or_default().push(&node.name);
         }
         let lines = causes.into_iter().map(|((cause, remedy), nodes)| {
@@ -272,7 +272,7 @@ impl View<'_> {
     }
 
     /// Returns why the resource can't run on a node, and what would change that; `None` if it can.
-    fn against(&self, id: &str, node: &NodeOverview) -> Option<(String, Option<String>)> {
+    fn why_not_on_node(&self, id: &str, node: &NodeOverview) -> Option<(String, Option<String>)> {
         let name = &node.name;
         let plain_cause = |cause: &str| Some((cause.to_owned(), None));
         if !node.online {
@@ -313,7 +313,7 @@ impl View<'_> {
                 Some(format!("constraint delete {constraint}")),
             ),
             Cause::Failure(_) | Cause::MigrationThreshold { .. } | Cause::OnFail(_) => (
-                self.failed(id, name),
+                self.describe_failure(id, name),
                 Some(format!("resource cleanup {id}")),
             ),
             Cause::ColocatedWith {
@@ -333,7 +333,7 @@ impl View<'_> {
     }
 
     /// Describes the operation that failed on a node.
-    fn failed(&self, id: &str, node: &str) -> String {
+    fn describe_failure(&self, id: &str, node: &str) -> String {
         let failures = self.snapshot.failures.iter().rev();
         let mut own =
             failures.filter(|failure| base_id(&failure.resource) == id && failure.node == node);
@@ -375,7 +375,7 @@ impl View<'_> {
                 || "its start waits for something impossible".to_owned(),
                 |reason| waits_for(reason),
             ),
-            Some(_) => match self.awaited(&resource.id).as_slice() {
+            Some(_) => match self.awaited_actions(&resource.id).as_slice() {
                 [] => "it is about to be started".to_owned(),
                 steps => format!(
                     "it will start after actions in progress: {}",
@@ -579,13 +579,16 @@ mod tests {
         let (shown, placed) = (shown.unwrap(), placed.unwrap());
         let mut snapshot = snapshot();
         let why = |snapshot: &Resources| {
-            let view = View {
+            let view = Explainer {
                 cib: &cib,
                 snapshot,
                 placed: &placed,
                 shown: &shown,
             };
-            shown.resources.iter().find_map(|it| view.unpromoted(it))
+            shown
+                .resources
+                .iter()
+                .find_map(|it| view.why_not_promoted(it))
         };
         let (id, reason) = why(&snapshot).unwrap();
         assert_eq!(id, "db");

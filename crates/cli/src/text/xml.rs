@@ -11,7 +11,7 @@ use ringwright_placement::{
 };
 use ringwright_term::Failure;
 
-use super::cluster::exit;
+use super::cluster::describe_exit_code;
 
 /// Formats the state of a cluster with the elements and attributes of `crm_mon`.
 pub(crate) fn status_xml(cib: &Cib) -> Result<String, Failure> {
@@ -155,7 +155,7 @@ fn failures(out: &mut String, cib: &Cib) {
                  call=\"{}\" interval=\"{interval}\" task=\"{task}\"/>",
                 escaped(id),
                 escaped(state.attrs.get("uname").unwrap_or_default()),
-                exit(u8::try_from(entry.rc).unwrap_or(u8::MAX)),
+                describe_exit_code(u8::try_from(entry.rc).unwrap_or(u8::MAX)),
                 escaped(reason.unwrap_or("none")),
                 entry.rc,
                 entry.call_id,

@@ -4,7 +4,7 @@ use crate::Config;
 use crate::diagnostic::Report;
 
 /// Rejects an empty `logfile`, and warns about `to_logfile` without a `logfile`.
-pub(super) fn logfile(config: &Config, report: &mut Report) {
+pub(super) fn check_logfile(config: &Config, report: &mut Report) {
     match config.logging.logfile.as_deref() {
         Some("") => {
             report.error(

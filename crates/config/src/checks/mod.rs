@@ -22,36 +22,36 @@ type Check = fn(&Config, &mut Report);
 /// The checks that run for every file, ordered by subject.
 const ALWAYS: &[Check] = &[
     words::last_word,
-    transport::version,
-    transport::timing,
+    transport::check_version,
+    transport::check_timing,
     nodelist::check_present,
-    nodelist::addresses,
+    nodelist::check_addresses,
     nodelist::duplicate_ids,
-    quorum::options,
+    quorum::check_options,
     quorum::warn_of_two_node_splits,
-    logging::logfile,
-    obsolete::bindnetaddr,
+    logging::check_logfile,
+    obsolete::check_bindnetaddr,
     obsolete::members,
 ];
 
 /// The checks that only run if `transport` is valid, because their results depend on it.
 const BY_TRANSPORT: &[Check] = &[
-    transport::links,
+    transport::check_links,
     transport::unused_links,
     transport::multicast_only,
     transport::knet_only,
-    transport::crypto,
-    transport::group,
+    transport::check_crypto,
+    transport::check_multicast_group,
     nodelist::same_links,
-    nodelist::family,
-    nodelist::ids,
-    obsolete::broadcast,
+    nodelist::check_address_family,
+    nodelist::check_ids,
+    obsolete::check_broadcast,
 ];
 
 /// The checks that run again after host names have been resolved, because they depend on addresses.
 const RESOLVED: &[Check] = &[
     nodelist::resolved_family,
-    nodelist::ids,
+    nodelist::check_ids,
     nodelist::duplicate_ids,
 ];
 

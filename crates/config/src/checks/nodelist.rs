@@ -30,7 +30,7 @@ pub(super) fn check_present(config: &Config, report: &mut Report) {
         let message = format!(
             "{label} has neither a `name` nor a `ring0_addr`: its corosync does not find itself here and exits"
         );
-        let place = section(config, node);
+        let place = section_span(config, node);
         // If only some nodes are affected, the other nodes can still start with this file, so it is only a warning.
         let found = if are_all_unidentifiable {
             report.error("node-without-name", place, message)
@@ -46,7 +46,7 @@ fn has_address(node: &Node) -> bool {
 }
 
 /// Rejects an empty `ringN_addr`, and warns about a node that has no address although other nodes do.
-pub(super) fn addresses(config: &Config, report: &mut Report) {
+pub(super) fn check_addresses(config: &Config, report: &mut Report) {
     for node in &config.nodes {
         for (link, _) in node.ring_addrs.iter().filter(|(_, text)| text.is_empty()) {
             let key = format!("ring{link}_addr");
@@ -58,13 +58,13 @@ pub(super) fn addresses(config: &Config, report: &mut Report) {
                 "{} has no address: no other node can reach it, and its own corosync does not start",
                 node.label()
             );
-            report.warn("node-without-address", section(config, node), message);
+            report.warn("node-without-address", section_span(config, node), message);
         }
     }
 }
 
 /// Returns the location of a node's section.
-fn section(config: &Config, node: &Node) -> Span {
+fn section_span(config: &Config, node: &Node) -> Span {
     config.span_of(&format!("nodelist.node.{}", node.position))
 }
 
@@ -78,7 +78,7 @@ pub(super) fn same_links(config: &Config, report: &mut Report) {
         .flat_map(|node| node.ring_addrs.keys().copied())
         .collect();
     for node in nodes() {
-        let place = section(config, node);
+        let place = section_span(config, node);
         if node.name.is_none() && links.len() > 1 {
             let message = format!(
                 "{} needs a `name`, like every node with several links",
@@ -107,7 +107,7 @@ pub(super) fn same_links(config: &Config, report: &mut Report) {
 }
 
 /// All addresses must be of a family that `ip_version` allows, and those of a link of the same one.
-pub(super) fn family(config: &Config, report: &mut Report) {
+pub(super) fn check_address_family(config: &Config, report: &mut Report) {
     let mut first: BTreeMap<u32, IpAddr> = BTreeMap::new();
     for node in &config.nodes {
         for (&link, text) in &node.ring_addrs {
@@ -130,7 +130,7 @@ pub(super) fn family(config: &Config, report: &mut Report) {
     }
 }
 
-/// Same as [`family`], for addresses of resolved names.
+/// Same as [`check_address_family`], for addresses of resolved names.
 pub(super) fn resolved_family(config: &Config, report: &mut Report) {
     let Some(first) = config.nodes.iter().find_map(|node| node.address) else {
         return;
@@ -158,7 +158,7 @@ pub(crate) fn check_same_family(first: IpAddr, address: IpAddr, place: Span, rep
 }
 
 /// Checks that every node has a valid id. knet needs an explicit id up to 65535; udp and udpu can generate one from an IPv4 address.
-pub(super) fn ids(config: &Config, report: &mut Report) {
+pub(super) fn check_ids(config: &Config, report: &mut Report) {
     let knet = config.totem.transport == Transport::Knet;
     let read = |node: &&Node| !config.cmap.is_invalid(&node.path("nodeid"));
     for node in config
@@ -170,7 +170,7 @@ pub(super) fn ids(config: &Config, report: &mut Report) {
         let place = config
             .cmap
             .get(&node.path("nodeid"))
-            .map_or_else(|| section(config, node), |id| id.span);
+            .map_or_else(|| section_span(config, node), |id| id.span);
         match (node.id, node.address) {
             (Some(NodeId(id)), _) if knet && id > u32::from(u16::MAX) => {
                 let message = format!("`nodeid` must be 1 to 65535 with knet, found {id}");
@@ -212,7 +212,7 @@ pub(super) fn duplicate_ids(config: &Config, report: &mut Report) {
             let keys = ["nodeid", "ring0_addr"].map(|key| node.path(key));
             keys.iter()
                 .find_map(|path| config.cmap.get(path))
-                .map_or_else(|| section(config, node), |e| e.span)
+                .map_or_else(|| section_span(config, node), |e| e.span)
         };
         let message = format!(
             "{} has the same id {id} as {} in line {}",

@@ -6,7 +6,7 @@ use crate::diagnostic::Report;
 use crate::{Config, Transport};
 
 /// Warns about `broadcast: yes` with a transport other than udp.
-pub(super) fn broadcast(config: &Config, report: &mut Report) {
+pub(super) fn check_broadcast(config: &Config, report: &mut Report) {
     if config.totem.interface.broadcast && config.totem.transport != Transport::Udp {
         let entry = config.cmap.get("totem.interface.0.broadcast");
         let message = "`broadcast` has no effect: only `transport: udp` broadcasts, the others send to the nodelist";
@@ -19,7 +19,7 @@ pub(super) fn broadcast(config: &Config, report: &mut Report) {
 }
 
 /// Warns about `bindnetaddr` in a file with a nodelist.
-pub(super) fn bindnetaddr(config: &Config, report: &mut Report) {
+pub(super) fn check_bindnetaddr(config: &Config, report: &mut Report) {
     if let Some(entry) = config.cmap.get("totem.interface.0.bindnetaddr")
         && !config.nodes.is_empty()
     {

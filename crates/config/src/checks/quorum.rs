@@ -12,14 +12,14 @@ use crate::{Config, Provider, Span};
 pub const QUORUM_CONFLICT: &str = "quorum-conflict";
 
 /// Lets votequorum validate its own options.
-pub(super) fn options(config: &Config, report: &mut Report) {
+pub(super) fn check_options(config: &Config, report: &mut Report) {
     if config.quorum.provider != Some(Provider::Votequorum) || config.nodes.is_empty() {
         return;
     }
     let options = numbered_options(config);
     match Votequorum::new(NodeId(1), &options, None) {
         Err(refusal) => {
-            let place = place(config, refusal.keys());
+            let place = first_span(config, refusal.keys());
             let found = report.error(QUORUM_CONFLICT, place, refusal.to_string());
             found.help(conflict_help(refusal));
         }
@@ -62,7 +62,7 @@ fn report_notice(config: &Config, notice: &Notice, report: &mut Report) {
     if notice.keys().is_empty() {
         return;
     }
-    let place = place(config, notice.keys());
+    let place = first_span(config, notice.keys());
     if let Notice::TwoNodeOff { .. } = notice {
         report.warn("two-node", place, notice.to_string()).help(
             "corosync keeps it on and makes every part of one or two nodes quorate: remove the key everywhere",
@@ -121,7 +121,7 @@ pub(super) fn warn_of_two_node_splits(config: &Config, report: &mut Report) {
 }
 
 /// Returns the location of the first of these keys that exists.
-fn place(config: &Config, keys: &[&str]) -> Span {
+fn first_span(config: &Config, keys: &[&str]) -> Span {
     let written = keys
         .iter()
         .find_map(|key| config.cmap.get(key))

@@ -17,7 +17,7 @@ pub(super) fn is_known(config: &Config) -> bool {
 }
 
 /// Checks that `totem.version` is 2.
-pub(super) fn version(config: &Config, report: &mut Report) {
+pub(super) fn check_version(config: &Config, report: &mut Report) {
     let place = config.span_of("totem.version");
     match config.cmap.u32("totem.version") {
         Some(2) => {}
@@ -47,7 +47,7 @@ pub(super) fn version(config: &Config, report: &mut Report) {
 }
 
 /// Rejects links that the transport doesn't have: udp and udpu only have link 0, and knet has links 0 to 7.
-pub(super) fn links(config: &Config, report: &mut Report) {
+pub(super) fn check_links(config: &Config, report: &mut Report) {
     let transport = config.totem.transport;
     let last = if transport == Transport::Knet {
         LINK_MAX
@@ -154,7 +154,7 @@ pub(super) fn knet_only(config: &Config, report: &mut Report) {
 }
 
 /// Checks that a cipher comes with a hash, that an inline key is long enough, and that the transport can encrypt.
-pub(super) fn crypto(config: &Config, report: &mut Report) {
+pub(super) fn check_crypto(config: &Config, report: &mut Report) {
     let Some(crypto) = &config.totem.crypto else {
         return;
     };
@@ -194,7 +194,7 @@ pub(super) fn crypto(config: &Config, report: &mut Report) {
 }
 
 /// The multicast group for udp must be valid and of the same family as the nodes' addresses.
-pub(super) fn group(config: &Config, report: &mut Report) {
+pub(super) fn check_multicast_group(config: &Config, report: &mut Report) {
     let transport = config.totem.transport;
     let path = "totem.interface.0.mcastaddr";
     let place = config.span_of(path);
@@ -241,7 +241,7 @@ pub(super) fn group(config: &Config, report: &mut Report) {
 
 /// Reports every timing key that is out of range. `Timing::resolve` only returns the first error, so each offending key is removed and the
 /// rest is resolved again.
-pub(super) fn timing(config: &Config, report: &mut Report) {
+pub(super) fn check_timing(config: &Config, report: &mut Report) {
     let mut keys = config.totem.timing_keys.clone();
     while let Err(error) = Timing::resolve(&keys, config.nodes.len()) {
         let message = error.to_string();

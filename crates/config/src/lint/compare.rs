@@ -53,7 +53,7 @@ pub(super) fn values_by_node<'a, K: Ord>(
 }
 
 /// Collects the value of the key at `path` from each file. A file without the key has the value "nothing".
-pub(super) fn configured(cluster: &ClusterConfigs, path: &str) -> Vec<FileValue> {
+pub(super) fn values_by_file(cluster: &ClusterConfigs, path: &str) -> Vec<FileValue> {
     values(cluster, |config| {
         let entry = config.cmap.get(path);
         let value = entry.map_or_else(|| "nothing".into(), |entry| entry.value.to_string());
@@ -69,13 +69,13 @@ pub(super) fn report_difference<'f>(
     what: &str,
     values: Vec<FileValue>,
 ) -> Option<&'f mut Finding> {
-    let groups = grouped(values);
+    let groups = group_equal_values(values);
     if groups.len() < 2 {
         return None;
     }
     let described: Vec<_> = groups
         .iter()
-        .map(|values| format!("{} in {}", values[0].value, files(cluster, values)))
+        .map(|values| format!("{} in {}", values[0].value, describe_files(cluster, values)))
         .collect();
     let odd = &groups[0][0];
     let finding = found.add_at(
@@ -91,7 +91,7 @@ pub(super) fn report_difference<'f>(
 }
 
 /// Groups equal values, smallest group first. Among groups of equal size, the group that first appears in a later file comes first.
-fn grouped(values: Vec<FileValue>) -> Vec<Vec<FileValue>> {
+fn group_equal_values(values: Vec<FileValue>) -> Vec<Vec<FileValue>> {
     let mut groups: Vec<Vec<FileValue>> = Vec::new();
     for entry in values {
         match groups
@@ -117,7 +117,7 @@ fn label(values: &[FileValue]) -> String {
 }
 
 /// Returns the names of the files with these values, or their number if there are more than two.
-pub(super) fn files(cluster: &ClusterConfigs, values: &[FileValue]) -> String {
+pub(super) fn describe_files(cluster: &ClusterConfigs, values: &[FileValue]) -> String {
     match values {
         [one] => cluster.file_name(one.file).to_owned(),
         [one, two] => format!(

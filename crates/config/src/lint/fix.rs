@@ -55,7 +55,7 @@ pub fn fix(
         let cluster = read(&fixed.bytes);
         let file = &cluster.files()[0];
         let mut findings = lint(&cluster);
-        let before = errors(&findings);
+        let before = errors_per_rule(&findings);
         findings.retain(|found| {
             let open = wanted(found.rule) && !rejected.contains(found.rule.name);
             open && !found.edits(file).is_empty()
@@ -67,7 +67,7 @@ pub fn fix(
         findings.retain(|found| found.rule.name == rule);
         let edits = findings.iter().flat_map(|found| found.edits(file));
         let bytes = apply_edits(&file.document, edits.collect());
-        let after = errors(&lint(&read(&bytes)));
+        let after = errors_per_rule(&lint(&read(&bytes)));
         if after
             .iter()
             .any(|(rule, count)| before.get(rule) < Some(count))
@@ -83,7 +83,7 @@ pub fn fix(
 }
 
 /// Returns the number of errors per rule.
-fn errors(findings: &[Finding]) -> BTreeMap<&'static str, usize> {
+fn errors_per_rule(findings: &[Finding]) -> BTreeMap<&'static str, usize> {
     let mut errors = BTreeMap::new();
     for found in findings {
         if found.rule.severity == Severity::Error {

@@ -316,7 +316,7 @@ fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
         ..Options::default()
     };
     let mut list: Vec<Resource> = Vec::new();
-    for (id, agent) in configured(&cib.resources) {
+    for (id, agent) in configured_primitives(&cib.resources) {
         list.push(Resource {
             maybe: maybe(&id),
             disabled: shared.config.is_disabled(&id),
@@ -346,7 +346,7 @@ fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
             list[place].maybe.push(found.node.to_string());
         }
     }
-    for (resource, changing) in changes(manager, name) {
+    for (resource, changing) in running_changes(manager, name) {
         let plain = base_id(resource);
         let mut all = list.iter_mut();
         if let Some(found) = all.find(|r| r.id == resource || r.id == plain) {
@@ -379,7 +379,7 @@ fn in_role<'a>(list: &'a mut Vec<Resource>, first: usize, role: &str) -> &'a mut
 }
 
 /// Returns the running actions that change a resource's state.
-fn changes<'a>(
+fn running_changes<'a>(
     manager: &'a Manager,
     name: &impl Fn(NodeId) -> String,
 ) -> impl Iterator<Item = (&'a str, Changing)> {
@@ -405,7 +405,7 @@ fn changes<'a>(
 }
 
 /// Returns every primitive with its agent, in document order.
-fn configured(resources: &[ringwright_cib::Resource]) -> Vec<(String, String)> {
+fn configured_primitives(resources: &[ringwright_cib::Resource]) -> Vec<(String, String)> {
     use ringwright_cib::{Primitive, Resource};
     fn id_and_agent(primitive: &Primitive) -> (String, String) {
         let parts = ["class", "provider", "type"].map(|name| primitive.attrs.get(name));
@@ -418,7 +418,7 @@ fn configured(resources: &[ringwright_cib::Resource]) -> Vec<(String, String)> {
             Resource::Primitive(primitive) => list.push(id_and_agent(primitive)),
             Resource::Group(group) => list.extend(group.members.iter().map(id_and_agent)),
             Resource::Clone(clone) => {
-                list.extend(configured(std::slice::from_ref(&*clone.child)));
+                list.extend(configured_primitives(std::slice::from_ref(&*clone.child)));
             }
             Resource::Bundle(bundle) => list.extend(bundle.primitive.iter().map(id_and_agent)),
         }
@@ -457,7 +457,7 @@ fn failures(manager: &Manager) -> Vec<Failure> {
     failures
 }
 
-/// Returns the names of the nodes, for [`described`].
+/// Returns the names of the nodes, for [`event_for_clients`].
 pub(crate) fn names(node: &Node) -> BTreeMap<NodeId, String> {
     let listed = node.config().nodes().iter();
     let mut names: BTreeMap<_, _> = listed.map(|entry| (entry.id, entry.cib_name())).collect();
@@ -469,7 +469,10 @@ pub(crate) fn names(node: &Node) -> BTreeMap<NodeId, String> {
 }
 
 /// Converts an event for clients. Nodes without a name appear by their ids.
-pub(crate) fn described(event: manager::Event, names: &BTreeMap<NodeId, String>) -> DescribedEvent {
+pub(crate) fn event_for_clients(
+    event: manager::Event,
+    names: &BTreeMap<NodeId, String>,
+) -> DescribedEvent {
     let name = |id| names.get(&id).cloned().unwrap_or_else(|| id.to_string());
     let text = event.with_names(name).to_string();
     let event = convert(event);

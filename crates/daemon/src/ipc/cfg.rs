@@ -59,7 +59,7 @@ impl Session {
             Request::Kill(node, reason) => cfg::done(Done::Kill, self.kill(node, reason).await),
             Request::Shutdown(kind) => cfg::done(Done::Shutdown, self.shut_down(kind).await),
             Request::Answer(yes) => {
-                let is_pending = self.hub.shutdowns.answer(&self.client, yes);
+                let is_pending = self.hub.shutdowns.record_answer(&self.client, yes);
                 let code = if is_pending { Code::Ok } else { Code::Access };
                 cfg::done(Done::Answer, code)
             }
@@ -98,7 +98,7 @@ impl Session {
             Request::Untrack => {
                 self.client.tracks_shutdown.set(false);
                 // A client that stops tracking no longer holds up a pending shutdown.
-                self.hub.shutdowns.answer(&self.client, true);
+                self.hub.shutdowns.record_answer(&self.client, true);
                 cfg::done(Done::Untrack, Code::Ok)
             }
         })

@@ -240,7 +240,7 @@ impl Session {
         self.check(key)?;
         let mut map = self.hub.daemon.map.borrow_mut();
         let value = map.values().get(key).ok_or(Code::NotExist)?;
-        let value = adjusted(value, step).ok_or(Code::InvalidParam)?;
+        let value = add_wrapping(value, step).ok_or(Code::InvalidParam)?;
         map.put(key, Some(&value));
         Ok(())
     }
@@ -273,7 +273,7 @@ fn is_name(key: &str) -> bool {
 }
 
 /// Adds to an integer, which wraps at the limits of its type.
-fn adjusted(value: &CmapValue, step: i32) -> Option<CmapValue> {
+fn add_wrapping(value: &CmapValue, step: i32) -> Option<CmapValue> {
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,

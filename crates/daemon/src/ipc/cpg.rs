@@ -75,13 +75,13 @@ impl Session {
             Request::Leave => cpg::done(Done::Leave, self.leave().await),
             Request::Send(payload) => {
                 // Like corosync, drop messages of processes outside the group.
-                if let Some(session) = self.sender() {
+                if let Some(session) = self.sending_session() {
                     self.send(session, payload).await;
                 }
                 return Ok(None);
             }
             Request::SendPart(part) => {
-                let code = match self.sender() {
+                let code = match self.sending_session() {
                     Some(session) => {
                         let sent = session.sender().send_part(part).await;
                         if sent.is_ok() {
@@ -199,7 +199,7 @@ impl Session {
     }
 
     /// Returns the session in the group if this process may send.
-    fn sender(&self) -> Option<&GroupSession> {
+    fn sending_session(&self) -> Option<&GroupSession> {
         let membership = self.membership.as_ref()?;
         let may_send = membership.process.state.get() != State::Leaving;
         membership.session.as_ref().filter(|_| may_send)

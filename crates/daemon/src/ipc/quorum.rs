@@ -63,7 +63,7 @@ impl Session {
                 if flags & (track::CURRENT | track::CHANGES) != 0 && has_provider {
                     let view = self.hub.view.borrow();
                     tracker.nodes(&view, &[], &[]);
-                    tracker.state(&view);
+                    tracker.queue_state_event(&view);
                 }
                 let was_tracking = tracker
                     .is_tracking
@@ -87,7 +87,7 @@ impl Session {
 
 impl Tracker {
     /// Queues an event with the quorum state.
-    fn state(&self, view: &View) {
+    fn queue_state_event(&self, view: &View) {
         let model = self.model.get();
         let event = quorum::state(model, view.quorate, view.ring, &view.members);
         self.outbox.push(event);
@@ -109,7 +109,7 @@ impl UpdateListener for Tracker {
         }
         match update {
             Update::Synchronised { view, joined, left } => self.nodes(view, joined, left),
-            Update::Quorum(view) => self.state(view),
+            Update::Quorum(view) => self.queue_state_event(view),
             Update::Ring(..) | Update::ExpectedVotes(_) => {}
         }
     }

@@ -85,7 +85,7 @@ impl Hub {
         if !self.is_ready.get() {
             return handshake.refuse(Refusal::NotReady);
         }
-        if !self.admits(uid, handshake.gid()).await {
+        if !self.may_connect(uid, handshake.gid()).await {
             warn!(
                 "{name}: process {pid} of user {uid} is refused: see `uidgid` in corosync.conf(5)"
             );
@@ -121,7 +121,7 @@ impl Hub {
     }
 
     /// Returns true if this user may connect: root, the daemon's own, or one listed in `uidgid`.
-    async fn admits(&self, uid: u32, gid: u32) -> bool {
+    async fn may_connect(&self, uid: u32, gid: u32) -> bool {
         if peer::is_trusted(uid) || gid == 0 {
             return true;
         }

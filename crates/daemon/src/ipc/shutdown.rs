@@ -23,7 +23,7 @@ pub(super) struct CfgClient {
 }
 
 /// A shutdown that is waiting for the clients' answers.
-struct Pending {
+struct PendingShutdown {
     /// Whether an objection prevents the shutdown.
     kind: Shutdown,
     /// The clients that have not answered yet.
@@ -40,7 +40,7 @@ pub(super) struct Shutdowns {
     /// All connected clients.
     clients: RefCell<Vec<Rc<CfgClient>>>,
     /// The shutdown that is being voted on, if any.
-    pending: RefCell<Option<Pending>>,
+    pending: RefCell<Option<PendingShutdown>>,
 }
 
 impl Shutdowns {
@@ -56,7 +56,7 @@ impl Shutdowns {
 
     /// Removes a client that has disconnected. If it has been asked, this counts as its agreement.
     pub(super) fn disconnect(&self, client: &Rc<CfgClient>) {
-        self.answer(client, true);
+        self.record_answer(client, true);
         let mut clients = self.clients.borrow_mut();
         clients.retain(|other| !Rc::ptr_eq(other, client));
     }
@@ -71,7 +71,7 @@ impl Shutdowns {
         if self.pending.borrow().is_some() {
             return Err(Code::Exist);
         }
-        let unanswered = self.others(client);
+        let unanswered = self.other_voters(client);
         if unanswered.is_empty() {
             return Ok(());
         }
@@ -79,7 +79,7 @@ impl Shutdowns {
         for client in &unanswered {
             client.outbox.send(cfg::may_stop(kind));
         }
-        self.pending.replace(Some(Pending {
+        self.pending.replace(Some(PendingShutdown {
             kind,
             unanswered,
             is_refused: false,
@@ -95,7 +95,7 @@ impl Shutdowns {
     }
 
     /// Returns the other clients that must agree to a shutdown.
-    fn others(&self, client: &Rc<CfgClient>) -> Vec<Rc<CfgClient>> {
+    fn other_voters(&self, client: &Rc<CfgClient>) -> Vec<Rc<CfgClient>> {
         let clients = self.clients.borrow();
         let others = clients.iter();
         let others =
@@ -104,7 +104,7 @@ impl Shutdowns {
     }
 
     /// Records an answer; returns false if no shutdown is pending.
-    pub(super) fn answer(&self, client: &Rc<CfgClient>, yes: bool) -> bool {
+    pub(super) fn record_answer(&self, client: &Rc<CfgClient>, yes: bool) -> bool {
         let mut pending = self.pending.borrow_mut();
         let Some(shutdown) = pending.as_mut() else {
             return false;

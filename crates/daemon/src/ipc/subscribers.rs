@@ -49,7 +49,7 @@ impl MembershipSubscribers {
     }
 
     /// Waits until there have been subscribers, and then none for [`LINGER`].
-    async fn gone(&self) {
+    async fn wait_until_all_gone(&self) {
         self.changed.notified().await;
         while timeout(LINGER, self.changed.notified()).await.is_ok() || self.count.get() > 0 {}
     }
@@ -57,7 +57,7 @@ impl MembershipSubscribers {
     /// Allows fast failure detection again whenever all subscribers have gone. Never returns.
     pub(super) async fn watch(&self, node: &Node) {
         loop {
-            self.gone().await;
+            self.wait_until_all_gone().await;
             // This can't undo a new subscription, because that subscriber's request reaches the node after this one.
             let _ = node.set_conservative_timeouts(false).await;
         }
@@ -71,7 +71,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_restarting_client_leaves_no_gap() {
         let subscribers = MembershipSubscribers::default();
-        let mut gone = std::pin::pin!(subscribers.gone());
+        let mut gone = std::pin::pin!(subscribers.wait_until_all_gone());
         for (count, time) in [
             (1, LINGER * 3),
             (0, LINGER / 2),

@@ -24,7 +24,7 @@ const DAEMON: u8 = 3 << 3;
 const MESSAGE_MAX: usize = 1 << 16;
 
 /// Returns a line's text, prefixed with its local time. This is done on the writing thread, because looking up the time zone reads files.
-fn stamped(line: &Line, timestamp: Timestamp) -> String {
+fn with_timestamp(line: &Line, timestamp: Timestamp) -> String {
     let format = match timestamp {
         Timestamp::On if line.level.is_some() => "%b %d %H:%M:%S",
         Timestamp::Hires if line.level.is_some() => "%b %d %H:%M:%S%.3f",
@@ -40,7 +40,7 @@ pub(super) struct Stderr(pub(super) Timestamp);
 impl Output for Stderr {
     fn write(&mut self, line: &Line) -> io::Result<()> {
         // Colours are removed first, since anstream would write each part of a line separately.
-        let mut text = stamped(line, self.0);
+        let mut text = with_timestamp(line, self.0);
         if anstream::AutoStream::choice(&io::stderr()) == anstream::ColorChoice::Never {
             text = anstream::adapter::strip_str(&text).to_string();
         }
@@ -75,7 +75,7 @@ impl LogFile {
 impl Output for LogFile {
     fn write(&mut self, line: &Line) -> io::Result<()> {
         let file = Arc::clone(&self.file.lock().unwrap_or_else(PoisonError::into_inner));
-        (&*file).write_all(stamped(line, self.timestamp).as_bytes())
+        (&*file).write_all(with_timestamp(line, self.timestamp).as_bytes())
     }
 }
 

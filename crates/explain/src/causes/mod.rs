@@ -8,7 +8,7 @@ mod splits;
 
 use ringwright_config::lint::ClusterConfigs;
 
-use self::Kind::{Fault, Reason, Sign};
+use self::AnswerKind::{Fault, Reason, Sign};
 use self::Row::{Log, Split, Weighed};
 use self::logs::{
     device, exchanged, files, flaps, links, network, owner, packets, path, process, quorum,
@@ -27,16 +27,16 @@ use crate::simulate;
 /// A row of the catalogue: a cause, and the way in which it is detected.
 enum Row {
     /// A rule that looks for one cause in logs and the output of tools.
-    Log(Kind, fn(&Case) -> Option<Answer>),
+    Log(AnswerKind, fn(&Case) -> Option<Answer>),
     /// A rule that weighs clues in logs for and against several causes, and may give several answers.
-    Weighed(Kind, fn(&Case) -> Vec<Answer>),
+    Weighed(AnswerKind, fn(&Case) -> Vec<Answer>),
     /// A cause that is simulated, and that a capture or a journal may also show.
-    Split(splits::Split),
+    Split(splits::SplitCause),
 }
 
 /// What an answer says about the incident.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Kind {
+enum AnswerKind {
     /// It gives the reason why nodes are missing from the ring.
     Reason,
     /// It only describes a symptom, such as which nodes are missing. It is dropped if a `Reason` is certain.
@@ -47,10 +47,10 @@ enum Kind {
 
 /// All causes. Answers with the same confidence keep this order, so a root cause must come before its consequences.
 const CATALOGUE: &[Row] = &[
-    Log(Reason, files::outdated),
+    Log(Reason, files::outdated_config_version),
     Log(Reason, packets::other_version),
-    Log(Reason, packets::unreadable),
-    Log(Reason, exchanged::rejected),
+    Log(Reason, packets::unreadable_packets),
+    Log(Reason, exchanged::rejected_for_swapped_links),
     Log(Reason, packets::other_sender),
     Log(Reason, twin::in_two_rings),
     Log(Reason, packets::other_port),
@@ -61,18 +61,18 @@ const CATALOGUE: &[Row] = &[
     Log(Fault, split::quorate_alone),
     Log(Reason, split::too_few_expected),
     Log(Fault, quorum::excess_votes),
-    Log(Fault, device::fails),
+    Log(Fault, device::device_fails),
     Log(Fault, quorum::idle_device),
     Log(Fault, quorum::idle_two_node),
     Log(Fault, device::no_vote),
     Log(Reason, files::removed),
     Log(Reason, files::unlisted),
-    Log(Reason, exchanged::links),
+    Log(Reason, exchanged::swapped_links),
     Log(Fault, files::other_votes),
     Log(Reason, process::died),
     Log(Reason, owner::second_owner),
-    Log(Reason, twin::replaced),
-    Weighed(Reason, weigh::faults),
+    Log(Reason, twin::repeatedly_replaced),
+    Weighed(Reason, weigh::reported_faults),
     Log(Reason, network::interface_gone),
     Log(Reason, network::unused_link),
     Log(Reason, path::no_link_between),
@@ -82,12 +82,12 @@ const CATALOGUE: &[Row] = &[
     Log(Reason, process::does_not_start),
     Log(Fault, process::exited),
     Log(Reason, owner::loopback),
-    Log(Sign, device::voted),
+    Log(Sign, device::device_chose_side),
     Log(Sign, network::partition),
     Log(Sign, exchanged::own_links),
     Log(Sign, network::never_there),
     Log(Fault, flaps::link_was_down),
-    Weighed(Sign, weigh::ring),
+    Weighed(Sign, weigh::best_ring_answer),
     Log(Fault, weigh::reset),
     Log(Fault, network::one_link),
     Log(Fault, flaps::unstable_link),
@@ -109,7 +109,7 @@ const CATALOGUE: &[Row] = &[
     Log(Fault, process::no_space),
     Log(Fault, process::runs_already),
     Log(Sign, process::restarted),
-    Weighed(Fault, weigh::suspicions),
+    Weighed(Fault, weigh::reported_suspicions),
     Split(splits::interface_gap::SPLIT),
     Split(splits::late_address::SPLIT),
     Split(splits::second_owner::SPLIT),
@@ -123,7 +123,7 @@ const CATALOGUE: &[Row] = &[
 ];
 
 /// Returns the causes in the catalogue that can be simulated.
-fn splits() -> impl Iterator<Item = &'static splits::Split> {
+fn splits() -> impl Iterator<Item = &'static splits::SplitCause> {
     CATALOGUE.iter().filter_map(|row| match row {
         Split(split) => Some(split),
         Log(..) | Weighed(..) => None,
@@ -199,7 +199,7 @@ fn in_case(case: &Case) -> Vec<Answer> {
         Weighed(kind, rule) => Some((*kind, rule(case))),
         Split(_) => None,
     });
-    let mut found: Vec<(Kind, Vec<Answer>)> = found.collect();
+    let mut found: Vec<(AnswerKind, Vec<Answer>)> = found.collect();
     let is_certain = |answers: &[Answer]| {
         answers
             .iter()
@@ -235,7 +235,7 @@ pub(crate) fn rank(answers: &mut Vec<Answer>) {
 /// Returns true if the nodelists of the files differ in a way that an answer will explain.
 pub(crate) fn explains_nodelists(cluster: &ClusterConfigs) -> bool {
     let files = cluster.files().iter().map(|file| file.config.clone());
-    files::explains(&files.collect::<Vec<_>>())
+    files::explains_nodelist_difference(&files.collect::<Vec<_>>())
 }
 
 #[cfg(test)]

@@ -77,7 +77,7 @@ pub(crate) fn facts(
     cluster: &ClusterConfigs,
 ) -> Result<Facts, Failure> {
     let mut capture = Capture::open(path, key.map(|(_, key)| key))?;
-    let (_, addresses) = files::known(cluster);
+    let (_, addresses) = files::known_nodes(cluster);
     let mut reader = CaptureReader {
         links: Links::new(addresses),
         ..CaptureReader::default()
@@ -107,7 +107,7 @@ impl CaptureReader {
                 }
                 self.record_hop(datagram, at);
             }
-            Item::Knet(signal) => self.signal(signal),
+            Item::Knet(signal) => self.record_knet_signal(signal),
             Item::Sctp => self.links.unsupported("knet over SCTP is not supported"),
             Item::Control {
                 frame,
@@ -154,7 +154,7 @@ impl CaptureReader {
 
     /// Records a knet packet without a message, which shows that its node runs. The node of an encrypted packet is only known if its
     /// address is listed.
-    fn signal(&mut self, signal: &Signal) {
+    fn record_knet_signal(&mut self, signal: &Signal) {
         let datagram = &signal.datagram;
         let (at, from, to) = (Position::new(datagram), datagram.from, datagram.to);
         self.end = at;
@@ -241,7 +241,7 @@ impl CaptureReader {
 
     /// Evaluates the collected data. `source` names the capture, and `start` is its wall-clock time in nanoseconds since 1970.
     fn facts(self, source: String, start: u64, cluster: &ClusterConfigs) -> Facts {
-        let (mut names, mut addresses) = files::known(cluster);
+        let (mut names, mut addresses) = files::known_nodes(cluster);
         let listed: BTreeSet<_> = addresses.values().copied().collect();
         for (address, nodes) in &self.nodes {
             if let (1, Some(&node)) = (nodes.len(), nodes.keys().next()) {
@@ -249,10 +249,10 @@ impl CaptureReader {
             }
         }
         let receivers = self.pairs.iter().map(|&(_, to)| to);
-        let mut silent = hosts::silent(receivers, &addresses);
+        let mut silent = hosts::silent_receivers(receivers, &addresses);
         self.links.assign(&mut silent, &mut addresses);
         let mentioned_nodes = self.mentioned_nodes();
-        for (address, node) in hosts::owners(&silent, &mentioned_nodes, &addresses) {
+        for (address, node) in hosts::assign_owners(&silent, &mentioned_nodes, &addresses) {
             if !mentioned_nodes.contains(&node) {
                 names.insert(node, address.to_string());
             }
@@ -304,7 +304,7 @@ impl CaptureReader {
     fn mentioned_nodes(&self) -> BTreeSet<NodeId> {
         let frames = self.frames.iter();
         let mut nodes: BTreeSet<_> = frames
-            .flat_map(|(.., node, info)| info.names().chain([*node]))
+            .flat_map(|(.., node, info)| info.named_members().chain([*node]))
             .collect();
         nodes.remove(&NodeId(0));
         nodes

@@ -16,7 +16,7 @@ fn is_of_difference(rule: &str) -> bool {
 }
 
 /// Returns the names and addresses of the nodes.
-pub(crate) fn known(
+pub(crate) fn known_nodes(
     cluster: &ClusterConfigs,
 ) -> (BTreeMap<NodeId, String>, BTreeMap<IpAddr, NodeId>) {
     let (mut names, mut addresses) = (BTreeMap::new(), BTreeMap::new());

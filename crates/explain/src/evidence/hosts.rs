@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use ringwright_node::NodeId;
 
 /// Returns the receivers that are hosts, but not known nodes.
-pub(crate) fn silent(
+pub(crate) fn silent_receivers(
     receivers: impl Iterator<Item = IpAddr>,
     known: &BTreeMap<IpAddr, NodeId>,
 ) -> BTreeSet<IpAddr> {
@@ -27,7 +27,7 @@ pub(crate) fn silent(
 /// If every node in `mentioned` has an address, they belong to further nodes, which get made-up ids counting down from the highest. If
 /// exactly one node lacks an address and one address is silent, the two belong together. Any other case is ambiguous, and nothing is
 /// assigned.
-pub(crate) fn owners(
+pub(crate) fn assign_owners(
     silent: &BTreeSet<IpAddr>,
     mentioned: &BTreeSet<NodeId>,
     known: &BTreeMap<IpAddr, NodeId>,

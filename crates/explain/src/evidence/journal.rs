@@ -48,7 +48,7 @@ pub(crate) fn facts(parts: &[PathBuf], cluster: &ClusterConfigs) -> Result<Facts
     let me = reader
         .me
         .ok_or_else(|| Failure::new("the journal has no node's start"))?;
-    let (names, addresses) = files::known(cluster);
+    let (names, addresses) = files::known_nodes(cluster);
     let mut nodes = reader.rings.nodes();
     nodes.extend(&reader.listed);
     nodes.remove(&NodeId(0));

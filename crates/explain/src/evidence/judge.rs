@@ -74,7 +74,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the facts whose kind satisfies `wanted`.
-    pub(crate) fn seen(
+    pub(crate) fn facts_matching(
         &self,
         wanted: impl Fn(&FactKind) -> bool,
     ) -> impl Iterator<Item = &'a Fact> {
@@ -85,7 +85,7 @@ impl<'a> Case<'a> {
     }
 
     /// Converts a fact to a reason, appending `conclusion` unless it is empty.
-    pub(crate) fn because(&self, fact: &Fact, conclusion: &str) -> Reason {
+    pub(crate) fn to_reason(&self, fact: &Fact, conclusion: &str) -> Reason {
         let text = self.facts.text(&fact.kind);
         Reason {
             at: Some(fact.at),
@@ -103,8 +103,8 @@ impl<'a> Case<'a> {
         wanted: impl Fn(&FactKind) -> bool,
         conclusion: &str,
     ) -> Vec<Reason> {
-        self.seen(wanted)
-            .map(|fact| self.because(fact, conclusion))
+        self.facts_matching(wanted)
+            .map(|fact| self.to_reason(fact, conclusion))
             .collect()
     }
 
@@ -113,13 +113,13 @@ impl<'a> Case<'a> {
     }
 
     pub(crate) fn speaks(&self, node: NodeId) -> Option<&'a Fact> {
-        self.seen(move |kind| *kind == FactKind::Speaks { node })
+        self.facts_matching(move |kind| *kind == FactKind::Speaks { node })
             .next()
     }
 
     pub(crate) fn speaks_outside(&self, node: NodeId) -> Option<&'a Fact> {
         let matching = move |kind: &FactKind| *kind == FactKind::SpeaksOutside { node };
-        self.seen(matching).next()
+        self.facts_matching(matching).next()
     }
 
     pub(crate) fn is_out(&self, node: NodeId) -> bool {
@@ -137,7 +137,7 @@ impl<'a> Case<'a> {
             }
             _ => false,
         };
-        self.seen(matching).next().is_some()
+        self.facts_matching(matching).next().is_some()
     }
 
     /// Returns true if the node with this address is outside a ring.
@@ -150,7 +150,7 @@ impl<'a> Case<'a> {
 
     /// Returns true if the node's port stays closed or its address gets no ARP reply, so that its daemon or machine is gone.
     pub(crate) fn is_absent(&self, node: NodeId) -> bool {
-        self.seen(|kind| match kind {
+        self.facts_matching(|kind| match kind {
             FactKind::Refused { host, last, .. } => *last && self.node_of(*host) == Some(node),
             FactKind::NoArpReply { address, .. } => self.node_of(*address) == Some(node),
             _ => false,
@@ -162,12 +162,12 @@ impl<'a> Case<'a> {
     /// Returns a silence that ended.
     pub(crate) fn silence(&self, node: NodeId) -> Option<&'a Fact> {
         let matching = |kind: &FactKind| matches!(kind, FactKind::Silent { node: n, back: true, .. } if *n == node);
-        self.seen(matching).next()
+        self.facts_matching(matching).next()
     }
 
     /// Returns how a node came back. If it did so more than once, a return from its own ring takes precedence, because it shows
     /// that the node was running.
-    pub(crate) fn returns(&self, node: NodeId) -> Option<(ReturnState, &'a Fact)> {
+    pub(crate) fn return_after_silence(&self, node: NodeId) -> Option<(ReturnState, &'a Fact)> {
         let matching = self.facts.seen.iter().filter_map(|fact| match fact.kind {
             FactKind::Returns { node: n, state } if n == node => Some((state, fact)),
             _ => None,
@@ -206,8 +206,8 @@ impl<'a> Case<'a> {
             }
             _ => false,
         };
-        match self.seen(sends).next() {
-            Some(fact) => assessment.ruled_out.push(self.because(fact, conclusion)),
+        match self.facts_matching(sends).next() {
+            Some(fact) => assessment.ruled_out.push(self.to_reason(fact, conclusion)),
             None => assessment.silent.push(self.no_split()),
         }
     }
@@ -230,13 +230,13 @@ impl<'a> Case<'a> {
     pub(crate) fn has_rings(&self) -> bool {
         let matching =
             |kind: &FactKind| matches!(kind, FactKind::Ring { .. } | FactKind::Outside { .. });
-        self.seen(matching).next().is_some()
+        self.facts_matching(matching).next().is_some()
     }
 
     /// Returns true if anything of the cluster could be read.
     pub(crate) fn is_readable(&self) -> bool {
         let matching =
             |kind: &FactKind| matches!(kind, FactKind::NoPong { .. } | FactKind::LinkWorks { .. });
-        self.has_rings() || self.seen(matching).next().is_some()
+        self.has_rings() || self.facts_matching(matching).next().is_some()
     }
 }

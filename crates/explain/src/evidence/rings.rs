@@ -58,7 +58,7 @@ struct Ring {
 
 /// A run of datagrams from one node to another that got no reaction.
 #[derive(Clone, Copy, Debug)]
-struct Unanswered {
+struct UnansweredRun {
     /// The first datagram.
     first: Position,
     /// The last datagram.
@@ -86,7 +86,7 @@ pub(crate) struct Rings {
     hears: BTreeMap<(NodeId, NodeId), Vec<Position>>,
     /// Unanswered datagrams from the second node to the first. A run ends when the first node names the second, or both are in
     /// one ring.
-    unanswered: BTreeMap<(NodeId, NodeId), Vec<Unanswered>>,
+    unanswered: BTreeMap<(NodeId, NodeId), Vec<UnansweredRun>>,
     /// The pairs in `unanswered` whose last run has ended.
     ended: BTreeSet<(NodeId, NodeId)>,
     /// Datagrams sent by each node.
@@ -188,7 +188,7 @@ impl Rings {
         }
         let runs = self.unanswered.entry(pair).or_default();
         if self.ended.remove(&pair) || runs.is_empty() {
-            runs.push(Unanswered {
+            runs.push(UnansweredRun {
                 first: at,
                 last: at,
                 datagrams: 0,
@@ -317,11 +317,11 @@ impl Rings {
         }
         for (at, kind) in partition
             .iter()
-            .flat_map(|partition| self.outside(known, partition))
+            .flat_map(|partition| self.missing_from_partition(known, partition))
         {
             add(at, kind);
         }
-        for (at, kind) in self.hearing(partition.as_ref()) {
+        for (at, kind) in self.who_hears_whom(partition.as_ref()) {
             add(at, kind);
         }
         if let (requests, Some(at)) = self.requests {
@@ -344,7 +344,7 @@ impl Rings {
     }
 
     /// Returns which nodes hear each other, during a split if there is one.
-    fn hearing(&self, split: Option<&Partition<'_>>) -> Vec<(Position, FactKind)> {
+    fn who_hears_whom(&self, split: Option<&Partition<'_>>) -> Vec<(Position, FactKind)> {
         let during =
             |at: &&Position| split.is_none_or(|split| **at >= split.first && **at <= split.last);
         let mut facts = Vec::new();
@@ -354,7 +354,7 @@ impl Rings {
             }
         }
         for (&(by, peer), runs) in &self.unanswered {
-            let long = |run: &&Unanswered| {
+            let long = |run: &&UnansweredRun| {
                 let seconds = run.last.seconds - run.first.seconds;
                 run.datagrams >= UNHEARD_MIN && seconds >= UNHEARD_SECONDS
             };
@@ -456,7 +456,11 @@ impl Rings {
     }
 
     /// Returns facts about the known nodes that are missing from a partition without having left cleanly.
-    fn outside(&self, known: &BTreeSet<NodeId>, ring: &Partition<'_>) -> Vec<(Position, FactKind)> {
+    fn missing_from_partition(
+        &self,
+        known: &BTreeSet<NodeId>,
+        ring: &Partition<'_>,
+    ) -> Vec<(Position, FactKind)> {
         let mut outside = Vec::new();
         for &node in known.difference(ring.members) {
             if self.left.contains(&node) {
@@ -467,7 +471,7 @@ impl Rings {
             // Datagrams just before the common ring are part of rejoining.
             let during =
                 |at: &Position| *at > ring.first && at.seconds <= ring.last.seconds - PARTITION_MIN;
-            if let Some(at) = self.settled(node).find(during) {
+            if let Some(at) = self.settled_times(node).find(during) {
                 outside.push((at, FactKind::SpeaksOutside { node }));
             }
         }
@@ -475,7 +479,7 @@ impl Rings {
     }
 
     /// Returns the times at which a node sent datagrams. With knet, those within [`JOINING_SECONDS`] of a start or a silence are left out.
-    fn settled(&self, node: NodeId) -> impl Iterator<Item = Position> {
+    fn settled_times(&self, node: NodeId) -> impl Iterator<Item = Position> {
         let joining = if self.has_links { JOINING_SECONDS } else { 0.0 };
         let (mut begun, mut last) = (f64::MIN, f64::MIN);
         let sightings = self.sightings.get(&node).into_iter().flatten();

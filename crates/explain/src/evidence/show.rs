@@ -49,7 +49,7 @@ impl Evidence {
     }
 
     /// Returns the facts to show, with only the first and last of many rings, and the number of rings left out.
-    fn shown(&self) -> (Vec<&Fact>, usize) {
+    fn facts_to_show(&self) -> (Vec<&Fact>, usize) {
         let is_ring = |fact: &&Fact| matches!(fact.kind, FactKind::Ring { .. });
         let rings = self.facts.seen.iter().filter(is_ring).count();
         let (mut seen, mut left_out) = (0, 0);
@@ -76,7 +76,7 @@ impl Evidence {
         write_item(out, "  ", &source)?;
         writeln!(out, "  taken {}", self.capture_point())?;
         writeln!(out, "\n{HEADING}Facts{HEADING:#}")?;
-        let (shown, left_out) = self.shown();
+        let (shown, left_out) = self.facts_to_show();
         let mut skipped = left_out;
         for fact in shown {
             let late_ring = matches!(fact.kind, FactKind::Ring { .. });

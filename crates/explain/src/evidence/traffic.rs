@@ -141,7 +141,7 @@ impl RingInfo {
     }
 
     /// Returns the proposed or announced members.
-    pub(crate) fn names(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn named_members(&self) -> impl Iterator<Item = NodeId> {
         let (some, more) = match self {
             Self::Join { names, .. } => (Some(names), None),
             Self::Commit { members, .. } => (None, Some(members)),

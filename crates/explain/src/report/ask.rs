@@ -20,7 +20,7 @@ use crate::evidence::{self, Evidence};
 use crate::simulate::{self, File, Question, Symptom};
 
 /// Parses the files; fails, with a diagnostic, for those that corosync's own parser would reject as a whole.
-pub(super) fn files(
+pub(super) fn parse_files(
     read: &[ringwright_term::File],
 ) -> Result<(Vec<File>, ClusterConfigs), Failure> {
     if read.is_empty() {
@@ -64,7 +64,7 @@ fn question(
         .as_deref()
         .map(|text| symptom(text, &nodes))
         .transpose()?;
-    let (seeds, proof) = schedules(args, nodes.0.len() as u64);
+    let (seeds, proof) = schedule_counts(args, nodes.0.len() as u64);
     if nodes.0.len() as u64 > LARGE {
         anstream::eprintln!(
             "Simulating {} nodes takes a while. With logs, the answer comes at once.",
@@ -83,7 +83,7 @@ fn question(
 }
 
 /// The most likely causes, without details.
-pub(super) struct Ranked {
+pub(super) struct RankedCauses {
     /// The short answers, the most likely first.
     pub(super) answers: Vec<Answer>,
     /// True if the first answer was shown already.
@@ -99,11 +99,11 @@ pub(super) fn rank(
     cluster: &ClusterConfigs,
     implementation: Implementation,
     evidence: Option<&Evidence>,
-) -> Result<Ranked, Failure> {
+) -> Result<RankedCauses, Failure> {
     let (question, nodes) = question(args, files, implementation, evidence)?;
     let mut errors = short::of_files(files, &findings(cluster, implementation));
     errors.extend(warnings(&question, files, cluster));
-    let certain = short::foremost(&question, &errors);
+    let certain = short::decisive_file_error(&question, &errors);
     if let Some(first) = certain {
         let mut out = anstream::stdout().lock();
         first.write(&mut out, false)?;
@@ -118,15 +118,15 @@ pub(super) fn rank(
         .iter()
         .map(|(fault, summary)| (*fault, summary));
     let causes = short::of_ranking(&question, &nodes, able);
-    Ok(Ranked {
-        answers: short::ordered(&question, causes, errors),
+    Ok(RankedCauses {
+        answers: short::merge_with_file_errors(&question, causes, errors),
         is_first_shown,
         starts: super::is_any_alive(&ranking.baseline),
     })
 }
 
 /// Computes the whole answer for one implementation.
-pub(super) fn ask(
+pub(super) fn full_answer(
     args: &ExplainArgs,
     files: &[File],
     cluster: &ClusterConfigs,
@@ -200,7 +200,7 @@ const PROOF: u64 = 25;
 
 /// Returns the number of schedules per class of fault, and the number for testing all remedies together. Larger clusters get fewer, because
 /// the cost of a schedule grows with the square of the number of nodes.
-fn schedules(args: &ExplainArgs, nodes: u64) -> (u64, u64) {
+fn schedule_counts(args: &ExplainArgs, nodes: u64) -> (u64, u64) {
     let fewer = |of: u64| of * 9 / (nodes * nodes).max(9);
     let seeds = args
         .seeds

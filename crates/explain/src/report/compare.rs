@@ -3,11 +3,11 @@
 use std::io::{self, Write};
 
 use super::Explanation;
-use super::show::{HEADING, question_text, share};
+use super::show::{HEADING, format_percentage, question_text};
 use crate::simulate::{Fault, FaultSummary};
 
 /// Prints a table with a row per class of fault and a column per implementation.
-pub(super) fn answers(out: &mut dyn Write, explained: &[Explanation]) -> io::Result<()> {
+pub(super) fn print_comparison(out: &mut dyn Write, explained: &[Explanation]) -> io::Result<()> {
     let Some(first) = explained.first() else {
         return Ok(());
     };
@@ -60,10 +60,10 @@ fn cell(explained: &Explanation, fault: &Fault) -> String {
     let Some(counts) = summary(explained, fault).map(|summary| &summary.counts) else {
         return "not possible".into();
     };
-    let seen = share(counts.lasting, counts.runs);
+    let seen = format_percentage(counts.lasting, counts.runs);
     match counts.split_brain {
         0 => seen,
-        split => format!("{seen} ({})", share(split, counts.runs)),
+        split => format!("{seen} ({})", format_percentage(split, counts.runs)),
     }
 }
 

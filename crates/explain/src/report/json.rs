@@ -55,7 +55,7 @@ fn answer(explained: &Explanation) -> Value {
 }
 
 fn class(fault: &Fault, summary: &FaultSummary) -> Value {
-    let ends = summary.ends().into_iter();
+    let ends = summary.outcomes_by_frequency().into_iter();
     let ends = ends.map(
         |(outcome, tally)| json!({"views": outcome, "count": tally.count, "seed": tally.seed}),
     );

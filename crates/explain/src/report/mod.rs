@@ -113,7 +113,7 @@ impl Explanation {
         let causes = short::of_ranking(&self.question, &self.nodes, able);
         let mut errors = short::of_files(&self.files, &self.findings);
         errors.extend_from_slice(&self.warnings);
-        short::ordered(&self.question, causes, errors)
+        short::merge_with_file_errors(&self.question, causes, errors)
     }
 }
 
@@ -134,7 +134,7 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
     if input.is_empty() && files.is_empty() && !args.has_recording() {
         return Err(unusable("these files contain nothing about a cluster"));
     }
-    let (files, cluster) = ask::files(files)?;
+    let (files, cluster) = ask::parse_files(files)?;
     html::try_open(&args.html)?;
     let has_logs = !input.is_empty();
     let evidence = match args.evidence(&cluster) {
@@ -166,12 +166,8 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
         !files.is_empty() && (!is_shown || args.symptom.is_some() || args.html.is_some());
     if is_shown && !args.json {
         // Show these answers before the simulations, which take longer.
-        show_answers(
-            &answers,
-            &facts,
-            evidence.as_ref().filter(|_| args.verbose),
-            args.verbose,
-        )?;
+        let details = evidence.as_ref().filter(|_| args.verbose);
+        show_answers(&answers, &facts, details, args.verbose)?;
         if args.verbose {
             facts.write(&mut anstream::stdout().lock())?;
         }
@@ -184,13 +180,16 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
     if let ([implementation], false) = (&implementations[..], args.is_long()) {
         let ranked = ask::rank(args, &files, &cluster, *implementation, evidence.as_ref())?;
         if ranked.is_first_shown {
-            answer::others(&mut anstream::stdout().lock(), &ranked.answers[1..], false)?;
+            let others = &ranked.answers[1..];
+            answer::write_other_causes(&mut anstream::stdout().lock(), others, false)?;
         } else {
             show_answers(&ranked.answers, &Facts::default(), None, false)?;
         }
         return Ok(status(ranked.starts));
     }
-    let ask = |implementation| ask::ask(args, &files, &cluster, implementation, evidence.as_ref());
+    let ask = |implementation| {
+        ask::full_answer(args, &files, &cluster, implementation, evidence.as_ref())
+    };
     let explained: Vec<Explanation> = implementations
         .into_iter()
         .map(ask)
@@ -243,7 +242,7 @@ fn show_answers(
     if answers.is_empty() {
         writeln!(out, "{}", facts.story.without_cause())?;
     }
-    answer::all(&mut out, answers, verbose)?;
+    answer::write_all(&mut out, answers, verbose)?;
     facts.story.write(&mut out, !answers.is_empty(), verbose)?;
     if let Some(evidence) = evidence {
         writeln!(out)?;
@@ -293,7 +292,7 @@ impl ExplainArgs {
     /// Returns the key for the capture, or else the `authkey` beside a file, if there is one.
     fn key(&self) -> Result<Option<(PathBuf, Key)>, Failure> {
         if let Some(path) = &self.key {
-            let key = decode::key(path).map_err(unusable)?;
+            let key = decode::read_key(path).map_err(unusable)?;
             return Ok(Some((path.clone(), key)));
         }
         let beside = self.files.iter().map(|path| {
@@ -303,7 +302,8 @@ impl ExplainArgs {
                 path.with_file_name("authkey")
             }
         });
-        let mut keys = beside.filter_map(|path| Some((path.clone(), decode::key(&path).ok()?)));
+        let mut keys =
+            beside.filter_map(|path| Some((path.clone(), decode::read_key(&path).ok()?)));
         Ok(keys.next())
     }
 }
@@ -339,7 +339,7 @@ fn show(
         match explained {
             [] => {}
             [one] => show::answer(&mut out, one)?,
-            several => compare::answers(&mut out, several)?,
+            several => compare::print_comparison(&mut out, several)?,
         }
     }
     out.flush()?;

@@ -90,9 +90,9 @@ impl Nodes {
     }
 
     /// Returns the output of the tools, with one line for all nodes that show the same.
-    pub(super) fn shown(&self, outcome: &Outcome) -> Vec<String> {
+    pub(super) fn tool_output_lines(&self, outcome: &Outcome) -> Vec<String> {
         let all: Vec<u32> = self.0.iter().map(|node| node.number).collect();
-        let grouped = self.grouped(outcome);
+        let grouped = self.tool_output_groups(outcome);
         let alike = grouped.len() == 1;
         let lines = grouped.into_iter().map(|(who, what)| {
             let who = if alike { self.list(&all) } else { who };
@@ -105,7 +105,7 @@ impl Nodes {
     }
 
     /// Returns the output of each node's tools, grouped by nodes that show the same.
-    pub(super) fn grouped(&self, outcome: &Outcome) -> Vec<(String, String)> {
+    pub(super) fn tool_output_groups(&self, outcome: &Outcome) -> Vec<(String, String)> {
         let mut grouped: Vec<(Vec<u32>, &View)> = Vec::new();
         for (node, view) in &outcome.0 {
             match grouped.iter_mut().find(|(_, known)| *known == view) {
@@ -199,7 +199,7 @@ mod tests {
     #[test]
     fn views_are_described() {
         let outcome = "11:{11,12,13}Q 12,13:{12,13}-".parse().expect("an outcome");
-        let grouped = nodes().grouped(&outcome);
+        let grouped = nodes().tool_output_groups(&outcome);
         assert_eq!(
             grouped[0].1,
             "all 3; quorate (its last view, no longer true)"

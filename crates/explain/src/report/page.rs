@@ -12,7 +12,8 @@ use ringwright_trace::html::{Page, Share};
 use ringwright_trace::story::implementation;
 
 use super::show::{
-    causes, changed_files, describe, notes, proof_row, question_text, replay_line, share,
+    causes, changed_files, describe, format_percentage, notes, proof_row, question_text,
+    replay_line,
 };
 use super::{Explanation, repairs};
 use crate::answer::Answer;
@@ -67,7 +68,7 @@ fn list_facts(page: &mut Page, facts: &Facts) {
 
 fn answer(page: &mut Page, explained: &Explanation) {
     let (question, answer) = (&explained.question, &explained.answer);
-    first(page, explained);
+    add_opening(page, explained);
     let names: Vec<&str> = explained
         .nodes
         .0
@@ -83,7 +84,10 @@ fn answer(page: &mut Page, explained: &Explanation) {
         "Token timeout {} ms; up to {} schedules of each class of fault. Without any fault: {}.",
         question.token.as_millis(),
         question.seeds,
-        explained.nodes.shown(&answer.baseline).join("; ")
+        explained
+            .nodes
+            .tool_output_lines(&answer.baseline)
+            .join("; ")
     ));
     for rule in &explained.findings {
         if rule.severity == Severity::Error {
@@ -101,7 +105,7 @@ fn answer(page: &mut Page, explained: &Explanation) {
 }
 
 /// Opens with the answer and the timeline of its shortest schedule.
-fn first(page: &mut Page, explained: &Explanation) {
+fn add_opening(page: &mut Page, explained: &Explanation) {
     causes_in_short(page, &explained.answers());
     if let Some(best) = explained.answer.ranked.first() {
         let text = describe(explained, best.fault);
@@ -150,7 +154,10 @@ fn files_alone(page: &mut Page, explained: &Explanation) {
         .collect();
     page.table(&["Rule", "Remedy"], &remedies);
     let repairs = explained.repairs.iter().map(|repair| {
-        let shown = explained.nodes.shown(&repair.outcome).join("; ");
+        let shown = explained
+            .nodes
+            .tool_output_lines(&repair.outcome)
+            .join("; ");
         vec![repair.what.clone(), shown]
     });
     page.table(
@@ -169,13 +176,13 @@ fn faults(page: &mut Page, explained: &Explanation) {
             let yes = |is: bool| if is { "yes" } else { "-" }.to_owned();
             vec![
                 describe(explained, ranked.fault),
-                share(counts.lasting, counts.runs),
-                share(counts.passing, counts.runs),
+                format_percentage(counts.lasting, counts.runs),
+                format_percentage(counts.passing, counts.runs),
                 yes(ranked.varies),
                 yes(ranked.singles_out),
                 ranked.fault.circumstance.to_string(),
-                share(counts.split_brain, counts.runs),
-                share(counts.two_addresses, counts.runs),
+                format_percentage(counts.split_brain, counts.runs),
+                format_percentage(counts.two_addresses, counts.runs),
             ]
         })
         .collect();
@@ -209,7 +216,7 @@ fn faults(page: &mut Page, explained: &Explanation) {
             .iter()
             .filter(|ranked| ranked.fault.cause == cause)
         {
-            class(page, explained, ranked);
+            add_fault_class(page, explained, ranked);
         }
         page.text("External signs:");
         let signs = (cause.signs)(explained.question.implementation, is_knet);
@@ -219,7 +226,7 @@ fn faults(page: &mut Page, explained: &Explanation) {
 }
 
 /// Adds the section for one class of fault: its outcomes, its shortest schedule, and the effect of remedies.
-fn class(page: &mut Page, explained: &Explanation, ranked: &crate::simulate::Ranked) {
+fn add_fault_class(page: &mut Page, explained: &Explanation, ranked: &crate::simulate::Ranked) {
     let counts = &ranked.summary.counts;
     page.text(&format!(
         "{}: {}",
@@ -228,11 +235,11 @@ fn class(page: &mut Page, explained: &Explanation, ranked: &crate::simulate::Ran
     ));
     let shares: Vec<Share> = ranked
         .summary
-        .ends()
+        .outcomes_by_frequency()
         .into_iter()
         .take(6)
         .map(|(outcome, tally)| Share {
-            what: explained.nodes.shown(outcome).join("; "),
+            what: explained.nodes.tool_output_lines(outcome).join("; "),
             count: tally.count,
             note: format!("seed {}", tally.seed),
             is_bad: outcome.quorate_groups() > 1,

@@ -30,7 +30,7 @@ fn answer(
         cause: if node.is_some() {
             cause
         } else {
-            capital(&cause)
+            capitalise(&cause)
         },
         check: advice.check.replace("{}", node.unwrap_or("NODE")),
         remedy: named(advice.remedy),
@@ -91,7 +91,10 @@ fn is_about_quorum(question: &Question) -> bool {
 
 /// Returns the error in the files that answers the question regardless of the simulations. Without a symptom, `two_node` doesn't count: it
 /// decides which sides of a split have quorum, but causes no split.
-pub(super) fn foremost<'a>(question: &Question, errors: &'a [Answer]) -> Option<&'a Answer> {
+pub(super) fn decisive_file_error<'a>(
+    question: &Question,
+    errors: &'a [Answer],
+) -> Option<&'a Answer> {
     let two_node = lint::rule("two-node").map(|rule| sentence(rule.summary));
     let needs_split =
         |it: &Answer| question.symptom.is_none() && Some(&it.cause) == two_node.as_ref();
@@ -102,12 +105,12 @@ pub(super) fn foremost<'a>(question: &Question, errors: &'a [Answer]) -> Option<
 
 /// Merges the errors in the files into the simulated causes. They come first if they answer the question, second if there is no symptom,
 /// and otherwise last, because they don't explain why a particular node is affected.
-pub(super) fn ordered(
+pub(super) fn merge_with_file_errors(
     question: &Question,
     mut causes: Vec<Answer>,
     errors: Vec<Answer>,
 ) -> Vec<Answer> {
-    let place = match foremost(question, &errors) {
+    let place = match decisive_file_error(question, &errors) {
         Some(_) => 0,
         None if question.symptom.is_none() => causes.len().min(1),
         None => causes.len(),
@@ -182,11 +185,11 @@ fn check_command(files: &[File]) -> String {
 }
 
 fn sentence(text: &str) -> String {
-    capital(text) + "."
+    capitalise(text) + "."
 }
 
 /// Capitalises the first letter, except in the name "corosync".
-fn capital(text: &str) -> String {
+fn capitalise(text: &str) -> String {
     if text.starts_with("corosync") {
         return text.to_owned();
     }

@@ -16,7 +16,7 @@ use similar::TextDiff;
 
 use super::{Explanation, repairs};
 use crate::cause::Cause;
-use crate::simulate::{Counts, Fault, FaultSummary, Proof, Question, Ranked, Remedy};
+use crate::simulate::{Counts, Fault, FaultSummary, Question, Ranked, Remedy, TestedRemedy};
 
 const WIDTH: usize = 80;
 pub(super) const HEADING: Style = Style::new().bold();
@@ -42,17 +42,17 @@ pub(super) fn answer(out: &mut dyn Write, explained: &Explanation) -> io::Result
         first.write(out, true)?;
         writeln!(out)?;
     }
-    head(out, explained)?;
+    print_header(out, explained)?;
     if explained.answer.by_itself {
         return files_alone(out, explained);
     }
-    ranking(out, explained)?;
+    print_ranking(out, explained)?;
     let mut place = 0;
     for cause in causes(&explained.answer.ranked) {
         place += 1;
-        detail(out, explained, place, cause)?;
+        print_cause(out, explained, place, cause)?;
     }
-    remedied(out, explained)
+    print_remedied_results(out, explained)
 }
 
 /// Returns the causes, ordered by their best class of fault.
@@ -67,7 +67,7 @@ pub(super) fn causes(ranked: &[Ranked]) -> Vec<&'static Cause> {
 }
 
 /// Prints the question, the nodes, the lint findings, and the outcome without any fault.
-fn head(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
+fn print_header(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
     let (question, nodes) = (&explained.question, &explained.nodes);
     writeln!(out, "{HEADING}{}{HEADING:#}", question_text(explained))?;
     let token = question.token.as_millis();
@@ -110,10 +110,10 @@ fn head(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
         )?;
     }
     for note in notes(question) {
-        item(out, "  ", note)?;
+        print_list_item(out, "  ", note)?;
     }
     writeln!(out, "\n{HEADING}Without any fault{HEADING:#}")?;
-    for line in nodes.shown(&explained.answer.baseline) {
+    for line in nodes.tool_output_lines(&explained.answer.baseline) {
         paragraph(out, "  ", &line)?;
     }
     Ok(())
@@ -143,14 +143,17 @@ fn files_alone(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
     paragraph(out, "  ", repairs::NO_FAULTS)?;
     for rule in &explained.findings {
         if rule.severity == Severity::Error {
-            item(out, "  > ", &format!("{}: {}", rule.name, rule.remedy))?;
+            print_list_item(out, "  > ", &format!("{}: {}", rule.name, rule.remedy))?;
         }
     }
     for repair in &explained.repairs {
         let style = if repair.helps { GOOD } else { BAD };
-        let shown = explained.nodes.shown(&repair.outcome).join("; ");
+        let shown = explained
+            .nodes
+            .tool_output_lines(&repair.outcome)
+            .join("; ");
         let text = format!("{}, tried: {style}{shown}{style:#}", repair.what);
-        item(out, "  > ", &text)?;
+        print_list_item(out, "  > ", &text)?;
     }
     Ok(())
 }
@@ -178,7 +181,7 @@ pub(super) fn question_text(explained: &Explanation) -> String {
 }
 
 /// Prints the table of the classes of fault that show the symptom.
-fn ranking(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
+fn print_ranking(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
     let answer = &explained.answer;
     let seen = if explained.question.symptom.is_some() {
         "seen"
@@ -218,9 +221,9 @@ fn row(out: &mut dyn Write, explained: &Explanation, ranked: &Ranked) -> io::Res
     let counts = &ranked.summary.counts;
     let (fault, yes) = (ranked.fault, |is: bool| if is { "yes" } else { "-" });
     let seen = if counts.lasting > 0 {
-        share(counts.lasting, counts.runs)
+        format_percentage(counts.lasting, counts.runs)
     } else {
-        format!("({})", share(counts.passing, counts.runs))
+        format!("({})", format_percentage(counts.passing, counts.runs))
     };
     let evidence = verdict(explained, fault.cause);
     writeln!(
@@ -231,8 +234,8 @@ fn row(out: &mut dyn Write, explained: &Explanation, ranked: &Ranked) -> io::Res
         yes(ranked.varies),
         yes(ranked.singles_out),
         fault.circumstance,
-        share(counts.split_brain, counts.runs),
-        share(counts.two_addresses, counts.runs),
+        format_percentage(counts.split_brain, counts.runs),
+        format_percentage(counts.two_addresses, counts.runs),
     )
 }
 
@@ -247,7 +250,7 @@ fn verdict(explained: &Explanation, cause: &'static Cause) -> &'static str {
 }
 
 /// Formats a percentage such as `49 %`; small values are shown as `<1 %`.
-pub(super) fn share(part: u64, whole: u64) -> String {
+pub(super) fn format_percentage(part: u64, whole: u64) -> String {
     match part * 100 / whole.max(1) {
         0 if part == 0 => "-".into(),
         0 => "<1 %".into(),
@@ -256,7 +259,7 @@ pub(super) fn share(part: u64, whole: u64) -> String {
 }
 
 /// Prints the section for one cause, which is number `place` in the ranking.
-fn detail(
+fn print_cause(
     out: &mut dyn Write,
     explained: &Explanation,
     place: usize,
@@ -276,7 +279,7 @@ fn detail(
     }
     writeln!(out, "\n   {HEADING}External signs{HEADING:#}")?;
     for sign in (cause.signs)(question.implementation, is_knet) {
-        item(out, "   - ", sign)?;
+        print_list_item(out, "   - ", sign)?;
     }
     Ok(())
 }
@@ -291,10 +294,10 @@ fn class(out: &mut dyn Write, explained: &Explanation, ranked: &Ranked) -> io::R
     );
     paragraph(out, "   ", &text)?;
     outcomes(out, explained, summary)?;
-    example(out, explained, ranked)?;
+    print_example(out, explained, ranked)?;
     for proof in &ranked.proofs {
         let counts = (&proof.before, &proof.after);
-        remedy(out, explained, proof.remedy, counts)?;
+        print_remedy(out, explained, proof.remedy, counts)?;
     }
     Ok(())
 }
@@ -314,11 +317,11 @@ fn outcomes(
     explained: &Explanation,
     summary: &FaultSummary,
 ) -> io::Result<()> {
-    let ends = summary.ends();
+    let ends = summary.outcomes_by_frequency();
     for (outcome, tally) in ends.iter().take(ENDS_MAX) {
-        let percent = share(tally.count, summary.counts.runs);
-        let shown = explained.nodes.shown(outcome).join("; ");
-        item(out, &format!("     {percent:>5}  "), &shown)?;
+        let percent = format_percentage(tally.count, summary.counts.runs);
+        let shown = explained.nodes.tool_output_lines(outcome).join("; ");
+        print_list_item(out, &format!("     {percent:>5}  "), &shown)?;
     }
     let rest: u64 = ends
         .iter()
@@ -326,7 +329,7 @@ fn outcomes(
         .map(|(_, tally)| tally.count)
         .sum();
     if rest > 0 {
-        let percent = share(rest, summary.counts.runs);
+        let percent = format_percentage(rest, summary.counts.runs);
         let kinds = ends.len() - ENDS_MAX;
         let s = if kinds == 1 { "" } else { "s" };
         writeln!(out, "     {percent:>5}  {kinds} other outcome{s}")?;
@@ -335,9 +338,9 @@ fn outcomes(
 }
 
 /// Prints the shortest schedule of a class, how to replay it, and its outcome.
-fn example(out: &mut dyn Write, explained: &Explanation, ranked: &Ranked) -> io::Result<()> {
+fn print_example(out: &mut dyn Write, explained: &Explanation, ranked: &Ranked) -> io::Result<()> {
     writeln!(out, "   the shortest schedule of this kind")?;
-    item(out, "     ", &text::one_line(&ranked.example.script))?;
+    print_list_item(out, "     ", &text::one_line(&ranked.example.script))?;
     let changed = changed_files(explained, ranked);
     for line in changed.iter().take(DIFF_MAX) {
         writeln!(out, "     {line}")?;
@@ -353,9 +356,9 @@ fn example(out: &mut dyn Write, explained: &Explanation, ranked: &Ranked) -> io:
         )?;
     }
     writeln!(out, "   the tools then show")?;
-    for (who, what) in explained.nodes.grouped(&ranked.run.outcome) {
+    for (who, what) in explained.nodes.tool_output_groups(&ranked.run.outcome) {
         let how = how_it_ended(explained, ranked, &who);
-        item(out, "     ", &format!("{who}: {what}{how}"))?;
+        print_list_item(out, "     ", &format!("{who}: {what}{how}"))?;
     }
     let holders = ranked.run.timeline.lanes.iter();
     let holders: Vec<u32> = holders
@@ -378,13 +381,13 @@ pub(super) fn replay_line(explained: &Explanation, ranked: &Ranked) -> String {
     let seed = ranked.example.settings.seed;
     format!(
         "ringwright sim run {} --as {} --seed {seed:#x} --script '{script}'",
-        confs(explained),
+        conf_options(explained),
         explained.question.implementation.name()
     )
 }
 
 /// Returns `--conf FILE`, or one option for each node if the files differ.
-fn confs(explained: &Explanation) -> String {
+fn conf_options(explained: &Explanation) -> String {
     let machines = &explained.question.setup.machines;
     let name = |text: &str| {
         let mut files = explained.files.iter();
@@ -449,7 +452,7 @@ fn is_repair(remedy: Remedy) -> bool {
 }
 
 /// Prints a remedy, with the number of affected schedules before and after it.
-fn remedy(
+fn print_remedy(
     out: &mut dyn Write,
     explained: &Explanation,
     remedy: Remedy,
@@ -481,7 +484,7 @@ fn remedy(
             before.runs,
         ));
     }
-    item(out, "   > ", &format!("{remedy}: {}", effects.join("; ")))
+    print_list_item(out, "   > ", &format!("{remedy}: {}", effects.join("; ")))
 }
 
 fn effect(what: &str, before: u64, after: u64, runs: u64) -> String {
@@ -496,20 +499,20 @@ fn effect(what: &str, before: u64, after: u64, runs: u64) -> String {
 }
 
 /// Prints the results of all classes with all remedies applied.
-fn remedied(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
+fn print_remedied_results(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
     let remedied = &explained.answer.remedied;
     writeln!(out, "\n{HEADING}With all preventive remedies{HEADING:#}")?;
     for remedy in &remedied.remedies {
-        item(out, "   > ", &remedy.to_string())?;
+        print_list_item(out, "   > ", &remedy.to_string())?;
     }
-    item(out, "   > ", "the same file and key on every node")?;
+    print_list_item(out, "   > ", "the same file and key on every node")?;
     let (before, after) = (&remedied.before, &remedied.after);
     writeln!(
         out,
         "   {} schedules of every class of fault except differing files:",
         after.runs
     )?;
-    let per = |part: u64, counts: &Counts| share(part, counts.runs);
+    let per = |part: u64, counts: &Counts| format_percentage(part, counts.runs);
     for (what, before, after) in [
         (
             "two sides quorate at once",
@@ -547,7 +550,7 @@ fn remedied(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
     };
     writeln!(out, "   {verdict}")?;
     if after.two_addresses > 0 {
-        item(
+        print_list_item(
             out,
             "   ",
             "Two holders remain possible: a killed or paused daemon leaves the address on its machine. Preventing that \
@@ -566,7 +569,7 @@ fn paragraph(out: &mut dyn Write, indent: &str, text: &str) -> io::Result<()> {
 }
 
 /// Prints a list item, with its continuation lines indented.
-fn item(out: &mut dyn Write, sign: &str, text: &str) -> io::Result<()> {
+fn print_list_item(out: &mut dyn Write, sign: &str, text: &str) -> io::Result<()> {
     let lines = wrapped(text, width(WIDTH).saturating_sub(sign.len()));
     for (index, line) in lines.lines().enumerate() {
         let lead = if index == 0 {
@@ -580,7 +583,7 @@ fn item(out: &mut dyn Write, sign: &str, text: &str) -> io::Result<()> {
 }
 
 /// Formats a proof as a table row for pages.
-pub(super) fn proof_row(proof: &Proof) -> Vec<String> {
+pub(super) fn proof_row(proof: &TestedRemedy) -> Vec<String> {
     let of = |part: u64, counts: &Counts| format!("{part} of {}", counts.runs);
     vec![
         proof.remedy.to_string(),

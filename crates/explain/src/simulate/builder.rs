@@ -66,21 +66,21 @@ impl ScheduleBuilder {
     }
 
     /// Draws a time in seconds, to the millisecond.
-    pub(crate) fn time(&mut self, from: f64, to: f64) -> f64 {
+    pub(crate) fn draw_time(&mut self, from: f64, to: f64) -> f64 {
         let range = Duration::from_secs_f64((to - from).max(0.0));
         let drawn = Duration::from_secs_f64(from) + self.rng.duration(range);
         (drawn.as_secs_f64() * 1000.0).round() / 1000.0
     }
 
     /// Adds a script command at `at` seconds.
-    pub(crate) fn put(&mut self, at: f64, command: impl std::fmt::Display) {
+    pub(crate) fn add_command(&mut self, at: f64, command: impl std::fmt::Display) {
         let _ = writeln!(self.script, "{at:.3}s {command}");
         self.until = self.until.max(at);
     }
 
     pub(crate) fn start(&mut self, at: f64, nodes: &[u32]) {
         for node in nodes {
-            self.put(at, format_args!("start {node}"));
+            self.add_command(at, format_args!("start {node}"));
         }
     }
 
@@ -118,7 +118,7 @@ impl ScheduleBuilder {
     }
 
     /// Finishes the schedule.
-    pub(crate) fn case(self) -> Case {
+    pub(crate) fn into_case(self) -> Case {
         let mut rng = self.rng;
         let script = text::parse(&self.script);
         let script = script.unwrap_or_else(|error| panic!("{error} in\n{}", self.script));
@@ -150,5 +150,5 @@ pub(crate) fn list(nodes: &[u32]) -> String {
 pub(crate) fn draw(question: &Question, fault: &Fault, seed: u64) -> Case {
     let mut builder = ScheduleBuilder::new(question, seed);
     (fault.draw)(&mut builder);
-    builder.case()
+    builder.into_case()
 }

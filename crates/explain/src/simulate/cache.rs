@@ -10,14 +10,14 @@ use ringwright_sims::script::Script;
 use ringwright_sims::setup::Setup;
 
 use super::Fault;
-use super::effect::Effect;
+use super::effect::RunEffect;
 
 /// Only the results of seeds below this are cached, which bounds the memory.
 const SEEDS_MAX: u64 = 1000;
 
 /// The cache key among the schedules with the same configuration, class and seed: the parts that a remedy may change.
 #[derive(PartialEq, Eq)]
-pub(crate) struct Schedule {
+pub(crate) struct ScheduleKey {
     /// The commands.
     pub(crate) script: Script,
     /// The time at which the run ends.
@@ -30,25 +30,25 @@ pub(crate) struct Schedule {
 #[derive(Clone)]
 pub(crate) struct CachedResult {
     /// What the run did to the cluster.
-    pub(crate) effect: Effect,
+    pub(crate) effect: RunEffect,
     /// The script in which a service manager restarts the daemons that failed, if any did.
     pub(crate) restarted: Option<Script>,
 }
 
 /// The results of one class of fault with one configuration, by seed.
 #[derive(Default)]
-pub(crate) struct ClassResults(Mutex<BTreeMap<u64, Vec<(Schedule, CachedResult)>>>);
+pub(crate) struct ClassResults(Mutex<BTreeMap<u64, Vec<(ScheduleKey, CachedResult)>>>);
 
 impl ClassResults {
     /// Returns the result of a schedule; calls `run` if it is new.
     pub(crate) fn get(
         &self,
         seed: u64,
-        schedule: Schedule,
+        schedule: ScheduleKey,
         run: impl FnOnce() -> CachedResult,
     ) -> CachedResult {
         let lock = || self.0.lock().expect("no thread panics");
-        let is_it = |(other, _): &&(Schedule, CachedResult)| *other == schedule;
+        let is_it = |(other, _): &&(ScheduleKey, CachedResult)| *other == schedule;
         if let Some((_, known)) = lock().get(&seed).and_then(|all| all.iter().find(is_it)) {
             return known.clone();
         }
@@ -94,7 +94,7 @@ mod tests {
     fn only_an_equal_schedule_is_known() {
         let (results, mut runs) = (ClassResults::default(), 0);
         for (seed, until, wanted) in [(0, 1, 1), (0, 1, 1), (0, 2, 2), (1, 1, 3), (0, 2, 3)] {
-            let schedule = Schedule {
+            let schedule = ScheduleKey {
                 script: Script::new(),
                 until: Instant::from_nanos(until),
                 expected_running: BTreeSet::new(),
@@ -103,7 +103,7 @@ mod tests {
                 runs += 1;
                 let (outcome, counts) = (Outcome::default(), Counts::default());
                 CachedResult {
-                    effect: Effect { outcome, counts },
+                    effect: RunEffect { outcome, counts },
                     restarted: None,
                 }
             });

@@ -25,13 +25,13 @@ pub(crate) fn with_key(text: &str, section: &str, key: &str, value: &str) -> Str
     let line = format!("    {key}: {value}\n");
     let whole = format!("  {section} {{\n{line}  }}\n");
     let inside = (section == "interface").then_some("totem");
-    below(&cleared, section, &line)
-        .or_else(|| below(&cleared, inside?, &whole))
+    insert_into_section(&cleared, section, &line)
+        .or_else(|| insert_into_section(&cleared, inside?, &whole))
         .unwrap_or_else(|| format!("{cleared}\n{whole}"))
 }
 
 /// Adds lines below the `{` of the first section with this name.
-fn below(text: &str, section: &str, added: &str) -> Option<String> {
+fn insert_into_section(text: &str, section: &str, added: &str) -> Option<String> {
     let (document, _) = Document::parse("corosync.conf", text);
     let opens = |index: &usize| match &document.lines()[*index].kind {
         LineKind::Open { name, .. } => document.text(*name) == section,

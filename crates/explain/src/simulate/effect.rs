@@ -23,7 +23,7 @@ const JOIN_TIME_ON_KNET: Micros = 5_000_000;
 
 /// The effect of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Effect {
+pub(crate) struct RunEffect {
     /// The final output of the tools.
     pub(crate) outcome: Outcome,
     /// Counts for this one run.
@@ -76,7 +76,7 @@ impl Counts {
     }
 }
 
-impl Effect {
+impl RunEffect {
     pub(crate) fn new(timeline: &Timeline, running: &BTreeSet<u32>, question: &Question) -> Self {
         let symptom = question.target_symptom();
         let outcome = timeline.outcome();
@@ -85,7 +85,7 @@ impl Effect {
             Symptom::SplitBrain => split,
             symptom => symptom.is_shown(&outcome, running),
         };
-        let started = started(timeline, running);
+        let started = all_started_at(timeline, running);
         let started = started
             + if question.is_knet {
                 JOIN_TIME_ON_KNET
@@ -97,10 +97,10 @@ impl Effect {
         let counts = Counts {
             runs: 1,
             lasting: lasting.into(),
-            passing: (!lasting && longest(timeline, shown) >= DURATION_MIN).into(),
+            passing: (!lasting && longest_period(timeline, shown) >= DURATION_MIN).into(),
             apart: (!is_together(&outcome, running)).into(),
             split_brain: split.into(),
-            two_addresses: (longest(timeline, |at| holders(timeline, at) > 1) > 0).into(),
+            two_addresses: (longest_period(timeline, |at| holders(timeline, at) > 1) > 0).into(),
             no_quorum: (outcome.quorate_groups() == 0).into(),
         };
         Self { outcome, counts }
@@ -108,7 +108,7 @@ impl Effect {
 }
 
 /// Returns the nodes that should be running at the end of the script.
-pub(crate) fn running(case: &Case) -> BTreeSet<u32> {
+pub(crate) fn running_at_end(case: &Case) -> BTreeSet<u32> {
     expected_running(&case.script)
 }
 
@@ -129,7 +129,7 @@ fn expected_running(script: &Script) -> BTreeSet<u32> {
 }
 
 /// Returns the time when all nodes had been started.
-fn started(timeline: &Timeline, running: &BTreeSet<u32>) -> Micros {
+fn all_started_at(timeline: &Timeline, running: &BTreeSet<u32>) -> Micros {
     let lanes = timeline
         .lanes
         .iter()
@@ -139,7 +139,7 @@ fn started(timeline: &Timeline, running: &BTreeSet<u32>) -> Micros {
 }
 
 /// Returns the longest uninterrupted time for which a condition holds, µs.
-fn longest(timeline: &Timeline, holds: impl Fn(Micros) -> bool) -> Micros {
+fn longest_period(timeline: &Timeline, holds: impl Fn(Micros) -> bool) -> Micros {
     let mut ends = timeline.changes();
     ends.push(timeline.until);
     let (mut longest, mut now) = (0, 0);
@@ -168,7 +168,7 @@ fn holders(timeline: &Timeline, at: Micros) -> usize {
 /// Returns the longest time, in µs, for which two groups without a common member are quorate. Nodes that are paused or can't receive don't
 /// count as a group, because they only show an old state.
 fn split_brain(timeline: &Timeline) -> Micros {
-    longest(timeline, |at| {
+    longest_period(timeline, |at| {
         let mut groups: BTreeSet<&[u32]> = BTreeSet::new();
         for lane in &timeline.lanes {
             let Some(span) = span_at(lane, at) else {

@@ -37,7 +37,7 @@ use crate::cause::Cause;
 
 pub(crate) use effect::Counts;
 pub(crate) use fault::{Circumstance, Fault, Victim};
-pub(crate) use remedy::{Proof, Remedy};
+pub(crate) use remedy::{Remedy, TestedRemedy};
 pub(crate) use ringwright_sims::machines::File;
 pub(crate) use summary::FaultSummary;
 pub(crate) use symptom::Symptom;
@@ -126,7 +126,7 @@ pub(crate) struct Ranked {
     /// The run of the example.
     pub(crate) run: Run,
     /// The remedies that helped, each with its measured effect.
-    pub(crate) proofs: Vec<Proof>,
+    pub(crate) proofs: Vec<TestedRemedy>,
 }
 
 /// The effect of all remedies combined.
@@ -197,7 +197,7 @@ impl Question {
         let mut builder = builder::ScheduleBuilder::new(self, 0);
         builder.start_all();
         builder.run_until_settled();
-        let (run, effect) = summary::evaluate(self, &builder.case());
+        let (run, effect) = summary::evaluate(self, &builder.into_case());
         (run.outcome, effect.counts.apart == 0)
     }
 
@@ -283,7 +283,7 @@ fn summaries(
     let jobs: Vec<Job> = faults.iter().map(first).collect();
     let mut summaries = pool::run(&jobs, progress, cache);
     let rest = |(&fault, summary): (&&'static Fault, &FaultSummary)| {
-        let job = Job::with(question, fault, &[]).after(summary.counts.runs);
+        let job = Job::with(question, fault, &[]).skip_first(summary.counts.runs);
         job.up_to(if summary.counts.is_uniform() {
             0
         } else {
@@ -383,7 +383,10 @@ fn detail(
 ) -> Vec<Ranked> {
     let mut jobs = Vec::new();
     let mut remedies = Vec::new();
-    let (newer, quorum_remedies) = (remedy::newer(question), remedy::quorum_remedies(question));
+    let (newer, quorum_remedies) = (
+        remedy::newer_versions(question),
+        remedy::quorum_remedies(question),
+    );
     for (place, (fault, summary)) in ranked.iter().enumerate() {
         let counts = &summary.counts;
         let quorum = quorum_remedies.iter().copied();
@@ -400,7 +403,7 @@ fn detail(
         .collect();
     for ((place, remedy), summary) in remedies.into_iter().zip(summaries) {
         let (before, after) = (ranked[place].summary.counts, summary.counts);
-        let proof = Proof {
+        let proof = TestedRemedy {
             remedy,
             before,
             after,

@@ -38,7 +38,7 @@ impl Job {
     }
 
     /// Leaves out the first `count` schedules.
-    pub(crate) fn after(mut self, count: u64) -> Self {
+    pub(crate) fn skip_first(mut self, count: u64) -> Self {
         self.seeds.start = count;
         self
     }

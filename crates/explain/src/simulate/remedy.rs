@@ -54,7 +54,7 @@ pub(crate) enum Remedy {
 
 /// A remedy and its effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Proof {
+pub(crate) struct TestedRemedy {
     /// The remedy.
     pub(crate) remedy: Remedy,
     /// The results without it.
@@ -102,7 +102,7 @@ impl fmt::Display for Remedy {
 }
 
 /// Returns newer versions that accept the files, so that all nodes get together if nothing happens.
-pub(crate) fn newer(question: &Question) -> Vec<Remedy> {
+pub(crate) fn newer_versions(question: &Question) -> Vec<Remedy> {
     let newer = [Implementation::Corosync3_1_7, Implementation::Ringwright].into_iter();
     newer
         .filter(|&implementation| implementation > question.implementation)
@@ -145,7 +145,7 @@ pub(crate) fn quorum_remedies(question: &Question) -> Vec<Remedy> {
         .collect()
 }
 
-impl Proof {
+impl TestedRemedy {
     /// Returns true if the remedy improves anything.
     pub(crate) fn helps(&self) -> bool {
         let of = |counts: &Counts| {
@@ -248,7 +248,7 @@ impl Remedy {
 }
 
 /// Returns the script with a start for each daemon that failed in a run; `None` if there is nothing to add.
-pub(crate) fn restarted(case: &Case, timeline: &Timeline) -> Option<Script> {
+pub(crate) fn script_with_restarts(case: &Case, timeline: &Timeline) -> Option<Script> {
     let mut starts = Vec::new();
     for lane in &timeline.lanes {
         let node = NodeId(lane.node);

@@ -44,7 +44,7 @@ pub(crate) fn shrink(question: &Question, case: Case) -> Case {
     if starts < best.script.len() {
         come_earlier(&mut best, &same);
     }
-    round(&mut best, &same);
+    round_times(&mut best, &same);
     end_earlier(&mut best, &same);
     best
 }
@@ -102,7 +102,7 @@ fn earlier(at: Instant, by: Duration) -> Instant {
 }
 
 /// Rounds the times. Commands with the same time stay together.
-fn round(best: &mut Case, same: &impl Fn(&Case) -> bool) {
+fn round_times(best: &mut Case, same: &impl Fn(&Case) -> bool) {
     let mut times: Vec<Instant> = best.script.iter().map(|(at, _)| *at).collect();
     times.dedup();
     for at in times {

@@ -11,9 +11,9 @@ use ringwright_sims::sweep::Tally;
 use ringwright_sims::timeline::{Outcome, View};
 
 use super::builder::draw;
-use super::cache::{CachedResult, ClassResults, Schedule};
-use super::effect::{Counts, Effect, running};
-use super::remedy::restarted;
+use super::cache::{CachedResult, ClassResults, ScheduleKey};
+use super::effect::{Counts, RunEffect, running_at_end};
+use super::remedy::script_with_restarts;
 use super::{Fault, Question, Remedy};
 
 /// The maximum number of times that a service manager restarts a daemon in one schedule.
@@ -33,7 +33,7 @@ pub(crate) struct FaultSummary {
 }
 
 impl FaultSummary {
-    fn add(&mut self, seed: u64, effect: Effect) {
+    fn add(&mut self, seed: u64, effect: RunEffect) {
         self.counts.merge(&effect.counts);
         let keep = |slot: &mut Option<u64>, shown: u64| {
             if shown > 0 {
@@ -70,7 +70,7 @@ impl FaultSummary {
     }
 
     /// Returns the outcomes, the most frequent first.
-    pub(crate) fn ends(&self) -> Vec<(&Outcome, Tally)> {
+    pub(crate) fn outcomes_by_frequency(&self) -> Vec<(&Outcome, Tally)> {
         let mut ends: Vec<_> = self
             .outcomes
             .iter()
@@ -95,9 +95,9 @@ pub(crate) fn count(
         for remedy in remedies {
             remedy.apply_to_case(&mut case, question.token);
         }
-        let expected_running = running(&case);
+        let expected_running = running_at_end(&case);
         let get = |case: &Case| {
-            let schedule = Schedule {
+            let schedule = ScheduleKey {
                 script: case.script.clone(),
                 until: case.until,
                 expected_running: expected_running.clone(),
@@ -105,8 +105,8 @@ pub(crate) fn count(
             results.get(seed, schedule, || {
                 let timeline = run(case).timeline;
                 CachedResult {
-                    effect: Effect::new(&timeline, &expected_running, question),
-                    restarted: restarted(case, &timeline),
+                    effect: RunEffect::new(&timeline, &expected_running, question),
+                    restarted: script_with_restarts(case, &timeline),
                 }
             })
         };
@@ -127,9 +127,9 @@ pub(crate) fn count(
 }
 
 /// Runs a case to its end.
-pub(crate) fn evaluate(question: &Question, case: &Case) -> (Run, Effect) {
+pub(crate) fn evaluate(question: &Question, case: &Case) -> (Run, RunEffect) {
     let run = run(case);
-    let effect = Effect::new(&run.timeline, &running(case), question);
+    let effect = RunEffect::new(&run.timeline, &running_at_end(case), question);
     (run, effect)
 }
 

@@ -25,7 +25,7 @@ use ringwright_totem::NodeId;
 use ringwright_totem::wire::service::cfg::KillReason;
 use ringwright_totem::wire::{Malformed, Writer};
 
-use super::{Code, Message, open, unknown};
+use super::{Code, Message, open, unknown_request};
 
 /// The most links that a node can have.
 const LINKS_MAX: usize = 8;
@@ -101,7 +101,7 @@ impl Request {
             9 => Self::Node(NodeId(r.padded_u32()?), r.u32()?),
             10 => Self::Track,
             11 => Self::Untrack,
-            _ => return Err(unknown(id)),
+            _ => return Err(unknown_request(id)),
         })
     }
 }

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use ringwright_totem::cmap::Value;
 use ringwright_totem::wire::{Malformed, Reader, Writer};
 
-use super::{Code, Message, data, open, unknown};
+use super::{Code, Message, data, open, unknown_request};
 
 /// The space for a key in a message, in bytes.
 const KEY_MAX: usize = 256;
@@ -76,29 +76,29 @@ impl Request {
         let (id, mut r) = open(request)?;
         Ok(match id {
             0 => {
-                let (key, len, kind) = (key(&mut r)?, r.u64()?, r.u8()?);
+                let (key, len, kind) = (read_key(&mut r)?, r.u64()?, r.u8()?);
                 Self::Set(key, read(kind, &data(request, 296, len)?))
             }
-            1 => Self::Delete(key(&mut r)?),
-            2 => Self::Get(key(&mut r)?, r.u64()?),
-            3 => Self::Adjust(key(&mut r)?, r.i32()?),
-            4 => Self::Iterate(key(&mut r)?),
+            1 => Self::Delete(read_key(&mut r)?),
+            2 => Self::Get(read_key(&mut r)?, r.u64()?),
+            3 => Self::Adjust(read_key(&mut r)?, r.i32()?),
+            4 => Self::Iterate(read_key(&mut r)?),
             5 => Self::Next(r.u64()?),
             6 => Self::EndIteration(r.u64()?),
             7 => Self::Track {
-                key: key(&mut r)?,
+                key: read_key(&mut r)?,
                 changes: r.padded_u32()?,
                 cookie: r.u64()?,
             },
             8 => Self::Untrack(r.u64()?),
             9 => Self::Select(r.u32()?),
-            _ => return Err(unknown(id)),
+            _ => return Err(unknown_request(id)),
         })
     }
 }
 
 /// Reads a key: its length, padding, and a field of [`KEY_MAX`] bytes.
-fn key(r: &mut Reader<'_>) -> Result<String, Malformed> {
+fn read_key(r: &mut Reader<'_>) -> Result<String, Malformed> {
     let len = usize::from(r.u16()?);
     r.skip(6)?;
     let field = r.take(KEY_MAX)?;
@@ -109,7 +109,7 @@ fn key(r: &mut Reader<'_>) -> Result<String, Malformed> {
     Ok(String::from_utf8_lossy(bytes).into_owned())
 }
 
-/// Writes a key in the layout that [`key`] reads.
+/// Writes a key in the layout that [`read_key`] reads.
 fn put_key<'a>(w: &'a mut Writer, key: &str) -> &'a mut Writer {
     let bytes = &key.as_bytes()[..key.len().min(KEY_MAX)];
     w.short_count(bytes.len()).zeros(6).bytes(bytes);
@@ -117,7 +117,7 @@ fn put_key<'a>(w: &'a mut Writer, key: &str) -> &'a mut Writer {
 }
 
 /// Returns the number of a value's type.
-fn kind(value: &Value) -> u8 {
+fn type_number(value: &Value) -> u8 {
     match value {
         Value::I8(_) => 1,
         Value::U8(_) => 2,
@@ -213,7 +213,7 @@ pub fn got(value: Option<&Value>, buffer_len: u64) -> Message {
     // A buffer length of 0 asks only for the value's length and type.
     if buffer_len == 0 {
         return Message::new(2, Code::Ok, 40, |w| {
-            w.u64(bytes.len() as u64).u8(kind(value));
+            w.u64(bytes.len() as u64).u8(type_number(value));
         });
     }
     // The value must fit into the client's buffer. The response is as long as that buffer, so the buffer must fit into a message.
@@ -221,7 +221,7 @@ pub fn got(value: Option<&Value>, buffer_len: u64) -> Message {
         return Message::new(2, Code::InvalidParam, 40, |_| {});
     }
     Message::new(2, Code::Ok, 40 + buffer_len, |w| {
-        w.u64(bytes.len() as u64).u8(kind(value)).zeros(7);
+        w.u64(bytes.len() as u64).u8(type_number(value)).zeros(7);
         w.bytes(&bytes);
     })
 }
@@ -240,7 +240,7 @@ pub fn next(found: Result<(&str, &Value), Code>) -> Message {
     Message::new(5, Code::from(&found), 304, |w| {
         if let Ok((key, value)) = found {
             put_key(w, key).u64(bytes(value).len() as u64);
-            w.u8(kind(value));
+            w.u8(type_number(value));
         }
     })
 }
@@ -269,7 +269,7 @@ pub fn changed(cookie: u64, key: &str, old: Option<&Value>, new: Option<&Value>)
         (_, None) => change::DELETE,
         _ => change::MODIFY,
     };
-    let parts = [new, old].map(|value| value.map(|value| (kind(value), bytes(value))));
+    let parts = [new, old].map(|value| value.map(|value| (type_number(value), bytes(value))));
     let [new, old] = parts.map(Option::unwrap_or_default);
     Message::new(9, Code::Ok, 336 + new.1.len() + old.1.len(), |w| {
         put_key(w.u64(cookie), key).padded_u32(what);

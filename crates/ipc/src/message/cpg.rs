@@ -29,7 +29,7 @@ use ringwright_totem::wire::service::cpg::GroupName;
 use ringwright_totem::wire::{Malformed, NODES_MAX, Reader, Writer};
 use ringwright_totem::{NodeId, RingId};
 
-use super::{Code, Message, data, open, ring, unknown};
+use super::{Code, Message, data, open, unknown_request, write_ring_id};
 use crate::MESSAGE_MAX;
 
 /// The length of one process in a list, in bytes.
@@ -120,7 +120,7 @@ impl Request {
                     payload,
                 })
             }
-            _ => return Err(unknown(id)),
+            _ => return Err(unknown_request(id)),
         })
     }
 }
@@ -313,6 +313,6 @@ fn parts(
 #[must_use]
 pub fn new_ring(id: RingId, members: &[NodeId]) -> Message {
     Message::new(13, Code::Ok, 48 + 4 * members.len(), |w| {
-        ring(w, id).count(members.len()).nodes(members);
+        write_ring_id(w, id).count(members.len()).nodes(members);
     })
 }

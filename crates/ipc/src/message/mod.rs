@@ -135,7 +135,7 @@ fn open(request: &Bytes) -> Result<(u32, Reader<'_>), Malformed> {
 }
 
 /// Returns the error for an unknown request id.
-fn unknown(id: u32) -> Malformed {
+fn unknown_request(id: u32) -> Malformed {
     Malformed::OutOfRange {
         field: "request id",
         value: id.into(),
@@ -156,7 +156,7 @@ fn data(request: &Bytes, at: usize, len: u64) -> Result<Bytes, Malformed> {
 }
 
 /// Writes a ring id with its padding, 16 bytes.
-fn ring(w: &mut Writer, ring: RingId) -> &mut Writer {
+fn write_ring_id(w: &mut Writer, ring: RingId) -> &mut Writer {
     w.padded_u32(ring.rep.0).u64(ring.seq)
 }
 

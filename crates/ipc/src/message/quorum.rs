@@ -20,7 +20,7 @@ use bytes::Bytes;
 use ringwright_totem::wire::Malformed;
 use ringwright_totem::{NodeId, RingId};
 
-use super::{Code, Message, count, open, ring, unknown};
+use super::{Code, Message, count, open, unknown_request, write_ring_id};
 
 /// Flags of [`Request::Track`].
 pub mod track {
@@ -57,7 +57,7 @@ impl Request {
             2 => Self::Untrack,
             3 => Self::Provider,
             4 => Self::Model(r.u32()?),
-            _ => return Err(unknown(id)),
+            _ => return Err(unknown_request(id)),
         })
     }
 }
@@ -65,7 +65,7 @@ impl Request {
 /// Returns the response to [`Request::Quorate`].
 #[must_use]
 pub fn quorate(quorate: bool) -> Message {
-    number(0, Code::Ok, quorate)
+    boolean_response(0, Code::Ok, quorate)
 }
 
 /// Returns the response to [`Request::Track`].
@@ -83,17 +83,17 @@ pub fn untracked() -> Message {
 /// Returns the response to [`Request::Provider`].
 #[must_use]
 pub fn provider(is_set: bool) -> Message {
-    number(4, Code::Ok, is_set)
+    boolean_response(4, Code::Ok, is_set)
 }
 
 /// Returns the response to [`Request::Model`].
 #[must_use]
 pub fn model(is_set: Result<bool, Code>) -> Message {
-    number(5, Code::from(&is_set), is_set.unwrap_or(false))
+    boolean_response(5, Code::from(&is_set), is_set.unwrap_or(false))
 }
 
 /// Returns a response whose only field is a boolean.
-fn number(id: u32, code: Code, yes: bool) -> Message {
+fn boolean_response(id: u32, code: Code, yes: bool) -> Message {
     Message::new(id, code, 32, |w| {
         w.u32(yes.into());
     })
@@ -110,7 +110,7 @@ pub fn state(model: u32, quorate: bool, id: RingId, members: &[NodeId]) -> Messa
         });
     }
     Message::new(6, Code::Ok, 56 + lists, |w| {
-        ring(w.padded_u32(quorate.into()), id);
+        write_ring_id(w.padded_u32(quorate.into()), id);
         w.count(members.len()).nodes(members);
     })
 }
@@ -120,7 +120,7 @@ pub fn state(model: u32, quorate: bool, id: RingId, members: &[NodeId]) -> Messa
 pub fn nodes(id: RingId, members: &[NodeId], joined: &[NodeId], left: &[NodeId]) -> Message {
     let len = 64 + 4 * (members.len() + joined.len() + left.len());
     Message::new(7, Code::Ok, len, |w| {
-        ring(w, id);
+        write_ring_id(w, id);
         count(w, members);
         count(w, joined);
         w.count(left.len()).nodes(members);

@@ -29,7 +29,7 @@ use ringwright_totem::wire::service::votequorum::DeviceName;
 use ringwright_totem::wire::{Malformed, Reader};
 use ringwright_totem::{DeviceCall, NodeId, QuorumCall, RingId};
 
-use super::{Code, Message, open, ring, unknown};
+use super::{Code, Message, open, unknown_request, write_ring_id};
 
 /// The space for a quorum device's name, in bytes.
 const NAME_LEN: usize = 255;
@@ -63,13 +63,13 @@ impl Request {
             }
             3 => return Ok(Self::Track(r.u64()?, r.u32()?)),
             4 => return Ok(Self::Untrack),
-            _ => QuorumCall::Device(device(id, &mut r)?),
+            _ => QuorumCall::Device(decode_device_request(id, &mut r)?),
         }))
     }
 }
 
 /// Decodes the request of a quorum device that has this id.
-fn device(id: u32, r: &mut Reader<'_>) -> Result<DeviceCall, Malformed> {
+fn decode_device_request(id: u32, r: &mut Reader<'_>) -> Result<DeviceCall, Malformed> {
     let name = name(r)?;
     Ok(match id {
         5 => DeviceCall::Register(name),
@@ -94,7 +94,7 @@ fn device(id: u32, r: &mut Reader<'_>) -> Result<DeviceCall, Malformed> {
             let allow = r.u32()? != 0;
             DeviceCall::MasterWins { name, allow }
         }
-        _ => return Err(unknown(id)),
+        _ => return Err(unknown_request(id)),
     })
 }
 
@@ -154,7 +154,7 @@ pub fn expected(context: u64, votes: u32) -> Message {
 #[must_use]
 pub fn nodes(context: u64, id: RingId, members: &[NodeId]) -> Message {
     Message::new(5, Code::Ok, 56 + 4 * members.len(), |w| {
-        ring(w.u64(context), id);
+        write_ring_id(w.u64(context), id);
         w.count(members.len()).zeros(4).nodes(members);
     })
 }

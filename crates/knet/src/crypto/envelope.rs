@@ -44,7 +44,7 @@ impl Envelope {
 
     /// Appends a datagram that is not yet encrypted: salt, the packet that `write` appends, padding, and room for the HMAC.
     /// Returns the number of bytes added to the packet.
-    pub(super) fn stage(
+    pub(super) fn append_plaintext(
         &self,
         salts: &mut Salts,
         buffer: &mut Vec<u8>,

@@ -18,7 +18,7 @@ pub struct RustCrypto;
 impl Provider for RustCrypto {
     fn load(&self, suite: Suite, key: &[u8]) -> Box<dyn Loaded> {
         let aes = &key[..suite.cipher().key_len()];
-        let cipher: Option<Box<dyn Blocks>> = match suite.cipher() {
+        let cipher: Option<Box<dyn CbcCipher>> = match suite.cipher() {
             Cipher::None => None,
             #[cfg(feature = "all-algorithms")]
             Cipher::Aes128 => Some(Box::new(
@@ -34,7 +34,7 @@ impl Provider for RustCrypto {
             #[cfg(not(feature = "all-algorithms"))]
             _ => unreachable!("`Suite::new` refuses the cipher"),
         };
-        let hash: Option<Box<dyn Tags>> = match suite.hash() {
+        let hash: Option<Box<dyn Authenticator>> = match suite.hash() {
             Hash::None => None,
             #[cfg(feature = "all-algorithms")]
             Hash::Md5 => Some(Box::new(keyed::<Hmac<md5::Md5>>(key))),
@@ -48,7 +48,7 @@ impl Provider for RustCrypto {
             #[cfg(not(feature = "all-algorithms"))]
             _ => unreachable!("`Suite::new` refuses the hash"),
         };
-        Box::new(Keyed { cipher, hash })
+        Box::new(KeyedSuite { cipher, hash })
     }
 }
 
@@ -57,14 +57,14 @@ fn keyed<M: KeyInit>(key: &[u8]) -> M {
 }
 
 /// A cipher and a hash with their key.
-struct Keyed {
+struct KeyedSuite {
     /// The cipher; `None` if packets aren't encrypted.
-    cipher: Option<Box<dyn Blocks>>,
+    cipher: Option<Box<dyn CbcCipher>>,
     /// The HMAC; `None` if packets aren't authenticated.
-    hash: Option<Box<dyn Tags>>,
+    hash: Option<Box<dyn Authenticator>>,
 }
 
-impl Loaded for Keyed {
+impl Loaded for KeyedSuite {
     fn encrypt(&self, iv: &[u8; BLOCK_LEN], blocks: &mut [u8]) {
         self.cipher
             .as_ref()
@@ -95,13 +95,13 @@ impl Loaded for Keyed {
 }
 
 /// AES of any key length in CBC mode.
-trait Blocks: Send {
+trait CbcCipher: Send {
     fn encrypt(&self, iv: &[u8; BLOCK_LEN], blocks: &mut [u8]);
     fn encrypt_each(&self, packets: &mut dyn Iterator<Item = &mut [u8]>);
     fn decrypt(&self, iv: &[u8; BLOCK_LEN], blocks: &mut [u8]);
 }
 
-impl<C> Blocks for C
+impl<C> CbcCipher for C
 where
     C: BlockCipherEncrypt<BlockSize = U16> + BlockCipherDecrypt<BlockSize = U16> + Send,
 {
@@ -123,11 +123,11 @@ where
 }
 
 /// HMAC with any hash. The key is already absorbed, which saves two hash blocks for each packet.
-trait Tags: Send {
+trait Authenticator: Send {
     fn tag(&self, body: &[u8], tag: &mut [u8]);
 }
 
-impl<M: Mac + Clone + Send> Tags for M {
+impl<M: Mac + Clone + Send> Authenticator for M {
     fn tag(&self, body: &[u8], tag: &mut [u8]) {
         let mac = self.clone().chain_update(body).finalize();
         tag.copy_from_slice(&mac.into_bytes());

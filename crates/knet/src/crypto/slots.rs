@@ -117,7 +117,9 @@ impl Slots {
         buffer.clear();
         let mut len = None;
         for write in writes {
-            let overhead = self.sending.stage(&mut self.salts, buffer, write);
+            let overhead = self
+                .sending
+                .append_plaintext(&mut self.salts, buffer, write);
             stats.encrypted += u64::from(overhead > 0);
             stats.encryption_overhead += overhead as u64;
             len.get_or_insert(buffer.len());

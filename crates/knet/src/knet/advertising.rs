@@ -6,11 +6,11 @@ use ringwright_totem::tuning::{BACKGROUND_INTERVAL, MARGIN, PING_INTERVAL};
 use ringwright_totem::{Instant, NodeId};
 
 use super::Knet;
-use super::relays::report;
+use super::relays::report_reachability;
 use crate::PacketType;
 use crate::host::PeerHost;
 use crate::interval_scaling::IntervalScaling;
-use crate::outbox::number;
+use crate::outbox::wire_id;
 use crate::packet::{Body, Route, Routes};
 
 /// Maximum number of routes in a packet, which then fits every path.
@@ -31,7 +31,7 @@ impl Knet {
     }
 
     /// In a large cluster, sends this node's routes to a new neighbour ahead of the other nodes. A starting node waits for that packet.
-    pub(super) fn greet(&mut self, now: Instant, index: usize) {
+    pub(super) fn advertise_to_new_neighbour(&mut self, now: Instant, index: usize) {
         if self.config.scaling().is_some() && self.config.relays {
             self.advertise_to(now, index);
         }
@@ -62,7 +62,7 @@ impl Knet {
             let is_settled =
                 now - since >= BACKGROUND_INTERVAL * MARGIN + withdrawal.unwrap_or_default();
             if is_settled && reach != self.hosts[index].reported {
-                report(&mut self.outbox, &mut self.hosts[index]);
+                report_reachability(&mut self.outbox, &mut self.hosts[index]);
             }
             let host = &self.hosts[index];
             if !host.is_direct() && !host.numbers.is_known() {
@@ -108,7 +108,7 @@ impl Knet {
     /// A large cluster only has routes with one relay. Otherwise the routes to a lost node would grow hop by hop, each time with a packet
     /// on every link.
     fn route_to(&self, host: &PeerHost, neighbour: NodeId) -> Route {
-        let node = number(host.id);
+        let node = wire_id(host.id);
         let near = host
             .links
             .iter()

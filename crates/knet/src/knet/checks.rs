@@ -77,7 +77,7 @@ impl Knet {
         let host = &mut self.hosts[index];
         if host.relay_asked.is_none_or(|asked| now - asked >= pause) {
             host.relay_asked = Some(now);
-            host.relayed_pings.ask(now);
+            host.relayed_pings.on_ping_sent(now);
             self.relay_ping(now, index, through, false, now.as_nanos());
         }
     }
@@ -131,12 +131,12 @@ impl Knet {
         if !ping.is_answer {
             self.relay_ping(now, index, from, true, ping.time);
             if self.hosts[index].numbers.is_surprising(ping.number) {
-                self.doubt(now, index);
+                self.probe_for_restart(now, index);
             }
             return Ok(());
         }
         let asked = Instant::from_nanos(ping.time);
-        if !self.hosts[index].relayed_pings.answer(asked) {
+        if !self.hosts[index].relayed_pings.take_pending_ping(asked) {
             return Err(DropReason::Replayed);
         }
         if self.on_answer(now, index, asked, ping.number) {

@@ -28,7 +28,7 @@ use crate::identity::{Adoption, WireIdentity};
 use crate::link::Link;
 use crate::outbox::Outbox;
 use crate::packet::{Body, Ping};
-use crate::replay_protection::halves;
+use crate::replay_protection::split_number;
 use crate::resent::Resent;
 use crate::{
     Config, DropReason, Input, LinkStatus, Output, PacketType, Rejected, Rekey, Stats, mtu,
@@ -136,7 +136,7 @@ impl Knet {
             Input::Send { to, message } => self.send(now, to, message)?,
             Input::Check(node) => self.check(now, node)?,
             Input::Timeout => self.timeout(now),
-            Input::Refused { link, to, quoted } => self.refused(now, link, to, quoted),
+            Input::Refused { link, to, quoted } => self.on_port_refused(now, link, to, quoted),
             Input::Unreachable { link, to } => self.lose_socket(now, link, to),
             Input::TooLong { link, to, mtu } => self.too_long(now, link, to, mtu),
             Input::SendFailed {
@@ -235,7 +235,7 @@ impl Knet {
 
     /// Returns the sequence number of the last message sent.
     fn seq(&self) -> u16 {
-        halves(self.number).1
+        split_number(self.number).1
     }
 
     fn find(&self, node: NodeId) -> Option<usize> {

@@ -15,7 +15,7 @@ use crate::mtu::Discovery;
 use crate::outbox::read_clock;
 use crate::packet::{Body, Data, Packet, Ping, Probe};
 use crate::policy::LinkSet;
-use crate::replay_protection::halves;
+use crate::replay_protection::split_number;
 use crate::{Cause, DropReason, Event, Output};
 
 impl Knet {
@@ -132,12 +132,12 @@ impl Knet {
         let path = path
             .filter(|path| is_data || path.number == number)
             .ok_or(DropReason::Address)?;
-        path.hear(now);
+        path.on_packet_received(now);
         let received = &mut path.stats.received;
         match body {
             Body::Data(data) => {
                 received.data.add(len);
-                path.confirm();
+                path.on_message_received();
                 let number = path.number;
                 self.check_number(now, index, data.number())?;
                 self.note_data(now, index, data.broadcast);
@@ -165,7 +165,7 @@ impl Knet {
                 if !host.numbers.is_checked() {
                     host.inbox.ping(ping);
                 } else if host.numbers.is_surprising_seq(ping.seq) {
-                    self.doubt(now, index);
+                    self.probe_for_restart(now, index);
                 }
             }
             Body::Pong(ping) => {
@@ -208,14 +208,14 @@ impl Knet {
         } else {
             DropReason::Early
         };
-        self.doubt(now, index);
+        self.probe_for_restart(now, index);
         Err(reason)
     }
 
     /// Pings the peer at `index` soon, because an unexpected packet from it is either a replay or the sign of a restart.
-    pub(super) fn doubt(&mut self, now: Instant, index: usize) {
+    pub(super) fn probe_for_restart(&mut self, now: Instant, index: usize) {
         let host = &mut self.hosts[index];
-        host.links.iter_mut().for_each(Link::doubt);
+        host.links.iter_mut().for_each(Link::ping_early);
         self.wake = self.wake.min(host.next_ping(LinkSet::ALL, now));
         if host.is_silent(now) {
             self.ask_through_relay(now, index);
@@ -232,17 +232,17 @@ impl Knet {
         number: u32,
     ) -> bool {
         let host = &mut self.hosts[index];
-        let is_restart = host.numbers.prove(now, sent, number);
+        let is_restart = host.numbers.on_fresh_pong(now, sent, number);
         if is_restart {
             host.inbox.reset();
             host.links.iter_mut().for_each(Link::on_restart);
             // The restart shows that the reports of a closed port were true.
             self.end_checks(now, index, Instant::from_nanos(u64::MAX));
             self.advertise_soon(now);
-            self.greet(now, index);
+            self.advertise_to_new_neighbour(now, index);
             // The new process has sent no message yet. It may wait seconds for libknet peers before it sends its first JOIN, so the ring is
             // told now.
-            if matches!(halves(number), (1.., 0)) {
+            if matches!(split_number(number), (1.., 0)) {
                 let node = self.hosts[index].id;
                 self.outbox.outputs.push_back(Output::Restarted(node));
             }
@@ -310,7 +310,7 @@ impl Knet {
             return;
         };
         let link = self.hosts[index].link(ping.link);
-        if !link.is_some_and(|link| link.pong(now, sent)) {
+        if !link.is_some_and(|link| link.on_pong(now, sent)) {
             return;
         }
         self.on_answer(now, index, sent, ping.number);
@@ -320,7 +320,7 @@ impl Knet {
         let Some(link) = host.link(ping.link) else {
             return;
         };
-        link.overrule(now, sent);
+        link.discard_refusals(now, sent);
         if !link.is_up {
             self.wake = now;
             if link.pongs() == 1 {
@@ -352,7 +352,7 @@ impl Knet {
         };
         let before = link.path.size();
         let (size, check) = (u16::from_le_bytes(probe.size), link.mtu_check_interval());
-        if link.path.reply(now, size, check) {
+        if link.path.on_reply(now, size, check) {
             self.wake = now;
             self.on_mtu_change(index, probe.link, before);
         }

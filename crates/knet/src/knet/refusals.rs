@@ -13,7 +13,13 @@ use crate::{Cause, Output};
 
 impl Knet {
     /// Starts a check if the report that the port at `to` is closed quotes one of our datagrams.
-    pub(super) fn refused(&mut self, now: Instant, number: u8, to: SocketAddr, quoted: &[u8]) {
+    pub(super) fn on_port_refused(
+        &mut self,
+        now: Instant,
+        number: u8,
+        to: SocketAddr,
+        quoted: &[u8],
+    ) {
         if !self.outbox.slots.may_have_sent(quoted) {
             return;
         }
@@ -23,7 +29,7 @@ impl Knet {
             let is_meant =
                 |link: &&mut Link| (link.address.ip(), link.address.port()) == (to.ip(), to.port());
             let link = host.link(number).filter(is_meant);
-            if !link.is_some_and(|link| link.refuse(now)) {
+            if !link.is_some_and(|link| link.on_refusal(now)) {
                 continue;
             }
             // A process that is gone has closed its other ports too.

@@ -9,9 +9,9 @@ use ringwright_totem::{Instant, NodeId};
 
 use super::Knet;
 use crate::host::{PeerHost, Reach};
-use crate::outbox::{Outbox, number};
+use crate::outbox::{Outbox, wire_id};
 use crate::packet::{Body, Data, RelayedData, Relaying, Route, Routes};
-use crate::replay_protection::halves;
+use crate::replay_protection::split_number;
 use crate::{DropReason, Event, PacketType};
 
 /// Maximum number of members that forward a packet.
@@ -20,7 +20,7 @@ const HOPS_MAX: u8 = 8;
 const RENUMBERED_MAX: usize = 64;
 
 /// Reports how a node is reached, if that has changed since the last event.
-pub(super) fn report(outbox: &mut Outbox, host: &mut PeerHost) {
+pub(super) fn report_reachability(outbox: &mut Outbox, host: &mut PeerHost) {
     let (node, reach) = (host.id, host.reach.0);
     let was = core::mem::replace(&mut host.reported, reach);
     if reach == was {
@@ -81,14 +81,14 @@ impl Knet {
             }
             host.reach = (reach, now);
             match reach {
-                Reach::None => host.forget(),
+                Reach::None => host.reset_message_state(),
                 // A libknet node may restart without a ping that says so. Resetting the duplicate filter is safe, since duplicates do no
                 // harm.
                 Reach::Relayed(_) if !host.numbers.is_checked() => host.inbox.reset(),
                 Reach::Relayed(_) | Reach::Direct => {}
             }
             if !matches!(reach, Reach::Relayed(_)) {
-                report(&mut self.outbox, host);
+                report_reachability(&mut self.outbox, host);
             }
             self.advertise_soon(now);
         }
@@ -144,7 +144,7 @@ impl Knet {
     /// Handles the routes that a neighbour has advertised.
     pub(super) fn on_routes(&mut self, now: Instant, index: usize, routes: Routes<'_>) {
         if !self.hosts[index].numbers.accept_routes(routes.number) {
-            return self.doubt(now, index);
+            return self.probe_for_restart(now, index);
         }
         let mut changed = Vec::new();
         for route in routes.iter().filter(|_| self.config.relays) {
@@ -185,8 +185,8 @@ impl Knet {
     /// Returns the addresses of a packet from this node to the host at `index`.
     pub(super) fn relaying_to(&self, index: usize) -> Relaying {
         Relaying {
-            to: number(self.hosts[index].id),
-            origin: number(self.config.me),
+            to: wire_id(self.hosts[index].id),
+            origin: wire_id(self.config.me),
             hops: HOPS_MAX,
         }
     }
@@ -204,7 +204,7 @@ impl Knet {
         let host = &mut self.hosts[index];
         let links = host.choose(now, &self.config);
         for link in host.links.iter_mut().filter(|link| links.has(link.number)) {
-            link.carry(now, bytes.len());
+            link.on_message_sent(now, bytes.len());
             self.outbox.transmit(link, PacketType::Data, bytes.clone());
         }
         self.wake = self.wake.min(host.next_ping(links, now));
@@ -248,7 +248,7 @@ impl Knet {
             );
         } else {
             // libknet accepts data only from their sender's own address, so the message gets this node's id and number.
-            let (epoch, seq) = halves(self.renumber(now, relaying.origin, data.number()));
+            let (epoch, seq) = split_number(self.renumber(now, relaying.origin, data.number()));
             self.forward(now, next, Body::Data(Data { seq, epoch, ..data }), |_| ());
         }
         Ok(())

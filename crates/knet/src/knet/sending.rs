@@ -9,7 +9,7 @@ use crate::host::PeerHost;
 use crate::outbox::Outbox;
 use crate::packet::Data;
 use crate::policy::LinkSet;
-use crate::replay_protection::{halves, next};
+use crate::replay_protection::{next, split_number};
 use crate::{PacketType, Rejected};
 
 /// After this many messages, an extra ping goes to all nodes. It keeps the nodes that receive none of these messages up to date with the
@@ -46,8 +46,8 @@ impl Knet {
         let fragments = self.datagrams.len();
         let place = match (fragments, copy) {
             (1, _) if message.len() < self.payload / 2 => 0,
-            (_, 0) => spread(self.seq(), hosts.len()) * fragments,
-            _ => spread(copy, hosts.len() * fragments),
+            (_, 0) => rotating_index(self.seq(), hosts.len()) * fragments,
+            _ => rotating_index(copy, hosts.len() * fragments),
         };
         self.datagrams.rotate_left(place % fragments);
         let first = hosts.start + place / fragments;
@@ -55,12 +55,14 @@ impl Knet {
             let host = &mut self.hosts[index];
             let links = host.choose(now, &self.config);
             for bytes in &self.datagrams {
-                carry(&mut self.outbox, host, now, links, bytes);
+                send_on_links(&mut self.outbox, host, now, links, bytes);
             }
             self.wake = self.wake.min(host.next_ping(links, now));
             if self.uses_relay(now, index) {
                 for data in fragments_of(number, to, message, self.payload) {
-                    self.send_through_relay(now, index, data, |packet| address(packet, &data, to));
+                    self.send_through_relay(now, index, data, |packet| {
+                        fill_in_target(packet, &data, to);
+                    });
                 }
             }
         }
@@ -93,14 +95,14 @@ impl Knet {
     fn encrypt_message(&mut self, number: u32, to: Target, message: &[u8]) {
         self.datagrams.clear();
         let fragments = fragments_of(number, to, message, self.payload);
-        let patch = |packet: &mut [u8], data: &Data<'_>| address(packet, data, to);
+        let patch = |packet: &mut [u8], data: &Data<'_>| fill_in_target(packet, data, to);
         self.datagrams
             .extend(self.outbox.encrypt_fragments(fragments, patch));
     }
 }
 
 /// Returns an index below `len` that changes with each `turn`. Steps of the golden ratio spread the indices evenly.
-fn spread(turn: u16, len: usize) -> usize {
+fn rotating_index(turn: u16, len: usize) -> usize {
     (usize::from(turn.wrapping_mul(40_503)) * len) >> 16
 }
 
@@ -111,7 +113,7 @@ fn fragments_of(
     message: &[u8],
     payload: usize,
 ) -> impl Iterator<Item = Data<'_>> {
-    let (epoch, seq) = halves(number);
+    let (epoch, seq) = split_number(number);
     let fragments = u8::try_from(message.len().div_ceil(payload))
         .expect("at most 255 fragments, even with the smallest MTU");
     (1..=fragments)
@@ -129,7 +131,7 @@ fn fragments_of(
 }
 
 /// Fills in the message's target if the packet holds the message's beginning.
-fn address(packet: &mut [u8], data: &Data<'_>, to: Target) {
+fn fill_in_target(packet: &mut [u8], data: &Data<'_>, to: Target) {
     let target = match to {
         Target::All => 0,
         Target::Node(node) => node.0,
@@ -141,7 +143,7 @@ fn address(packet: &mut [u8], data: &Data<'_>, to: Target) {
 }
 
 /// Sends a datagram to a node on some links, and keeps it if it could be resent on another path.
-pub(super) fn carry(
+pub(super) fn send_on_links(
     outbox: &mut Outbox,
     host: &mut PeerHost,
     now: Instant,
@@ -149,7 +151,7 @@ pub(super) fn carry(
     bytes: &Bytes,
 ) {
     for link in host.links.iter_mut().filter(|link| links.has(link.number)) {
-        link.carry(now, bytes.len());
+        link.on_message_sent(now, bytes.len());
         outbox.transmit(link, PacketType::Data, bytes.clone());
     }
     // A datagram that also goes through a relay isn't kept. It would be stale by the time the link goes down, and a message of an earlier
@@ -158,6 +160,6 @@ pub(super) fn carry(
     let is_redundant =
         host.relay_route.is_some() || host.links.iter().filter(|link| link.is_up).count() > 1;
     if is_redundant && !is_relayed {
-        host.remember(now, links, bytes);
+        host.keep_for_resending(now, links, bytes);
     }
 }

@@ -20,7 +20,7 @@ impl Knet {
         self.outbox.event(Event::LinkUp { node, link: number });
         self.on_mtu_change(index, number, 0);
         self.reroute_around(now, index);
-        self.greet(now, index);
+        self.advertise_to_new_neighbour(now, index);
     }
 
     pub(super) fn take_down(&mut self, now: Instant, index: usize, number: u8, cause: Cause) {
@@ -50,7 +50,7 @@ impl Knet {
             let host = &mut self.hosts[index];
             for link in &mut host.links {
                 if link.number != number && links.has(link.number) {
-                    link.carry(now, bytes.len());
+                    link.on_message_sent(now, bytes.len());
                     self.outbox.transmit(link, PacketType::Data, bytes.clone());
                 }
             }
@@ -108,7 +108,7 @@ impl Knet {
             let link = self.hosts[index].link(number);
             if let Some(link) = link.filter(|link| link.address.ip() == to) {
                 let before = link.path.size();
-                link.path.limit(now, mtu);
+                link.path.on_local_limit(now, mtu);
                 self.on_mtu_change(index, number, before);
                 self.wake = now;
             }

@@ -130,7 +130,10 @@ impl Knet {
         let (number, before) = (link.number, link.path.size());
         let wait = link.answer_timeout() * 2;
         let intervals = (link.mtu_check_interval(), self.config.mtu_interval);
-        if let Some(aim) = link.path.poll(now, link.answered(), wait, intervals) {
+        if let Some(aim) = link
+            .path
+            .poll(now, link.last_answered_ping(), wait, intervals)
+        {
             if link.path.is_repeating() {
                 self.outbox.ping(now, link, seq, true);
             }

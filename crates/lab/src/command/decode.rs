@@ -55,7 +55,7 @@ pub(crate) struct Decode {
 
 impl Decode {
     pub(crate) fn run(self) -> Outcome {
-        let key = self.key.as_deref().map(decode::key).transpose()?;
+        let key = self.key.as_deref().map(decode::read_key).transpose()?;
         let mut capture = Capture::open(&self.file, key.as_ref())?;
         let mut out = std::io::BufWriter::new(anstream::stdout().lock());
         let (mut decoder, mut summary) = (Decoder::default(), Summary::default());
@@ -72,7 +72,7 @@ impl Decode {
                     break;
                 }
             };
-            summary.item(&item);
+            summary.count_item(&item);
             let record = match item {
                 Item::Datagram(datagram) => Some(decoder.decode(datagram)),
                 Item::Knet(signal) => Decoder::signal(signal),
@@ -86,7 +86,7 @@ impl Decode {
             };
             let Some(record) = record else { continue };
             summary.record(&record);
-            if self.wants(&record) {
+            if self.passes_filters(&record) {
                 self.write(&mut out, &record)?;
                 if live {
                     out.flush()?;
@@ -108,7 +108,7 @@ impl Decode {
     }
 
     /// Returns true if a record passes the filters on the command line.
-    fn wants(&self, record: &Record) -> bool {
+    fn passes_filters(&self, record: &Record) -> bool {
         let node = |id: NodeId| self.node.contains(&id.0);
         let is_shown = match &self.types[..] {
             [] => record.kind != Type::Link,

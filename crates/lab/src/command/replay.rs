@@ -13,7 +13,7 @@ use ringwright_term::Failure;
 use ringwright_trace::figure;
 use ringwright_trace::html::{self, Page};
 use ringwright_trace::journal::{
-    Detail, Lines, json, local, outcome, outcome_json, sentence, story, timeline,
+    Detail, Lines, description, json, local, outcome_json, print_outcome, story, timeline,
 };
 
 use super::Outcome;
@@ -95,7 +95,7 @@ impl Replay {
         if self.json {
             writeln!(out, "{}", outcome_json(&played))?;
         } else {
-            outcome(&mut out, &played)?;
+            print_outcome(&mut out, &played)?;
         }
         out.flush()?;
         self.draw(&files)?;
@@ -117,7 +117,7 @@ impl Replay {
                 "the journal contains nothing to draw",
             ));
         };
-        let title = sentence(&recorded);
+        let title = description(&recorded);
         if let Some(path) = &self.html {
             let names: Vec<String> = files
                 .iter()

@@ -64,7 +64,7 @@ impl Subject {
     }
 
     /// Runs a seed of the scenario `master1` with each remedy. Returns nothing for other subjects, other files, or ringwright.
-    pub(super) fn remedied(&self, seed: u64) -> Result<Vec<(&'static str, Run)>, Failure> {
+    pub(super) fn run_with_remedies(&self, seed: u64) -> Result<Vec<(&'static str, Run)>, Failure> {
         let is_as_reported = self.name == MASTER1.name
             && self.implementation != Implementation::Ringwright
             && self.conf.is_none()
@@ -114,7 +114,7 @@ impl Subject {
         let known = if two_node {
             REPORT.to_owned()
         } else {
-            stripped(REPORT, TWO_NODE).unwrap_or_default()
+            without_key(REPORT, TWO_NODE).unwrap_or_default()
         };
         let scenario_setup = case.settings.setup.unwrap_or_default();
         for (node, machine) in &scenario_setup.machines {
@@ -164,15 +164,15 @@ impl Subject {
     fn setup(&self) -> Result<(Setup, Vec<NodeId>), Failure> {
         let unusable =
             |why: String| Failure::with_status(UNUSABLE, format!("corosync.conf: {why}"));
-        let conf = self.stripped(self.conf.as_deref().unwrap_or(REPORT))?;
+        let conf = self.strip_keys(self.conf.as_deref().unwrap_or(REPORT))?;
         let setup = Setup::from_conf(&conf, self.implementation, &BTreeMap::new());
         let mut setup = setup.map_err(|error| unusable(error.to_string()))?;
-        let listed = setup.listed();
+        let listed = setup.in_nodelist_order();
         for (node, conf) in &self.confs {
             if !setup.machines.contains_key(&NodeId(*node)) {
                 return Err(unusable(format!("no node {node} to use this file")));
             }
-            setup = setup.with_conf(NodeId(*node), &self.stripped(conf)?);
+            setup = setup.with_conf(NodeId(*node), &self.strip_keys(conf)?);
         }
         let files = self
             .files
@@ -183,10 +183,10 @@ impl Subject {
     }
 
     /// Removes the keys in `--without`.
-    fn stripped(&self, conf: &str) -> Result<String, Failure> {
+    fn strip_keys(&self, conf: &str) -> Result<String, Failure> {
         let mut conf = conf.to_owned();
         for key in &self.without {
-            conf = stripped(&conf, key).ok_or_else(|| {
+            conf = without_key(&conf, key).ok_or_else(|| {
                 Failure::new(format!(
                     "--without {key}: there is no such line in corosync.conf"
                 ))
@@ -260,7 +260,7 @@ fn mark_error(script: &str, error: &text::Error) -> String {
 }
 
 /// Removes all lines with a key; returns `None` if there are none.
-fn stripped(conf: &str, key: &str) -> Option<String> {
+fn without_key(conf: &str, key: &str) -> Option<String> {
     let stays = |line: &&str| {
         line.split_once(':')
             .is_none_or(|(found, _)| found.trim() != key)

@@ -13,7 +13,7 @@ const NODES: usize = 3;
 pub(super) struct Roles(Vec<NodeId>);
 
 impl Roles {
-    /// `name` is the name of the scenario.
+    /// Takes a nodelist for the scenario called `name`. Fails if the nodelist has too few nodes.
     pub(super) fn new(listed: Vec<NodeId>, name: &str) -> Result<Self, Failure> {
         if listed.len() < NODES {
             let nodes = counted(listed.len(), "node");

@@ -40,7 +40,7 @@ pub(crate) struct RunOutput {
 /// Runs a seed and shows the result; the exit status tells whether it was as expected.
 pub(crate) fn run(subject: &Subject, seed: u64, output: &RunOutput) -> Outcome {
     let mut report = Report::simulate(subject, seed)?;
-    for (remedy, run) in subject.remedied(seed)? {
+    for (remedy, run) in subject.run_with_remedies(seed)? {
         report
             .remedied
             .push((remedy, text::result(&run.timeline, true)));
@@ -204,7 +204,7 @@ impl Report {
             out,
             "{BOLD}{}{BOLD:#}: {}",
             self.subject.name,
-            self.subject.sentence()
+            self.subject.description()
         )?;
         writeln!(out, "{}\n", self.conditions())?;
         let [groups, address] = self.result();
@@ -215,20 +215,20 @@ impl Report {
         if !self.remedied.is_empty() {
             self.print_remedies(out)?;
         }
-        text::story(out, timeline, all)?;
+        text::print_story(out, timeline, all)?;
         writeln!(out)?;
-        text::ends(out, timeline)?;
+        text::print_final_states(out, timeline)?;
         writeln!(out)?;
-        text::lost(out, timeline)?;
+        text::print_losses(out, timeline)?;
         writeln!(out)?;
         self.print_verdicts(out)?;
         writeln!(out, "Digest  {}", self.run.digest)?;
-        writeln!(out, "Replay  {}", self.subject.replay(self.seed))
+        writeln!(out, "Replay  {}", self.subject.replay_command(self.seed))
     }
 
     fn page(&self) -> Page {
         let mut page = Page::new(&self.title());
-        let sentence = self.subject.sentence();
+        let sentence = self.subject.description();
         page.text(&format!("{}: {sentence}.", self.subject.name));
         page.text(&format!("{}.", self.conditions()));
         page.text(&format!("At the end: {}.", self.result().join("; ")));
@@ -254,7 +254,7 @@ impl Report {
             page.text("Only the invariants, which are always checked.");
         }
         page.heading("Reproduce");
-        page.code(&self.subject.replay(self.seed));
+        page.code(&self.subject.replay_command(self.seed));
         page.text(&format!(
             "Digest {} over everything that happened in {}.",
             self.run.digest,

@@ -173,7 +173,7 @@ impl Subject {
     }
 
     /// Returns the description of the scenario or script.
-    pub(crate) fn sentence(&self) -> &'static str {
+    pub(crate) fn description(&self) -> &'static str {
         name::find(&self.name).map_or("a script", SubjectKind::sentence)
     }
 
@@ -213,7 +213,7 @@ impl Subject {
     }
 
     /// Returns the command that repeats a seed.
-    pub(crate) fn replay(&self, seed: u64) -> String {
+    pub(crate) fn replay_command(&self, seed: u64) -> String {
         format!("{} --seed {seed}", self.command)
     }
 }

@@ -45,7 +45,7 @@ pub(crate) struct Options {
 }
 
 /// State shared by the threads.
-struct Work {
+struct SharedProgress {
     /// What to simulate.
     subject: Subject,
     /// The virtual time at which outcomes are counted, in µs, if the user chose one.
@@ -71,7 +71,7 @@ pub(crate) fn sweep(options: &Options) -> Outcome {
     };
     let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let jobs = options.jobs.map_or(cores, NonZeroUsize::get);
-    let work = Arc::new(Work {
+    let work = Arc::new(SharedProgress {
         subject: options.subject.clone(),
         at: options.at,
         next: AtomicU64::new(seeds.start),
@@ -112,7 +112,7 @@ fn bar(length: u64) -> ProgressBar {
 }
 
 /// Runs all threads until they finish or Ctrl-C is pressed; also returns true if it was pressed.
-fn run(work: &Arc<Work>, jobs: usize) -> Result<(Summary, bool), Failure> {
+fn run(work: &Arc<SharedProgress>, jobs: usize) -> Result<(Summary, bool), Failure> {
     // A panic in a simulated node is counted as a result with its message, so it must not be printed as well.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
@@ -120,7 +120,7 @@ fn run(work: &Arc<Work>, jobs: usize) -> Result<(Summary, bool), Failure> {
     let threads: Vec<JoinHandle<_>> = (0..jobs)
         .map(|_| {
             let work = Arc::clone(work);
-            thread::spawn(move || part(&work))
+            thread::spawn(move || run_worker(&work))
         })
         .collect();
     let collector = thread::spawn(move || {
@@ -161,7 +161,7 @@ fn until_done(done: oneshot::Receiver<()>, stop: &AtomicBool) -> Result<bool, Fa
 }
 
 /// The work of one thread.
-fn part(work: &Work) -> Result<Summary, Failure> {
+fn run_worker(work: &SharedProgress) -> Result<Summary, Failure> {
     let mut summary = Summary::default();
     loop {
         let start = work.next.fetch_add(CHUNK, Ordering::Relaxed);
@@ -180,7 +180,7 @@ fn part(work: &Work) -> Result<Summary, Failure> {
 }
 
 /// Runs one seed, and adds its outcome or its panic to the summary.
-fn add(summary: &mut Summary, work: &Work, seed: u64) -> Result<(), Failure> {
+fn add(summary: &mut Summary, work: &SharedProgress, seed: u64) -> Result<(), Failure> {
     match catch_unwind(AssertUnwindSafe(|| work.subject.run(seed))) {
         Ok(run) => {
             let mut run = run?;

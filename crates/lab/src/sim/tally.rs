@@ -108,7 +108,7 @@ impl Part {
     /// Prints the table of results, most frequent first, and unexpected results.
     pub(super) fn print(&self, out: &mut dyn Write) -> io::Result<()> {
         let Subject { name, .. } = &self.subject;
-        writeln!(out, "{BOLD}{name}{BOLD:#}: {}", self.subject.sentence())?;
+        writeln!(out, "{BOLD}{name}{BOLD:#}: {}", self.subject.description())?;
         let which = if self.shard == Shard::WHOLE {
             String::new()
         } else {
@@ -125,11 +125,11 @@ impl Part {
         let widths = shown
             .iter()
             .map(|(outcome, _)| outcome.words().chars().count());
-        let width = widths.max().unwrap_or(0).max(self.column().len());
+        let width = widths.max().unwrap_or(0).max(self.heading().len());
         writeln!(
             out,
             "{BOLD}{:<width$}  {:>9}  {:>8}  Seed{BOLD:#}",
-            self.column(),
+            self.heading(),
             "Count",
             "Share"
         )?;
@@ -160,7 +160,7 @@ impl Part {
         }
         writeln!(out, "\n{runs}, {BAD}not all as expected{BAD:#}:")?;
         for (what, tally) in failures {
-            let replay = self.subject.replay(tally.seed);
+            let replay = self.subject.replay_command(tally.seed);
             writeln!(
                 out,
                 "{BAD}{:>9}{BAD:#}  {what}\n{:>9}  replay: {replay}",
@@ -171,7 +171,7 @@ impl Part {
     }
 
     /// Returns the heading of the results.
-    fn column(&self) -> String {
+    fn heading(&self) -> String {
         format!("Outcome {}", self.counted_at)
     }
 
@@ -192,7 +192,7 @@ impl Part {
             story::implementation(subject.implementation),
             end - 1
         ));
-        page.text(&format!("{}: {}.", subject.name, subject.sentence()));
+        page.text(&format!("{}: {}.", subject.name, subject.description()));
         page.text(&format!(
             "{}; {}.",
             subject.conditions(),
@@ -216,7 +216,7 @@ impl Part {
                 tally.count,
                 counted(self.summary.runs, "run")
             ));
-            page.code(&subject.replay(tally.seed));
+            page.code(&subject.replay_command(tally.seed));
         }
         page.heading("One of each");
         for (outcome, tally) in outcomes.iter().take(TIMELINES_MAX) {
@@ -232,7 +232,7 @@ impl Part {
                 ),
                 &report.run.timeline,
             );
-            page.code(&subject.replay(tally.seed));
+            page.code(&subject.replay_command(tally.seed));
         }
         if outcomes.len() > TIMELINES_MAX {
             page.text(&format!(

@@ -21,7 +21,7 @@ const NAME: usize = 8;
 
 /// Prints the events with time, node and description. Without `all`, leaves out steps of the ring protocol and messages of
 /// processes.
-pub(crate) fn story(out: &mut dyn Write, timeline: &Timeline, all: bool) -> io::Result<()> {
+pub(crate) fn print_story(out: &mut dyn Write, timeline: &Timeline, all: bool) -> io::Result<()> {
     let names = timeline.lanes.iter().map(|lane| lane.name.chars().count());
     let name_width = names.max().unwrap_or(0).max(NAME);
     writeln!(
@@ -49,8 +49,8 @@ pub(crate) fn story(out: &mut dyn Write, timeline: &Timeline, all: bool) -> io::
 }
 
 /// Prints a table with every node's final state.
-pub(crate) fn ends(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
-    let ends = story::ends(timeline);
+pub(crate) fn print_final_states(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
+    let ends = story::final_states(timeline);
     let width = |of: &dyn Fn(&story::FinalState) -> String, least: usize| {
         let widths = ends.iter().map(|end| of(end).chars().count());
         widths.max().unwrap_or(0).max(least)
@@ -108,7 +108,7 @@ pub(crate) fn result(timeline: &Timeline, by_name: bool) -> [String; 2] {
 }
 
 /// Prints the losses by cause.
-pub(crate) fn lost(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
+pub(crate) fn print_losses(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
     let lost = story::lost(timeline);
     if lost.is_empty() {
         return writeln!(out, "No datagram was lost.");

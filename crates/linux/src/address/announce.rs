@@ -16,9 +16,11 @@ use super::kernel::Place;
 use super::neighbour;
 use super::packet::{Hardware, PacketSocket};
 
-/// Maximum age of permission to announce an address. Frames bypass the packet filter, so a process that has been paused since would
+/// Maximum age of the permission to announce an address, at the first attempt. The limit doubles with each of the [`ATTEMPTS`].
+///
+/// Announcements bypass the packet filter. So a process that was paused after it got the permission could otherwise
 /// announce an address that another host may have by now.
-const PERMISSION_MAX_AGE: Duration = Duration::from_millis(10);
+const FIRST_PERMISSION_AGE_MAX: Duration = Duration::from_millis(10);
 
 /// Attempts to get fresh permission. Each may take twice as long as the last: a machine that is late every time is slow, not paused.
 const ATTEMPTS: u32 = 10;
@@ -33,7 +35,7 @@ async fn has_fresh_permission<F: Future<Output = bool>>(
         if !wanted().await {
             return false;
         }
-        if now() < asked + PERMISSION_MAX_AGE * (1 << attempt) {
+        if now() < asked + FIRST_PERMISSION_AGE_MAX * (1 << attempt) {
             return true;
         }
     }
@@ -52,7 +54,7 @@ pub(super) async fn announce<F: Future<Output = bool>>(
         return Ok(());
     };
     let socket = match ip {
-        IpAddr::V4(_) => Some(PacketSocket::sender(&hardware).map_err(raw)?),
+        IpAddr::V4(_) => Some(PacketSocket::sender(&hardware).map_err(raw_socket_error)?),
         IpAddr::V6(_) => None,
     };
     for number in 0..count {
@@ -75,7 +77,7 @@ pub(super) async fn announce<F: Future<Output = bool>>(
                 sent
             }
             (IpAddr::V6(ip), _) => {
-                let socket = neighbour::open().map_err(raw)?;
+                let socket = neighbour::open().map_err(raw_socket_error)?;
                 neighbour::advertise(&socket, place.link, hardware.mac, ip)
             }
             (IpAddr::V4(_), None) => Ok(()),
@@ -94,7 +96,7 @@ pub(super) async fn announce<F: Future<Output = bool>>(
 }
 
 /// Converts an error from a packet or raw socket; permission denied means that `CAP_NET_RAW` is missing.
-pub(super) fn raw(error: io::Error) -> AddressError {
+pub(super) fn raw_socket_error(error: io::Error) -> AddressError {
     match error.kind() {
         io::ErrorKind::PermissionDenied => AddressError::NotPermitted("CAP_NET_RAW"),
         _ => error.into(),
@@ -133,7 +135,7 @@ mod tests {
     async fn a_slow_machine_gets_permission() {
         let time = Cell::new(Instant::now());
         let wanted = async || {
-            time.set(time.get() + PERMISSION_MAX_AGE * 100);
+            time.set(time.get() + FIRST_PERMISSION_AGE_MAX * 100);
             true
         };
         assert!(has_fresh_permission(&wanted, || time.get()).await);

@@ -52,7 +52,7 @@ impl Arp {
         }
     }
 
-    /// Builds a probe that carries `word`, a secret of a revocation (see [`super::revoke`]), in its target MAC field. Ordinary receivers
+    /// Builds a probe that carries `word`, a secret of a revocation (see [`mod@super::revoke`]), in its target MAC field. Ordinary receivers
     /// ignore that field.
     pub(crate) fn probe_with(mac: Mac, ip: Ipv4Addr, word: Mac) -> Self {
         Self {

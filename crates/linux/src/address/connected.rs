@@ -72,7 +72,7 @@ async fn is_connected(address: Option<&AddressSpec>, nodes: &[IpAddr]) -> io::Re
             .filter(|(of, _)| of == index)
             .map(|(_, ip)| *ip);
         let witnesses = own.filter(is_witness).collect();
-        if link.carrier == Carrier::Up && receives(*index, &link.name, &witnesses).await? {
+        if link.carrier == Carrier::Up && probe_gateways(*index, &link.name, &witnesses).await? {
             return Ok(true);
         }
     }
@@ -103,7 +103,7 @@ fn links_for(spec: Option<&AddressSpec>, table: &Interfaces) -> BTreeSet<u32> {
 }
 
 /// Probes for these gateways. Returns false if the interface then receives no frame at all.
-async fn receives(link: u32, name: &str, gateways: &BTreeSet<IpAddr>) -> io::Result<bool> {
+async fn probe_gateways(link: u32, name: &str, gateways: &BTreeSet<IpAddr>) -> io::Result<bool> {
     let Some(hardware) = Hardware::look_up(name)
         .await?
         .filter(|_| !gateways.is_empty())

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 
 use super::error::AddressError;
-use super::held::Shared;
+use super::held::HeldAddress;
 use super::owner::Claims;
 
 /// Least time between two defences, so that two hosts that both have the address don't answer each other without pause
@@ -20,7 +20,7 @@ use super::owner::Claims;
 const DEFEND_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Defends an address for as long as it is held.
-pub(super) async fn defend(shared: Arc<Shared>) {
+pub(super) async fn defend(shared: Arc<HeldAddress>) {
     let ip = shared.spec.ip;
     let mut series = shared.reclaim.subscribe();
     let mut defend_at = Instant::now();
@@ -40,11 +40,11 @@ pub(super) async fn defend(shared: Arc<Shared>) {
                 // This host may itself have been suspended. So it only announces if its lease was renewed since the last announcement.
                 let last = std::mem::replace(&mut lease, shared.lock().until());
                 shared.reclaim.send_if_modified(|series| {
-                    *series = series.and_then(|series| series.rest(Instant::now()));
+                    *series = series.and_then(|series| series.remainder(Instant::now()));
                     false
                 });
                 if (lease.is_none() || lease != last)
-                    && let Err(error) = Shared::announce(&shared, 1).await
+                    && let Err(error) = HeldAddress::announce(&shared, 1).await
                 {
                     debug!("cannot announce {ip}: {error}");
                 }
@@ -56,7 +56,7 @@ pub(super) async fn defend(shared: Arc<Shared>) {
 }
 
 /// Starts listening for other hosts that claim the address. Returns `None` if the address isn't held, or listening fails.
-async fn listen(shared: &Shared) -> Option<Claims> {
+async fn listen(shared: &HeldAddress) -> Option<Claims> {
     let (ip, place) = (shared.spec.ip, shared.lock().place.clone()?);
     let claims = Claims::open(ip, &place).await;
     claims

@@ -106,7 +106,8 @@ impl Expiry {
         if self == Self::Seconds {
             return Ok(());
         }
-        if let Some(Err(error)) = place.map(|place| redirected::silence(ip, &place.name)) {
+        if let Some(Err(error)) = place.map(|place| redirected::on_address_removed(ip, &place.name))
+        {
             warn!("ports that this host redirects for {ip} may still answer: nf_tables: {error}");
         }
         filter::forget(ip)

@@ -6,7 +6,7 @@
 //! no neighbour discovery, no packets, not even packets that the host translates and forwards. Both entries expire on their own, whatever
 //! happens to this process. A packet renews the entries ([`super::renewal`]); a transaction only renews them if the packet fails.
 //!
-//! Another host of the same cluster and network can also revoke a lease ([`super::revoke`]). Whatever happens to this process,
+//! Another host of the same cluster and network can also revoke a lease ([`mod@super::revoke`]). Whatever happens to this process,
 //! the rules themselves answer two requests and add an entry to the set `revoked`. While that entry exists, every address in
 //! `floating` is silent.
 //!
@@ -25,7 +25,7 @@ use tokio::time::Instant;
 
 use super::kernel::SetOutcome;
 use super::renewal::{self, Timeouts};
-use super::revoke::Words;
+use super::revoke::RevocationSecrets;
 use super::rules::{self, ALL, FAMILIES, FLOATING, LEASED, MEMORY, RESTORED, REVOKED, TABLE};
 use crate::nftables::{Attribute, Batch, Chain, Family, MessageType, exists, remaining_time};
 use crate::worker;
@@ -42,16 +42,16 @@ pub(super) const LINGER: Duration = Duration::from_mins(1);
 /// The contents that the tables should have.
 struct Filter {
     /// The secrets that revoke this host's leases, derived from its current revocation nonce; `None` if they can't be revoked.
-    words: Option<Words>,
+    words: Option<RevocationSecrets>,
     /// The lease of each address that has entries in the tables.
-    leases: BTreeMap<IpAddr, Granted>,
+    leases: BTreeMap<IpAddr, GrantedLease>,
     /// When this host's leases were last revoked.
     revoked: Option<Instant>,
 }
 
 /// The lease of one address, as the tables should have it.
 #[derive(Clone, Copy)]
-struct Granted {
+struct GrantedLease {
     /// When the lease ends.
     until: Instant,
     /// True if the lease was revoked, or belongs to an earlier process. It can't be renewed then.
@@ -94,7 +94,7 @@ pub(super) fn set_up(left: &[IpAddr]) -> io::Result<()> {
     for &ip in left {
         if let Some(silent) = remaining_time(Family::Inet, &element(FLOATING, ip, None))? {
             let now = Instant::now();
-            filter.leases.entry(ip).or_insert(Granted {
+            filter.leases.entry(ip).or_insert(GrantedLease {
                 until: (now + silent).checked_sub(LINGER).unwrap_or(now),
                 is_revoked: true,
             });
@@ -107,13 +107,13 @@ pub(super) fn set_up(left: &[IpAddr]) -> io::Result<()> {
     change(
         nobody,
         &[
-            &clean(LEASED)[..],
+            &remove_if_present(LEASED)[..],
             &[(MessageType::AddElement, LEASED, Some(LINGER))],
         ]
         .concat(),
     )?;
     let left = remaining_time(Family::Inet, &element(LEASED, nobody, None))?;
-    change(nobody, &clean(LEASED))?;
+    change(nobody, &remove_if_present(LEASED))?;
     if left > Some(LINGER) {
         return Err(io::Error::other(
             "this kernel can't set when an entry expires",
@@ -123,7 +123,7 @@ pub(super) fn set_up(left: &[IpAddr]) -> io::Result<()> {
 }
 
 /// Replaces the secrets with which other hosts can revoke this host's leases. A revocation by the previous secrets stays in force.
-pub(crate) fn allow_revocation(words: Option<Words>) -> io::Result<()> {
+pub(crate) fn allow_revocation(words: Option<RevocationSecrets>) -> io::Result<()> {
     let mut filter = filter();
     let checked = filter.check();
     filter.words = words;
@@ -161,7 +161,10 @@ pub(super) fn renew_by_packet(ip: IpAddr, until: Instant) -> io::Result<bool> {
     let until = renewals.ends.get(&ip).map_or(until, |end| until.max(*end));
     let sent = Instant::now();
     let left = until.saturating_duration_since(sent + PACKET + TICK);
-    let Some(timeout) = renewals.timeouts.and_then(|timeouts| timeouts.within(left)) else {
+    let Some(timeout) = renewals
+        .timeouts
+        .and_then(|timeouts| timeouts.longest_within(left))
+    else {
         return Ok(false);
     };
     // The loopback interface may be down.
@@ -176,7 +179,10 @@ pub(super) fn renew_by_packet(ip: IpAddr, until: Instant) -> io::Result<bool> {
         }
     }
     renewals.ends.insert(ip, until);
-    if !renewals.timeouts.is_some_and(|timeouts| timeouts.fit(left)) {
+    if !renewals
+        .timeouts
+        .is_some_and(|timeouts| timeouts.is_close_fit(left))
+    {
         // The lease has become longer than any timeout. Further packets keep it alive until the rules have been changed.
         fit_timeouts_later(left);
     }
@@ -199,7 +205,7 @@ fn fit_timeouts_later(left: Duration) {
 /// Writes rules for leases with this much time left, and renews each lease by them.
 fn fit_timeouts(left: Duration) -> io::Result<()> {
     let _no_other_transaction = filter();
-    let (mut batch, timeouts) = (Batch::new(), Timeouts::around(left));
+    let (mut batch, timeouts) = (Batch::new(), Timeouts::for_remaining_time(left));
     add_renewal_rules(&mut batch, Some(timeouts));
     batch.send()?;
     renewals().timeouts = Some(timeouts);
@@ -239,7 +245,11 @@ pub(super) fn forget(ip: IpAddr) -> io::Result<()> {
     filter.leases.remove(&ip);
     renewals().ends.remove(&ip);
     let mut batch = Batch::new();
-    add_changes(&mut batch, ip, &[clean(LEASED), clean(FLOATING)].concat());
+    add_changes(
+        &mut batch,
+        ip,
+        &[remove_if_present(LEASED), remove_if_present(FLOATING)].concat(),
+    );
     if filter.leases.is_empty() {
         // The tables are then as they were before the first lease.
         add_renewal_rules(&mut batch, None);
@@ -267,7 +277,7 @@ pub(super) fn forget_expired(ip: IpAddr) -> io::Result<()> {
         ip,
         &[(MessageType::DeleteElement, LEASED, None)],
     );
-    add_changes(&mut batch, ip, &clean(FLOATING));
+    add_changes(&mut batch, ip, &remove_if_present(FLOATING));
     batch.send()
 }
 
@@ -312,7 +322,7 @@ impl Filter {
         }
         let now = Instant::now();
         self.leases.retain(|_, it| it.until + LINGER > now + TICK);
-        let is_valid = |it: &Granted| !it.is_revoked && it.until > now + REQUEST + TICK;
+        let is_valid = |it: &GrantedLease| !it.is_revoked && it.until > now + REQUEST + TICK;
         let mut batch = Batch::new();
         renewals().timeouts = None;
         for family in FAMILIES {
@@ -321,12 +331,16 @@ impl Filter {
             add_rules(&mut batch, family, None);
         }
         for (&ip, granted) in self.leases.iter().filter(|(_, it)| !is_valid(it)) {
-            add_changes(&mut batch, ip, &[float(granted.until + LINGER - now)]);
+            add_changes(
+                &mut batch,
+                ip,
+                &[mark_floating(granted.until + LINGER - now)],
+            );
         }
         batch.send()?;
         for (ip, granted) in self.leases.clone() {
             if is_valid(&granted) && self.set(ip, granted.until, false)? != SetOutcome::Done {
-                change(ip, &[float(LINGER)])?;
+                change(ip, &[mark_floating(LINGER)])?;
             }
         }
         self.write_rules()
@@ -351,7 +365,7 @@ impl Filter {
                 return Ok(SetOutcome::TooLate);
             }
             if left < TICK {
-                return change(ip, &clean(LEASED)).map(|()| SetOutcome::Gone);
+                return change(ip, &remove_if_present(LEASED)).map(|()| SetOutcome::Gone);
             }
             match grant(ip, left, renew) {
                 Err(error) if is_missing(&error) => return Ok(SetOutcome::Gone),
@@ -359,7 +373,7 @@ impl Filter {
             }
             if before.elapsed() <= allowed || ends_by(ip, until)? {
                 let is_revoked = false;
-                self.leases.insert(ip, Granted { until, is_revoked });
+                self.leases.insert(ip, GrantedLease { until, is_revoked });
                 return Ok(SetOutcome::Done);
             }
             // This process was stopped or the kernel was busy before the time began to count, so the lease is too long.
@@ -430,7 +444,7 @@ fn add_table(batch: &mut Batch, family: Family) {
 }
 
 /// Replaces the rules of a table.
-fn add_rules(batch: &mut Batch, family: Family, words: Option<&Words>) {
+fn add_rules(batch: &mut Batch, family: Family, words: Option<&RevocationSecrets>) {
     let rules = rules::rules(family, words);
     for chain in [Chain::In, Chain::Out] {
         let own = rules.iter().filter(|(of, _)| *of == chain);
@@ -455,7 +469,7 @@ fn add_renewal_rules(batch: &mut Batch, timeouts: Option<Timeouts>) {
 type Change = (MessageType, [&'static str; 2], Option<Duration>);
 
 /// Removes an entry that may not exist. The kernel refuses to delete a missing entry, so this adds it first.
-fn clean(sets: [&'static str; 2]) -> [Change; 2] {
+fn remove_if_present(sets: [&'static str; 2]) -> [Change; 2] {
     [
         (MessageType::AddElement, sets, None),
         (MessageType::DeleteElement, sets, None),
@@ -463,7 +477,7 @@ fn clean(sets: [&'static str; 2]) -> [Change; 2] {
 }
 
 /// Returns the change that puts the address into the set `floating` for `time`.
-fn float(time: Duration) -> Change {
+fn mark_floating(time: Duration) -> Change {
     (MessageType::AddElement, FLOATING, Some(time))
 }
 
@@ -474,22 +488,22 @@ fn grant(ip: IpAddr, left: Duration, renew: bool) -> io::Result<()> {
         let delete = |sets| (MessageType::DeleteElement, sets, None);
         vec![delete(LEASED), delete(FLOATING)]
     } else {
-        [clean(LEASED), clean(FLOATING)].concat()
+        [remove_if_present(LEASED), remove_if_present(FLOATING)].concat()
     };
     let after = [
         (MessageType::AddElement, LEASED, Some(left)),
-        float(left + LINGER),
+        mark_floating(left + LINGER),
     ];
     let mut batch = Batch::new();
     add_changes(&mut batch, ip, &[&before[..], &after].concat());
     // The rules for renewals take some milliseconds to write, so a start, for which clients wait, leaves them to the first renewal.
     let fit = renewals()
         .timeouts
-        .is_some_and(|timeouts| timeouts.fit(left));
+        .is_some_and(|timeouts| timeouts.is_close_fit(left));
     if fit || !renew {
         return batch.send();
     }
-    let timeouts = Some(Timeouts::around(left));
+    let timeouts = Some(Timeouts::for_remaining_time(left));
     add_renewal_rules(&mut batch, timeouts);
     batch.send()?;
     renewals().timeouts = timeouts;

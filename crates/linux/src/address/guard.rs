@@ -118,7 +118,7 @@ pub(super) fn tell(ip: IpAddr, lease: Option<(&Place, Instant)>) -> bool {
 }
 
 /// A lease that the guard watches.
-struct Watched {
+struct WatchedLease {
     /// Where the address is.
     place: Place,
     /// The end of the lease, by [`monotonic`].
@@ -126,10 +126,10 @@ struct Watched {
 }
 
 /// Parses a line of [`tell`].
-fn parse(text: &str) -> Option<(IpAddr, Option<Watched>)> {
+fn parse(text: &str) -> Option<(IpAddr, Option<WatchedLease>)> {
     let words: Vec<_> = text.split_whitespace().collect();
     let watched = match words[..] {
-        [_, link, name, prefix_len, end] => Some(Watched {
+        [_, link, name, prefix_len, end] => Some(WatchedLease {
             place: Place {
                 link: link.parse().ok()?,
                 name: name.to_owned(),
@@ -152,8 +152,8 @@ pub fn run_guard() -> io::Result<()> {
     // A signal to all processes of a service must not end the guard before the leases.
     SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP]).thread_block()?;
     let mut input = BufReader::new(UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?));
-    let (mut leases, mut line) = (BTreeMap::<IpAddr, Watched>::new(), String::new());
-    let left = |leases: &BTreeMap<_, Watched>| {
+    let (mut leases, mut line) = (BTreeMap::<IpAddr, WatchedLease>::new(), String::new());
+    let left = |leases: &BTreeMap<_, WatchedLease>| {
         leases
             .values()
             .map(|it| it.end.saturating_sub(monotonic()))
@@ -184,7 +184,7 @@ pub fn run_guard() -> io::Result<()> {
 }
 
 /// Removes the addresses whose leases have ended. An address that can't be removed stays silent until its lifetime ends.
-fn remove_expired(leases: &mut BTreeMap<IpAddr, Watched>, has_holder_ended: bool) {
+fn remove_expired(leases: &mut BTreeMap<IpAddr, WatchedLease>, has_holder_ended: bool) {
     let now = monotonic();
     let expired = leases.extract_if(.., |_, watched| watched.end <= now);
     // A new process may have taken the address over.
@@ -195,7 +195,7 @@ fn remove_expired(leases: &mut BTreeMap<IpAddr, Watched>, has_holder_ended: bool
     });
     // All addresses are removed first, because a transaction may have to wait.
     for (ip, watched) in removed.collect::<Vec<_>>() {
-        let _ =
-            redirected::silence(ip, &watched.place.name).and_then(|()| filter::forget_expired(ip));
+        let _ = redirected::on_address_removed(ip, &watched.place.name)
+            .and_then(|()| filter::forget_expired(ip));
     }
 }

@@ -1,7 +1,7 @@
 //! The state of one floating address in this process and in the kernel, and the code that keeps the two in sync. [`super::AddressLease`]
 //! and its background tasks share this state. Most functions here block on the kernel.
 //!
-//! All changes to an address run one after the other on one thread. Only [`Shared::extend`] runs concurrently with them. The ring's thread
+//! All changes to an address run one after the other on one thread. Only [`HeldAddress::extend`] runs concurrently with them. The ring's thread
 //! reads the state, so the state is never locked during a call that may block.
 
 use std::io;
@@ -35,7 +35,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One floating address, as its [`super::AddressLease`] and its background tasks share it.
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct HeldAddress {
     /// The address and its options.
     pub(super) spec: AddressSpec,
     /// How the kernel ends the lease.
@@ -68,7 +68,7 @@ pub(super) struct State {
     /// When the lifetime that the kernel has for the address ends. Known whenever that lifetime may far outlast the lease.
     lifetime_end: Option<Instant>,
     /// Whether this host may be cut off without knowing, while another host still holds the address.
-    pub(super) doubt: Doubt,
+    pub(super) doubt: AnnouncementHold,
     /// The start has succeeded. Before that, the kernel removes an IPv6 address if it finds a duplicate.
     pub(super) is_acquired: bool,
     /// When the address was first found missing.
@@ -82,7 +82,7 @@ pub(super) struct State {
 /// The reason to hold announcements back. A host that sends but doesn't receive would draw clients away from a healthy holder, so it
 /// announces only once until it has received a frame. The healthy holder then wins the clients back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Doubt {
+pub(super) enum AnnouncementHold {
     /// There is no reason.
     #[default]
     None,
@@ -119,7 +119,7 @@ pub(super) fn find<'a>(addresses: &'a [Address], ip: IpAddr, place: &Place) -> O
     })
 }
 
-impl Shared {
+impl HeldAddress {
     pub(super) fn new(
         revoked_hosts: RevokedHosts,
         spec: AddressSpec,
@@ -182,7 +182,7 @@ impl Shared {
             return Ok(());
         };
         let (again, link) = (shared.clone(), place.link);
-        if shared.lock().doubt != Doubt::None
+        if shared.lock().doubt != AnnouncementHold::None
             && blocking(move || Ok(again.is_in_doubt(link)?)).await?
         {
             return Ok(());
@@ -192,14 +192,14 @@ impl Shared {
         announce(ip, &place, count, interval, wanted).await
     }
 
-    /// Returns true if an announcement has to be left out, because the interface has received nothing since the first one; see [`Doubt`].
+    /// Returns true if an announcement has to be left out, because the interface has received nothing since the first one; see [`AnnouncementHold`].
     fn is_in_doubt(&self, link: u32) -> io::Result<bool> {
         let received = kernel::frames_received(link)?;
         let doubt = &mut self.lock().doubt;
         match *doubt {
-            Doubt::Since(before) if before == received => return Ok(true),
-            Doubt::Unannounced => *doubt = Doubt::Since(received),
-            _ => *doubt = Doubt::None,
+            AnnouncementHold::Since(before) if before == received => return Ok(true),
+            AnnouncementHold::Unannounced => *doubt = AnnouncementHold::Since(received),
+            _ => *doubt = AnnouncementHold::None,
         }
         Ok(false)
     }
@@ -208,7 +208,7 @@ impl Shared {
     pub(super) fn reclaim_at_once(&self) {
         let new = Reclaim::at_once(Instant::now());
         self.reclaim
-            .send_modify(|series| *series = Some(new.outlasting(*series)));
+            .send_modify(|series| *series = Some(new.extended_to_cover(*series)));
     }
 
     /// Returns true if the address was released or lost, or its lease has expired.

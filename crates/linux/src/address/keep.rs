@@ -14,7 +14,7 @@ use tokio::net::UdpSocket;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, warn};
 
-use super::held::Shared;
+use super::held::HeldAddress;
 use crate::bpf::{Field, receive_only};
 use crate::worker::ADDRESSES;
 
@@ -25,7 +25,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 const REMOVAL_DELAY: Duration = Duration::from_millis(20);
 
 /// Maintains an exact lease until it expires, then removes the address. The kernel does whatever this task fails to do in time.
-pub(super) async fn keep(shared: Arc<Shared>) {
+pub(super) async fn keep(shared: Arc<HeldAddress>) {
     let ip = shared.spec.ip;
     let removals = Removals::open();
     let removals = removals.inspect_err(|error| debug!("cannot watch {ip}: {error}"));

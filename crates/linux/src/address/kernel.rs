@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::error::AddressError;
-use super::lifetime::{FOREVER, expires_in_time, seconds};
+use super::lifetime::{FOREVER, expires_in_time, lifetime_seconds};
 use super::route::Route;
 use super::spec::AddressSpec;
 use crate::follow;
@@ -138,8 +138,8 @@ fn route(message: &RouteMessage, ip: IpAddr, loopback: bool) -> Option<Route> {
     let (mut network, mut link, mut source) = (None, None, None);
     for attribute in &message.attributes {
         match attribute {
-            RouteAttribute::Destination(address) => network = plain(address),
-            RouteAttribute::PrefSource(address) => source = plain(address),
+            RouteAttribute::Destination(address) => network = route_ip(address),
+            RouteAttribute::PrefSource(address) => source = route_ip(address),
             RouteAttribute::Oif(index) => link = Some(*index),
             _ => {}
         }
@@ -153,7 +153,7 @@ fn route(message: &RouteMessage, ip: IpAddr, loopback: bool) -> Option<Route> {
 }
 
 /// Returns the IP address in a route's attribute, or `None` for another kind of address.
-fn plain(address: &RouteAddress) -> Option<IpAddr> {
+fn route_ip(address: &RouteAddress) -> Option<IpAddr> {
     match address {
         RouteAddress::Inet(ip) => Some((*ip).into()),
         RouteAddress::Inet6(ip) => Some((*ip).into()),
@@ -172,7 +172,7 @@ pub(crate) fn gateways() -> io::Result<Vec<(u32, IpAddr)>> {
             let (mut link, mut gateway) = (None, None);
             for attribute in &message.attributes {
                 match attribute {
-                    RouteAttribute::Gateway(address) => gateway = plain(address),
+                    RouteAttribute::Gateway(address) => gateway = route_ip(address),
                     RouteAttribute::Oif(index) => link = Some(*index),
                     _ => {}
                 }
@@ -280,7 +280,7 @@ pub(crate) fn set_until(
     until: Instant,
     known: Presence,
 ) -> io::Result<SetOutcome> {
-    let Some(valid) = seconds(Instant::now(), until) else {
+    let Some(valid) = lifetime_seconds(Instant::now(), until) else {
         return Ok(SetOutcome::TooLate);
     };
     set(spec, place, valid, known)?;
@@ -288,14 +288,18 @@ pub(crate) fn set_until(
         return Ok(SetOutcome::Done);
     }
     // This process was stopped or the kernel was busy in between, so take back what was granted.
-    shorten(spec, place, until)
+    correct_late_lifetime(spec, place, until)
 }
 
 /// Corrects a request that took too long: the address gets the remaining time, or is removed.
-fn shorten(spec: &AddressSpec, place: &Place, until: Instant) -> io::Result<SetOutcome> {
+fn correct_late_lifetime(
+    spec: &AddressSpec,
+    place: &Place,
+    until: Instant,
+) -> io::Result<SetOutcome> {
     // One second less than remains, as this request may take long too.
     let before = Instant::now() + Duration::from_secs(1);
-    if let Some(valid) = seconds(before, until) {
+    if let Some(valid) = lifetime_seconds(before, until) {
         set(spec, place, valid, Presence::Present)?;
         if expires_in_time(Instant::now(), valid, until) {
             return Ok(SetOutcome::Done);

@@ -15,7 +15,7 @@ use super::defend::defend;
 use super::error::AddressError;
 use super::expiry::Expiry;
 use super::filter;
-use super::held::{Doubt, Shared, find};
+use super::held::{AnnouncementHold, HeldAddress, find};
 use super::keep::keep;
 use super::kernel::{Place, Presence, SetOutcome, blocking};
 use super::owner::{RevokedHosts, probe, probe_held};
@@ -32,7 +32,7 @@ use crate::worker::{ADDRESSES, FILTER, LEASES};
 #[derive(Clone, Debug)]
 pub struct AddressLease {
     /// The address's state, which the background tasks also use.
-    shared: Arc<Shared>,
+    shared: Arc<HeldAddress>,
 }
 
 impl AddressLease {
@@ -50,7 +50,7 @@ impl AddressLease {
         lease: Option<Lease<Instant>>,
         expiry: Expiry,
     ) -> Self {
-        let shared = Shared::new(revoked_hosts, spec, lease, expiry);
+        let shared = HeldAddress::new(revoked_hosts, spec, lease, expiry);
         Self {
             shared: Arc::new(shared),
         }
@@ -62,9 +62,9 @@ impl AddressLease {
         self.shared.reopen(lease)
     }
 
-    /// Notes that this host may be cut off without knowing; see [`Doubt`].
+    /// Notes that this host may be cut off without knowing; see [`AnnouncementHold`].
     pub(super) fn doubt_network(&self) {
-        self.shared.lock().doubt = Doubt::Unannounced;
+        self.shared.lock().doubt = AnnouncementHold::Unannounced;
     }
 
     /// The address and its options.
@@ -139,7 +139,7 @@ impl AddressLease {
         // For an inherited address, probe only after announcing it, because clients are waiting. No other host had it until now, or
         // the last holder would have noticed the conflict too.
         if must_probe && inherited {
-            let may = || Shared::may_announce(self.shared.clone());
+            let may = || HeldAddress::may_announce(self.shared.clone());
             probe(ip, &place, probes, &self.shared.revoked_hosts, may).await?;
         }
         self.shared.lock().is_acquired = true;
@@ -183,13 +183,13 @@ impl AddressLease {
 
     /// Announces the address once, and then sends the remaining announcements, in the background if `arp_bg` says so.
     async fn announce(&self) -> Result<(), AddressError> {
-        Shared::announce(&self.shared, 1).await?;
+        HeldAddress::announce(&self.shared, 1).await?;
         let (spec, shared) = (&self.shared.spec, self.shared.clone());
         let count = spec.announcements.count.saturating_sub(1);
         let (ip, interval) = (spec.ip, spec.announcements.interval);
         let rest = async move {
             sleep(interval).await;
-            Shared::announce(&shared, count).await
+            HeldAddress::announce(&shared, count).await
         };
         if count == 0 {
             return Ok(());
@@ -223,7 +223,7 @@ impl AddressLease {
 
     /// Announces the address again, `count` times, if it is held.
     pub async fn announce_again(&self, count: u32) -> Result<(), AddressError> {
-        Shared::announce(&self.shared, count).await
+        HeldAddress::announce(&self.shared, count).await
     }
 
     /// Fails with [`AddressError::Duplicate`] if another host on the network also has the address. Both keep it: neither can tell
@@ -234,7 +234,7 @@ impl AddressLease {
             return Ok(());
         };
         let (ip, revoked_hosts) = (self.shared.spec.ip, &self.shared.revoked_hosts);
-        let may = || Shared::may_announce(self.shared.clone());
+        let may = || HeldAddress::may_announce(self.shared.clone());
         probe_held(ip, &place, revoked_hosts, may).await
     }
 

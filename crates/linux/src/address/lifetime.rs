@@ -34,7 +34,7 @@ pub const LEASE_MIN: Duration = Duration::from_secs(2);
 pub(crate) const FOREVER: u32 = u32::MAX;
 
 /// Returns the lifetime to request at `before` so that the address is gone by `until`; `None` if less than one second is left.
-pub(crate) fn seconds(before: Instant, until: Instant) -> Option<u32> {
+pub(crate) fn lifetime_seconds(before: Instant, until: Instant) -> Option<u32> {
     let left = until
         .checked_duration_since(before)?
         .checked_sub(KERNEL_SLACK)?;
@@ -60,27 +60,27 @@ mod tests {
 
     #[test]
     fn lifetimes_are_rounded_down() {
-        assert_eq!(seconds(at(0), at(5000)), Some(4));
-        assert_eq!(seconds(at(1), at(5000)), Some(3));
-        assert_eq!(seconds(at(0), at(5999)), Some(4));
-        assert_eq!(seconds(at(0), at(2000)), Some(1));
-        assert_eq!(seconds(at(0), at(1999)), None);
-        assert_eq!(seconds(at(3000), at(2000)), None);
+        assert_eq!(lifetime_seconds(at(0), at(5000)), Some(4));
+        assert_eq!(lifetime_seconds(at(1), at(5000)), Some(3));
+        assert_eq!(lifetime_seconds(at(0), at(5999)), Some(4));
+        assert_eq!(lifetime_seconds(at(0), at(2000)), Some(1));
+        assert_eq!(lifetime_seconds(at(0), at(1999)), None);
+        assert_eq!(lifetime_seconds(at(3000), at(2000)), None);
         for left in 0..20_000 {
             let (before, until) = (at(7), at(7 + left));
-            if let Some(seconds) = seconds(before, until) {
+            if let Some(seconds) = lifetime_seconds(before, until) {
                 assert!(expires_in_time(before, seconds, until), "{left} ms");
                 assert!(!expires_in_time(before, seconds + 1, until), "{left} ms");
             } else {
                 assert!(left < 2000);
             }
         }
-        assert_eq!(seconds(at(0), at(0) + LEASE_MIN), Some(1));
+        assert_eq!(lifetime_seconds(at(0), at(0) + LEASE_MIN), Some(1));
     }
 
     #[test]
     fn slow_requests_are_detected() {
-        let granted = seconds(at(0), at(5400)).unwrap();
+        let granted = lifetime_seconds(at(0), at(5400)).unwrap();
         assert!(expires_in_time(at(400), granted, at(5400)));
         assert!(!expires_in_time(at(401), granted, at(5400)));
     }
@@ -88,6 +88,6 @@ mod tests {
     #[test]
     fn a_huge_lease_is_still_finite() {
         let far = at(0) + Duration::from_secs(1 << 40);
-        assert_eq!(seconds(at(0), far), Some(FOREVER - 1));
+        assert_eq!(lifetime_seconds(at(0), far), Some(FOREVER - 1));
     }
 }

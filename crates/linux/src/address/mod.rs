@@ -42,5 +42,5 @@ pub use kernel::PROTOCOL;
 pub use lease::AddressLease;
 pub use lifetime::{KERNEL_SLACK, LEASE_MIN};
 pub use resource::AddressExecutor;
-pub(crate) use revoke::{Words, revoke};
-pub use spec::{AddressSpec, Broadcast, Frames, SpecError};
+pub(crate) use revoke::{RevocationSecrets, revoke};
+pub use spec::{AddressSpec, Broadcast, FrameSchedule, SpecError};

@@ -14,13 +14,13 @@ use tokio::net::UdpSocket;
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
-use super::announce::raw;
+use super::announce::raw_socket_error;
 use super::arp::{Arp, Mac, SENDER_IP};
 use super::error::AddressError;
 use super::kernel::{PROTOCOL, Place, all_addresses};
 use super::neighbour;
 use super::packet::{ArpReceiver, Hardware, PacketSocket, macs};
-use super::spec::Frames;
+use super::spec::FrameSchedule;
 use crate::bpf::{Field, receive_only};
 use crate::worker::ADDRESSES;
 
@@ -227,7 +227,7 @@ impl Claims {
 pub(super) async fn probe<F: Future<Output = bool>>(
     ip: IpAddr,
     place: &Place,
-    probes: Frames,
+    probes: FrameSchedule,
     revoked_hosts: &RevokedHosts,
     may: impl Fn() -> F,
 ) -> Result<(), AddressError> {
@@ -249,7 +249,7 @@ pub(super) async fn probe_held<F: Future<Output = bool>>(
     revoked_hosts: &RevokedHosts,
     may: impl Fn() -> F,
 ) -> Result<(), AddressError> {
-    let once = Frames {
+    let once = FrameSchedule {
         count: 1,
         interval: ANSWER_TIMEOUT,
     };
@@ -264,18 +264,21 @@ pub(super) async fn probe_held<F: Future<Output = bool>>(
 async fn find<F: Future<Output = bool>>(
     ip: IpAddr,
     place: &Place,
-    probes: Frames,
+    probes: FrameSchedule,
     conflicts: impl Fn(&Claim) -> bool,
     may: impl Fn() -> F,
 ) -> Result<(), AddressError> {
     if probes.count == 0 {
         return Ok(());
     }
-    let Some(claims) = Claims::open_for(ip, place, true).await.map_err(raw)? else {
+    let Some(claims) = Claims::open_for(ip, place, true)
+        .await
+        .map_err(raw_socket_error)?
+    else {
         return Ok(());
     };
     let (sender, mac) = (
-        PacketSocket::sender(&claims.hardware).map_err(raw)?,
+        PacketSocket::sender(&claims.hardware).map_err(raw_socket_error)?,
         claims.hardware.mac,
     );
     for _ in 0..probes.count {

@@ -47,13 +47,13 @@ impl Reclaim {
     }
 
     /// Lets this series last at least as long as another.
-    pub(super) fn outlasting(self, other: Option<Self>) -> Self {
+    pub(super) fn extended_to_cover(self, other: Option<Self>) -> Self {
         let until = other.map_or(self.until, |other| other.until.max(self.until));
         Self { until, ..self }
     }
 
     /// Returns the rest of the series after an announcement.
-    pub(super) fn rest(self, now: Instant) -> Option<Self> {
+    pub(super) fn remainder(self, now: Instant) -> Option<Self> {
         let rest = Self {
             next: now + self.pause,
             pause: (self.pause * 2).min(LONGEST_PAUSE),
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     fn times(start: Instant, series: Reclaim) -> Vec<u128> {
-        let all = std::iter::successors(Some(series), |series| series.rest(series.next));
+        let all = std::iter::successors(Some(series), |series| series.remainder(series.next));
         all.map(|series| (series.next - start).as_millis())
             .collect()
     }
@@ -80,7 +80,7 @@ mod tests {
         let expected = [100, 200, 400, 800, 1600, 3200, 5200, 7200, 9200];
         assert_eq!(times(now, short), expected);
         assert_eq!(times(now, long).len(), 300);
-        let both = times(now, short.outlasting(Some(long)));
+        let both = times(now, short.extended_to_cover(Some(long)));
         assert_eq!((both[0], both.last()), (100, Some(&599_200)));
     }
 }

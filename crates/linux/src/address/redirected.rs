@@ -29,7 +29,7 @@ fn tracks_connections() -> bool {
 }
 
 /// Notes that an address has left the interface with this name. Blocks.
-pub(super) fn silence(ip: IpAddr, link: &str) -> io::Result<()> {
+pub(super) fn on_address_removed(ip: IpAddr, link: &str) -> io::Result<()> {
     use Expression::{Drop, In, Interface, IsForeign, IsRedirected};
     if !tracks_connections() {
         return Ok(());

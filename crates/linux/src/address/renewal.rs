@@ -40,7 +40,7 @@ fn millis(time: Duration) -> u32 {
 impl Timeouts {
     /// Returns the timeouts for a lease that has this much time left. Most are shorter than `left`, because later renewals may rest on
     /// older acknowledgements.
-    pub(super) fn around(left: Duration) -> Self {
+    pub(super) fn for_remaining_time(left: Duration) -> Self {
         let left = millis(left);
         // A step is at most a sixty-fourth of a long lease.
         let step = STEP_MIN << (left / 64 / STEP_MIN).max(1).ilog2();
@@ -55,15 +55,15 @@ impl Timeouts {
     }
 
     /// Returns the longest timeout that doesn't exceed `left`.
-    pub(super) fn within(self, left: Duration) -> Option<Duration> {
+    pub(super) fn longest_within(self, left: Duration) -> Option<Duration> {
         let multiple = (millis(left) / self.step).min(self.longest);
         (multiple + COUNT > self.longest)
             .then(|| Duration::from_millis((multiple * self.step).into()))
     }
 
     /// Returns true if a timeout is less than a step shorter than `left`.
-    pub(super) fn fit(self, left: Duration) -> bool {
-        self.within(left)
+    pub(super) fn is_close_fit(self, left: Duration) -> bool {
+        self.longest_within(left)
             .is_some_and(|timeout| millis(left) - millis(timeout) < self.step)
     }
 }
@@ -131,13 +131,13 @@ mod tests {
     #[test]
     fn a_timeout_never_exceeds_the_lease_and_always_has_a_rule() {
         for around in [0, 15, 440, 2_600, 8_900, 600_000, u64::MAX].map(Duration::from_millis) {
-            let timeouts = Timeouts::around(around);
+            let timeouts = Timeouts::for_remaining_time(around);
             for left in (0..12_000)
                 .step_by(7)
                 .map(Duration::from_millis)
                 .chain([around])
             {
-                if let Some(timeout) = timeouts.within(left) {
+                if let Some(timeout) = timeouts.longest_within(left) {
                     assert!(!timeout.is_zero() && timeout <= left, "{around:?} {left:?}");
                     assert!(timeouts.all().contains(&millis(timeout).to_be_bytes()));
                 }
@@ -147,8 +147,9 @@ mod tests {
 
     #[test]
     fn the_timeouts_of_a_brief_lease_fit_fresh_and_late_acknowledgements() {
-        let timeouts = Timeouts::around(Duration::from_millis(440));
-        let fit = [99, 100, 440, 499, 500].map(|left| timeouts.fit(Duration::from_millis(left)));
+        let timeouts = Timeouts::for_remaining_time(Duration::from_millis(440));
+        let fit =
+            [99, 100, 440, 499, 500].map(|left| timeouts.is_close_fit(Duration::from_millis(left)));
         assert_eq!(fit, [false, true, true, true, false]);
     }
 }

@@ -1,5 +1,5 @@
 //! The operations of `ocf:heartbeat:IPaddr2` for addresses that ringwright holds itself. They return the same exit codes as the
-//! script for the same parameters wherever that makes sense (`docs/operating/resources.md` lists the exceptions).
+//! script for the same parameters wherever that makes sense (`docs/operating/addresses.md` lists the exceptions).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
@@ -281,7 +281,7 @@ impl AddressExecutor {
         match checked.await {
             Err(AddressError::TooLate) if action.is_probe() => Outcome::done(ExitCode::NotRunning),
             Ok(outcome) => match known.filter(|_| outcome.code == ExitCode::Ok) {
-                Some(lease) => confirm(&lease, refresh).await,
+                Some(lease) => complete_monitor(&lease, refresh).await,
                 None => outcome,
             },
             Err(AddressError::NoRoute(_) | AddressError::NoInterface(_)) if action.is_probe() => {
@@ -301,7 +301,7 @@ impl AddressExecutor {
 }
 
 /// Completes a successful monitor: announces the address again if the parameters ask for it, and reports another owner.
-async fn confirm(lease: &AddressLease, refresh: u32) -> Outcome {
+async fn complete_monitor(lease: &AddressLease, refresh: u32) -> Outcome {
     if let Err(error) = lease.announce_again(refresh).await {
         return failure(&error);
     }

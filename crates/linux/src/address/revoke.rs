@@ -1,7 +1,7 @@
 //! Revokes all leases of another host, so that this host can take over its addresses without waiting for the leases to expire. The other
 //! host's kernel does the work, whatever state its daemon is in.
 //!
-//! Each node gives the other members a revocation nonce, from which both sides derive the same secret [`Words`]. A revocation takes two
+//! Each node gives the other members a revocation nonce, from which both sides derive the same secret [`RevocationSecrets`]. A revocation takes two
 //! requests that every kernel answers: an ARP probe for the host's own address, and an ICMP echo request to it. Each carries one secret
 //! word. The host's packet filter rules ([`super::rules`]) revoke the leases before they let the request pass, and write a second secret
 //! word into the answer. That word proves the revocation, because it has never been on the network before.
@@ -35,7 +35,7 @@ const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_m
 /// The secret byte strings ("words") that are derived from one revocation nonce, for use in requests, answers and rules. They are parts of
 /// a SHA-512 hash, so no word reveals another word or the nonce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Words {
+pub(crate) struct RevocationSecrets {
     /// Identifies the nonce in the packet filter's set `revoked`; never zero.
     pub(super) label: [u8; 4],
     /// The word in the ARP probe, where it takes the place of the target MAC.
@@ -48,7 +48,7 @@ pub(crate) struct Words {
     pub(super) echo_proof: [u8; 16],
 }
 
-impl Words {
+impl RevocationSecrets {
     /// Derives the words from a revocation nonce.
     pub(crate) fn new(nonce: RevocationNonce) -> Self {
         let [low, high] = nonce.secret;
@@ -70,7 +70,7 @@ impl Words {
 ///
 /// The words aren't sent to a host that doesn't answer plain requests: it might receive them while its answer is lost, and no host
 /// could take over before its leases expire.
-pub(crate) async fn revoke(host: Ipv4Addr, words: Words) -> io::Result<Mac> {
+pub(crate) async fn revoke(host: Ipv4Addr, words: RevocationSecrets) -> io::Result<Mac> {
     let here = move || Place::find(&AddressSpec::new(host.into()), &kernel::interfaces()?);
     let place = blocking(here).await.map_err(io::Error::other)?;
     let Some(hardware) = Hardware::look_up(&place.name).await? else {
@@ -187,7 +187,7 @@ mod tests {
     fn no_word_is_used_twice() {
         let mut seen = std::collections::BTreeSet::new();
         for (secret, serial) in [([1, 2], 1), ([1, 2], 2), ([1, 3], 1), ([2, 2], 1)] {
-            let it = Words::new(RevocationNonce { secret, serial });
+            let it = RevocationSecrets::new(RevocationNonce { secret, serial });
             let words: [&[u8]; 5] = [
                 &it.label,
                 &it.probe,

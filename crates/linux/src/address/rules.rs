@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use super::revoke::{ECHO_CODE, Words};
+use super::revoke::{ECHO_CODE, RevocationSecrets};
 use crate::nftables::{Chain, Expression, Family, Header, Key};
 
 /// The name of both tables.
@@ -66,7 +66,7 @@ pub(super) fn markers(family: Family) -> impl Iterator<Item = [[u8; 8]; 2]> {
 pub(super) type Rule<'a> = (Chain, Vec<Expression<'a>>);
 
 /// Returns the rules of a table. With `words`, they include the rules that let another host revoke this host's leases.
-pub(super) fn rules(family: Family, words: Option<&Words>) -> Vec<Rule<'_>> {
+pub(super) fn rules(family: Family, words: Option<&RevocationSecrets>) -> Vec<Rule<'_>> {
     use Header::Network;
     let field = |version: &[Expression<'static>], offset, len| {
         [version, &[load(Network, offset, len)]].concat()
@@ -90,7 +90,8 @@ pub(super) fn rules(family: Family, words: Option<&Words>) -> Vec<Rule<'_>> {
             words.map(revoke_by_probe),
         ),
     };
-    let silence = |(chain, found, version): (_, Vec<_>, _)| silence(chain, &found, version, words);
+    let silence =
+        |(chain, found, version): (_, Vec<_>, _)| drop_unleased(chain, &found, version, words);
     let silence = addresses.into_iter().flat_map(silence);
     let renewals = renewal_kinds(family).map(|(kind, ..)| {
         let from_this_host = [Expression::InterfaceIndex, Expression::Is(&LOOPBACK)];
@@ -195,11 +196,11 @@ const fn is_revoked(key: &[u8; 4]) -> [Expression<'_>; 2] {
 }
 
 /// Drops packets from, to or about a floating address without a valid lease. The address is the value that `found` loads last.
-fn silence<'a>(
+fn drop_unleased<'a>(
     chain: Chain,
     found: &[Expression<'static>],
     version: usize,
-    words: Option<&'a Words>,
+    words: Option<&'a RevocationSecrets>,
 ) -> Vec<Rule<'a>> {
     use Expression::{Drop, In, NotIn};
     let lapsed = [found, &[NotIn(LEASED[version])], &ORIGINAL].concat();
@@ -212,7 +213,7 @@ fn silence<'a>(
 }
 
 /// Returns the expressions that revoke all leases, and record which nonce was used.
-fn revoke(words: &Words) -> Vec<Expression<'_>> {
+fn revoke(words: &RevocationSecrets) -> Vec<Expression<'_>> {
     use Expression::{Mark, Put};
     let put = |key| [Mark(key), Put(REVOKED, MEMORY)];
     [ORIGINAL, put(&ALL), put(&words.label)].concat()
@@ -220,7 +221,7 @@ fn revoke(words: &Words) -> Vec<Expression<'_>> {
 
 /// Returns the rule that revokes the leases when an echo request carries the secret word. It replaces the word with the proof, which the
 /// kernel then echoes. A TTL of 255 shows that no router has forwarded the request (RFC 5082).
-fn revoke_by_echo(words: &Words) -> Vec<Rule<'_>> {
+fn revoke_by_echo(words: &RevocationSecrets) -> Vec<Rule<'_>> {
     use Expression::{Constant, Is, Write};
     use Header::{Network, Transport};
     let mut rule = [
@@ -250,7 +251,7 @@ fn revoke_by_echo(words: &Words) -> Vec<Rule<'_>> {
 
 /// Returns the rules that revoke the leases when an ARP probe carries the secret word: a unicast request without a sender address, with the
 /// word in its unused target MAC field. From then on, replies to probes carry the proof.
-fn revoke_by_probe(words: &Words) -> Vec<Rule<'_>> {
+fn revoke_by_probe(words: &RevocationSecrets) -> Vec<Rule<'_>> {
     use Expression::{Constant, Is, PacketType, Write};
     use Header::Network;
     let request = [

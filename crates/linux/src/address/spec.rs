@@ -30,7 +30,7 @@ pub enum Broadcast {
 
 /// The number and interval of announcements or probes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Frames {
+pub struct FrameSchedule {
     /// The number of frames.
     pub count: u32,
     /// The time between two frames.
@@ -59,7 +59,7 @@ pub struct AddressSpec {
     pub preferred: Option<u32>,
     /// `arp_count` and `arp_interval` (ms), default 5 and 200 ms: announcements, each a gratuitous ARP request and reply, or
     /// an unsolicited neighbour advertisement.
-    pub announcements: Frames,
+    pub announcements: FrameSchedule,
     /// `arp_bg`: the start doesn't wait for the announcements after the first. Defaults to true for IPv4 and false for IPv6.
     pub background: bool,
     /// `arp_count_refresh`, default 0: announcements at each monitor; IPv4 only.
@@ -67,7 +67,7 @@ pub struct AddressSpec {
     /// `probe_count` and `probe_interval` (ms), default 3 and 50 ms: the ARP probes before an IPv4 address is taken. RFC 5227
     /// also uses three probes, but 1 to 2 s apart; a failover can't wait that long, and a host on the same network answers within
     /// milliseconds. The kernel probes for IPv6 addresses itself.
-    pub probes: Frames,
+    pub probes: FrameSchedule,
 }
 
 /// The reason why parameters don't describe an address.
@@ -122,7 +122,7 @@ impl AddressSpec {
     pub fn from_parameters(parameters: &BTreeMap<String, String>) -> Result<Self, SpecError> {
         let p = Parameters(parameters);
         let mut spec = Self::new(p.ip()?);
-        p.frames(&mut spec)?;
+        p.read_frame_schedules(&mut spec)?;
         p.check_unsupported()?;
         let (link, label) = p.link_and_label()?;
         (spec.link, spec.label) = (link, label);
@@ -165,8 +165,8 @@ impl AddressSpec {
     }
 }
 
-fn frames(count: u32, millis: u32) -> Frames {
-    Frames {
+fn frames(count: u32, millis: u32) -> FrameSchedule {
+    FrameSchedule {
         count: count.min(FRAMES_MAX),
         interval: Duration::from_millis(millis.into()),
     }
@@ -223,7 +223,7 @@ impl Parameters<'_> {
     }
 
     /// Reads the number and the intervals of announcements and probes into `spec`. IPaddr2 checks these numbers for every operation.
-    fn frames(&self, spec: &mut AddressSpec) -> Result<(), SpecError> {
+    fn read_frame_schedules(&self, spec: &mut AddressSpec) -> Result<(), SpecError> {
         let positive = |name, default| {
             let expected = "a number above 0";
             let number = self.number(name, default, expected);

@@ -8,7 +8,7 @@ use tokio::process::Command;
 use super::blocking::on_disk;
 use super::environment::PATH;
 use super::log::AgentLog;
-use super::ocf::missing;
+use super::ocf::outcome_if_missing;
 use super::outcome::{not_supported, outcome};
 use super::paths::Paths;
 use super::process::run;
@@ -28,7 +28,7 @@ pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
         operation => return not_supported(operation, "an init script"),
     };
     let path = paths.init.join(&action.agent.kind);
-    if let Some(refused) = missing(&path).await {
+    if let Some(refused) = outcome_if_missing(&path).await {
         return refused;
     }
     let mut command = Command::new(&path);

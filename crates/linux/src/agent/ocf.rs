@@ -69,7 +69,7 @@ pub(crate) async fn execute(paths: &Paths, reloads: &Reloads, action: &Action) -
 /// Runs the agent's script once for `operation`, and kills it after `limit`.
 async fn call(paths: &Paths, action: &Action, operation: Operation, limit: Duration) -> Outcome {
     let path = script(paths, action);
-    if let Some(refused) = missing(&path).await {
+    if let Some(refused) = outcome_if_missing(&path).await {
         return refused;
     }
     let variables = match environment(action, paths) {
@@ -90,7 +90,7 @@ async fn call(paths: &Paths, action: &Action, operation: Operation, limit: Durat
 }
 
 /// Returns a failed outcome if the program at `path` can't be run, or `None` if it can.
-pub(crate) async fn missing(path: &Path) -> Option<Outcome> {
+pub(crate) async fn outcome_if_missing(path: &Path) -> Option<Outcome> {
     let script = path.to_owned();
     let (execution, code, problem) = match on_disk(move || fs::metadata(script)).await {
         Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => (

@@ -77,7 +77,7 @@ pub(crate) async fn run(
     let spawn = on_disk(move || {
         command
             .spawn()
-            .map(|child| (Group::from_child(&child), child))
+            .map(|child| (ProcessGroup::from_child(&child), child))
     });
     let (mut group, mut child) = match timeout_at(start + limit, spawn).await {
         Ok(Ok(started)) => started,
@@ -115,13 +115,13 @@ pub(crate) async fn run(
             _ = &mut io => end.await,
         }
     };
-    group.done();
+    group.on_exit();
     lines.end();
     finished(termination, &stdout, &stderr)
 }
 
 /// Waits for the child, and kills its group on timeout.
-async fn wait(child: &mut Child, group: &Group, end: Instant) -> Termination {
+async fn wait(child: &mut Child, group: &ProcessGroup, end: Instant) -> Termination {
     match timeout_at(end, child.wait()).await {
         Ok(Ok(status)) => return to_termination(status),
         Ok(Err(error)) => return Termination::NotStarted(error),
@@ -144,9 +144,9 @@ fn to_termination(status: ExitStatus) -> Termination {
 }
 
 /// The process group of a child; killed if it is dropped before the child is done.
-struct Group(Option<Pid>);
+struct ProcessGroup(Option<Pid>);
 
-impl Group {
+impl ProcessGroup {
     fn from_child(child: &Child) -> Self {
         let pid = child.id().and_then(|id| i32::try_from(id).ok());
         Self(pid.map(Pid::from_raw))
@@ -160,12 +160,12 @@ impl Group {
     }
 
     /// Records that the child has exited, so that any daemons that it started are not killed on drop.
-    fn done(&mut self) {
+    fn on_exit(&mut self) {
         self.0 = None;
     }
 }
 
-impl Drop for Group {
+impl Drop for ProcessGroup {
     fn drop(&mut self) {
         self.signal(Signal::SIGKILL);
     }

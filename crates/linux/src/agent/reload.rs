@@ -43,14 +43,14 @@ impl Reload {
 }
 
 /// For each agent's script: its modification time, and how it reloads (`None` if it can't).
-type Known = BTreeMap<PathBuf, (Option<SystemTime>, Option<Reload>)>;
+type KnownReloads = BTreeMap<PathBuf, (Option<SystemTime>, Option<Reload>)>;
 
 /// A cache of how each agent reloads. An entry is valid until the agent's script is modified.
 #[derive(Debug, Default)]
-pub(crate) struct Reloads(Mutex<Known>);
+pub(crate) struct Reloads(Mutex<KnownReloads>);
 
 impl Reloads {
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, KnownReloads> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -153,7 +153,7 @@ impl Manager {
             // A returning corosync node doesn't change the managers' membership, but whether it is online affects fencing. So all members
             // plan again.
             self.out.send(&Message::Tick {
-                now: self.cx.unix(),
+                now: self.cx.unix_seconds(),
             });
         }
     }
@@ -302,7 +302,7 @@ impl Manager {
         let mut held = view.may_hold_on(node);
         held.extend(self.planning.may_hold_on(node).map(ToString::to_string));
         let held = held.iter().map(String::as_str);
-        self.shared.departed(node, orderly, held);
+        self.shared.on_departed(node, orderly, held);
     }
 
     /// Sends this member's `Hello`, as soon as the member knows whether it is quorate.
@@ -331,7 +331,7 @@ impl Manager {
             digest: self.shared.digest(),
             quorate: self.cx.ring.quorate,
             has_unmanaged_joiner: blind,
-            now: self.cx.unix(),
+            now: self.cx.unix_seconds(),
             lease: self.lease_policy.announced.clone(),
             lease_min: self.lease_policy.lengths.fast,
             own: self.own.clone(),
@@ -343,7 +343,7 @@ impl Manager {
                 .collect(),
             jobs: u32::try_from(self.local.jobs()).unwrap_or(u32::MAX),
             listed: self.cx.listed.names.clone(),
-            support: self.peer_leases.support(self.cx.now),
+            support: self.peer_leases.privately_acknowledged_nodes(self.cx.now),
             absences: self.peer_leases.absences(self.cx.now),
         };
         self.out.send(&Message::Hello(hello.into()));
@@ -410,7 +410,7 @@ impl Manager {
             return;
         };
         if same {
-            self.settle(owner);
+            self.complete_membership_change(owner);
         } else if owner == self.cx.me {
             let view = view.id.clone();
             let state = Bytes::from(self.shared.encode());
@@ -431,11 +431,11 @@ impl Manager {
             // The new state may lack changes that were only made here.
             self.callers.fail_lost_changes(&mut self.out);
         }
-        self.settle(owner);
+        self.complete_membership_change(owner);
     }
 
     /// Completes a membership change, now that all members have the same state. `owner` is the member that the state came from.
-    fn settle(&mut self, owner: NodeId) {
+    fn complete_membership_change(&mut self, owner: NodeId) {
         let Some(mut view) = self.cx.view.take() else {
             return;
         };
@@ -467,7 +467,7 @@ impl Manager {
         let lists: Vec<_> = view.hellos.values().map(|hello| &hello.listed).collect();
         self.shared.disambiguate_names(&names, &lists);
         view.list_unseen(&mut self.shared, &self.cx.ring.members);
-        let (low, high) = view.features();
+        let (low, high) = view.protocol_versions();
         let late = core::mem::take(&mut view.deferred);
         self.cx.view = Some(view);
         self.planning.needs_plan = true;

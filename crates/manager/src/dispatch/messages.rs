@@ -122,7 +122,7 @@ impl Manager {
         if let Some(done) = &report.done {
             let record = &done.record;
             if record.operation == Operation::Start && !failed {
-                self.retries.started(&done.resource);
+                self.retries.on_started(&done.resource);
             }
             self.out.event(Event::Done {
                 node: from,
@@ -165,7 +165,7 @@ impl Manager {
 
     /// Handles the DC's announcement that the running steps of an abandoned transition shall no longer delay the next plan.
     fn on_proceed(&mut self) {
-        self.planning.unfinished.proceed();
+        self.planning.unfinished.on_announcement();
         if let Some(transition) = self
             .planning
             .transition
@@ -179,7 +179,7 @@ impl Manager {
     /// Applies a change that the ring has delivered, and requests a new plan if the change can affect placement.
     fn on_change(&mut self, from: NodeId, id: u64, change: &Change) {
         if self.planning.must_postpone(&self.cx, &self.shared, change) {
-            return self.postpone(from, id, change);
+            return self.postpone_cleanup(from, id, change);
         }
         let is_unchanged = self.shared.has_attribute(change);
         let before = matches!(change, Change::Replace { .. }).then(|| self.shared.config.clone());
@@ -235,7 +235,7 @@ impl Manager {
     }
 
     /// Keeps a cleanup until the current transition has ended. The caller is answered at once.
-    fn postpone(&mut self, from: NodeId, id: u64, change: &Change) {
+    fn postpone_cleanup(&mut self, from: NodeId, id: u64, change: &Change) {
         if from == self.cx.me && self.callers.pending.contains_key(&id) {
             self.callers
                 .answer(&mut self.out, id, Ok(self.shared.config.version()));

@@ -62,7 +62,7 @@ impl Manager {
     }
 
     /// Returns the handler that tries to shorten the wait of queued jobs.
-    fn waits(&mut self) -> WaitHandler<'_> {
+    fn wait_handler(&mut self) -> WaitHandler<'_> {
         WaitHandler {
             revocation_nonces: &self.revocation_nonces,
             reported_waits: &mut self.planning.reported_waits,

@@ -9,7 +9,7 @@ use ringwright_cib::primitive::base_id;
 use crate::graph::{Step, Transition, Work};
 use crate::io::{AbandonReason, Event, Input, Output};
 use crate::local::{ExecutorRequest, Job};
-use crate::plan::Planned;
+use crate::plan::PlanResult;
 use crate::plan::gate::{Blockers, Gatekeeper};
 use crate::plan::leaving::Leaving;
 use crate::resource::{AttemptId, Operation, Outcome};
@@ -106,7 +106,7 @@ impl Manager {
             return;
         }
         self.leaving = Some(Leaving::new(now, &self.own));
-        let value = Some(alloc::format!("{}", self.cx.unix()));
+        let value = Some(alloc::format!("{}", self.cx.unix_seconds()));
         self.own.set("shutdown", value.as_deref());
         self.out.send(&Message::Report(Report {
             attributes: alloc::vec![("shutdown".into(), value)],
@@ -199,7 +199,7 @@ impl Manager {
 
     /// Makes a plan, and turns its steps into the current transition.
     fn plan(&mut self) {
-        let Some(Planned {
+        let Some(PlanResult {
             graph,
             spared,
             errors: impossible,
@@ -328,7 +328,7 @@ impl Manager {
         for (attempt, outcome) in answered {
             self.on_done(attempt, outcome);
         }
-        self.waits().unblock(blockers);
+        self.wait_handler().unblock(blockers);
     }
 
     /// Handles an executor's answer.
@@ -338,7 +338,7 @@ impl Manager {
         if self.fencer().on_answer(attempt, &outcome) || self.network_checks.on_done(attempt) {
             return;
         }
-        if let Some(ended) = self.local.done(self.cx.now, attempt, outcome) {
+        if let Some(ended) = self.local.on_action_done(self.cx.now, attempt, outcome) {
             self.resources().on_ended(ended);
         }
     }

@@ -27,7 +27,7 @@ use ringwright_totem::ring::timing::Timing;
 use serde::{Deserialize, Serialize};
 
 use super::PlanInput;
-use super::device::{self, Device, FenceLevels, Plan};
+use super::device::{self, Device, FenceLevels, FencePlan};
 use super::io::Output;
 use super::local::ANSWER_GRACE;
 use crate::config::{intent, options};
@@ -44,9 +44,9 @@ use crate::sync::context::Context;
 use crate::sync::message::Message;
 use crate::sync::outbox::Effects;
 use crate::{Instant, NodeId};
-use sequence::{FenceSequence, Next};
+use sequence::{FenceSequence, NextStep};
 use state::Fencings;
-use watchdog::Resetting;
+use watchdog::PendingReset;
 
 pub use guard::NotFencedReason;
 pub(super) use guard::{TERMINATE, check_target, has_failed_stop, may_fence_online};
@@ -72,7 +72,7 @@ pub(super) fn corosync_detection_time(timing: &Timing) -> Duration {
 
 /// A fencing that this node carries out.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Fence {
+pub(super) struct ActiveFencing {
     /// The id under which this fencing is reported to the other members.
     id: AttemptId,
     /// The transition number and step number that wait for this fencing; `None` after a membership change.
@@ -106,7 +106,7 @@ enum FenceState {
     /// The devices reported success, and the target has to drop out of the ring by this time.
     AwaitingDeparture(Instant),
     /// No device has fenced the node, and its watchdog has to.
-    Resetting(Resetting),
+    Resetting(PendingReset),
     /// The fencing has ended.
     Over {
         /// Whether the target was fenced.
@@ -120,7 +120,7 @@ enum FenceState {
 ///
 /// The member must be able to use the devices of the first level, and is preferably the member on which the first device's resource runs.
 /// After each failure, another member takes its turn.
-pub(super) fn plan(situation: &PlanInput<'_>, cib: &Cib, target: NodeId, name: &str) -> Plan {
+pub(super) fn plan(situation: &PlanInput<'_>, cib: &Cib, target: NodeId, name: &str) -> FencePlan {
     let shared = situation.shared;
     let others = situation.members.iter().filter(|node| **node != target);
     let mut members: Vec<NodeId> = others.copied().collect();
@@ -184,7 +184,7 @@ pub(super) fn plan(situation: &PlanInput<'_>, cib: &Cib, target: NodeId, name: &
             device.parameters.clone_from(&own.parameters);
         }
     }
-    Plan {
+    FencePlan {
         by,
         levels,
         extra_delay: extra_delay(situation, target),
@@ -249,7 +249,7 @@ pub(super) fn outcome_without_agent(action: &Action) -> Option<Outcome> {
     }))
 }
 
-impl Plan {
+impl FencePlan {
     /// Returns the longest time that carrying out the plan may take.
     pub(super) fn time_limit(&self) -> Duration {
         let timeout = Setting::new("stonith-timeout", None).time();
@@ -259,7 +259,7 @@ impl Plan {
     }
 }
 
-impl Fence {
+impl ActiveFencing {
     /// Returns true if the target is alive outside the ring, and still has time to rejoin.
     fn may_rejoin(&self, now: Instant) -> bool {
         let calls = self
@@ -277,17 +277,17 @@ pub(crate) struct Fencer<'a> {
     pub(crate) shared: &'a SharedState,
     /// Evidence that this node's ring is alive.
     pub(crate) leases: &'a Leases,
-    /// Tells how long the ring needs to notice that a node is gone.
+    /// This node's lease policy, which tells how long the ring needs to notice that a node is gone.
     pub(crate) lease_policy: &'a OwnLeasePolicy,
-    /// Tells since when a target has been silent.
+    /// What is known about the other nodes' leases, which tells since when a target has been silent.
     pub(crate) peer_leases: &'a PeerLeases,
-    /// Tells whether this ring has a majority of the votes.
+    /// The lease acknowledgements, which tell whether this ring has a majority of the votes.
     pub(crate) lease_acks: &'a LeaseAcks,
-    /// Numbers the requests to the executor.
+    /// This node's job queue, which numbers the requests to the executor.
     pub(crate) local: &'a mut JobQueue,
     /// The fencings in progress.
     pub(crate) fencing: &'a mut Fencings,
-    /// Takes requests to fence agents, and reports to the members.
+    /// The output queues, which take requests to fence agents, and reports to the members.
     pub(crate) out: &'a mut Effects,
 }
 
@@ -298,7 +298,7 @@ impl Fencer<'_> {
         step: (u32, u32),
         target: NodeId,
         operation: FenceOperation,
-        plan: Plan,
+        plan: FencePlan,
     ) {
         if let Some(fence) = self.fencing.own.get_mut(&target) {
             // The fencing is already in progress, because it has outlasted the step that asked for it. The new step waits for the same
@@ -332,7 +332,7 @@ impl Fencer<'_> {
         let head_start = plan.extra_delay.max(late);
         let mut sequence = FenceSequence::new(&name, operation, plan.levels, timeout, head_start);
         sequence.name_disabled(&device::disabled(&self.shared.config));
-        let fence = Fence {
+        let fence = ActiveFencing {
             id: self.local.next_attempt(),
             step: Some(step),
             was_online: heard,
@@ -359,16 +359,16 @@ impl Fencer<'_> {
             return;
         };
         match fence.sequence.next() {
-            Next::Ask(request) if request.operation.stops_target() && !is_proven => {
+            NextStep::Ask(request) if request.operation.stops_target() && !is_proven => {
                 fence.state = FenceState::AwaitingToken(now);
             }
-            Next::Ask(request) => {
+            NextStep::Ask(request) => {
                 let attempt = self.local.next_attempt();
                 let deadline = now + fence.sequence.time_limit() + ANSWER_GRACE;
                 fence.state = FenceState::Asking(attempt, deadline);
                 self.out.push(Output::Fence { attempt, request });
             }
-            Next::Wait(least, most) => {
+            NextStep::Wait(least, most) => {
                 // Two nodes that fence each other must wait for different times. The core has no random numbers, so a hash of the node id
                 // and the time is used.
                 let spread =
@@ -378,14 +378,14 @@ impl Fencer<'_> {
                 let more = mixed.checked_rem(spread).unwrap_or(0);
                 fence.state = FenceState::Waiting(now + least + Duration::from_nanos(more));
             }
-            Next::Over => {
+            NextStep::Over => {
                 fence.state = match fence.sequence.result() {
                     // The target is still on the ring. The ring needs this long to notice that it is gone.
                     Ok(()) if heard && !fence.restarted => {
-                        FenceState::AwaitingDeparture(now + self.lease_policy.outage() * 2)
+                        FenceState::AwaitingDeparture(now + self.lease_policy.outage_bound() * 2)
                     }
                     Err(devices) if options::watchdog_timeout(&self.shared.config).is_some() => {
-                        FenceState::Resetting(Resetting {
+                        FenceState::Resetting(PendingReset {
                             device_failure: devices,
                             asked: None,
                         })
@@ -401,14 +401,13 @@ impl Fencer<'_> {
 
     /// Handles a fence agent's answer. Returns true if the attempt belongs to a fencing.
     pub(crate) fn on_answer(&mut self, attempt: AttemptId, outcome: &Outcome) -> bool {
-        let asked =
-            |fence: &Fence| matches!(fence.state, FenceState::Asking(asked, _) if asked == attempt);
+        let asked = |fence: &ActiveFencing| matches!(fence.state, FenceState::Asking(asked, _) if asked == attempt);
         let found = self.fencing.own.iter_mut().find(|(_, fence)| asked(fence));
         let Some((target, fence)) = found.map(|(target, fence)| (*target, fence)) else {
             return false;
         };
         let reported = |sequence: &FenceSequence| {
-            let goes_on = sequence.next() != Next::Over;
+            let goes_on = sequence.next() != NextStep::Over;
             let failure = sequence.failure().filter(|_| goes_on);
             failure.or(sequence.unrestored()).map(ToString::to_string)
         };
@@ -446,7 +445,7 @@ impl Fencer<'_> {
                     // This is the last check before an agent acts on the node: a target that is online again, and has done nothing wrong,
                     // is spared.
                     if is_well {
-                        fence.sequence.spare(false);
+                        fence.sequence.cancel_for_returned_node(false);
                     } else {
                         fence.sequence.on_wait_over();
                     }
@@ -542,7 +541,7 @@ impl Fencer<'_> {
         });
         let back: Vec<_> = back.map(|(target, _)| *target).collect();
         for target in back {
-            self.spare(target);
+            self.cancel_fencing(target);
         }
     }
 
@@ -552,16 +551,16 @@ impl Fencer<'_> {
             let fence = self.fencing.own.get_mut(node);
             if let Some(fence) = fence.filter(|fence| fence.sequence.has_begun()) {
                 fence.restarted = true;
-                self.spare(*node);
+                self.cancel_fencing(*node);
             }
         }
     }
 
     /// Stops fencing a node. A request that is in progress still completes.
-    fn spare(&mut self, target: NodeId) {
+    fn cancel_fencing(&mut self, target: NodeId) {
         if let Some(fence) = self.fencing.own.get_mut(&target) {
             let is_asked = matches!(fence.state, FenceState::Asking(..));
-            fence.sequence.spare(is_asked);
+            fence.sequence.cancel_for_returned_node(is_asked);
             if matches!(
                 fence.state,
                 FenceState::Waiting(_) | FenceState::AwaitingToken(_)

@@ -70,7 +70,7 @@ pub(crate) struct FenceRecorder<'a> {
     pub(crate) own: &'a mut NodeStatus,
     /// The notes on fencings, and the time of the next attempt.
     pub(crate) fencing: &'a mut Fencings,
-    /// Takes the events.
+    /// The output queues, which take the events.
     pub(crate) out: &'a mut Effects,
 }
 
@@ -99,7 +99,7 @@ impl FenceRecorder<'_> {
             }
             Ok(()) => {
                 self.fencing.notes.fenced(target, attempts);
-                self.shared.fenced(target);
+                self.shared.on_fenced(target);
                 None
             }
             Err(failed) => {
@@ -166,7 +166,7 @@ impl FenceRecorder<'_> {
                 .get(&node)
                 .is_some_and(|status| status.is_resetting)
             {
-                self.shared.fenced(node);
+                self.shared.on_fenced(node);
                 self.note_end(node, by, None);
             }
         }

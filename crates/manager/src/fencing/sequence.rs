@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// The next step of a fencing.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Next {
+pub(super) enum NextStep {
     /// Ask an agent.
     Ask(Fencing),
     /// Wait for a random time between these two.
@@ -135,7 +135,11 @@ impl FenceSequence {
     }
 
     /// Creates a sequence that only switches on the power supplies that another member's fencing has left off.
-    pub(super) fn restoring(target: &str, devices: Vec<Device>, timeout: Duration) -> Self {
+    pub(super) fn for_restoring_power(
+        target: &str,
+        devices: Vec<Device>,
+        timeout: Duration,
+    ) -> Self {
         let levels = alloc::vec![devices.clone()];
         let mut sequence = Self::new(
             target,
@@ -186,18 +190,18 @@ impl FenceSequence {
     }
 
     /// Returns what has to be done next.
-    pub(super) fn next(&self) -> Next {
+    pub(super) fn next(&self) -> NextStep {
         let Some(device) = self.current() else {
-            return Next::Over;
+            return NextStep::Over;
         };
-        let ask = |operation| Next::Ask(device.request(operation, &self.target, self.timeout));
+        let ask = |operation| NextStep::Ask(device.request(operation, &self.target, self.timeout));
         match self.phase {
             Phase::Query => ask(FenceOperation::Serves),
             Phase::Wait => {
                 let (least, most) = device.delay(&self.target);
-                Next::Wait(least + self.extra_delay, most + self.extra_delay)
+                NextStep::Wait(least + self.extra_delay, most + self.extra_delay)
             }
-            Phase::Act | Phase::Restore if self.is_pausing => Next::Wait(PAUSE, PAUSE),
+            Phase::Act | Phase::Restore if self.is_pausing => NextStep::Wait(PAUSE, PAUSE),
             Phase::Act => {
                 let mut request =
                     device.request(self.device_operation(), &self.target, self.timeout);
@@ -205,10 +209,10 @@ impl FenceSequence {
                 for name in ["pcmk_reboot_retries", "pcmk_off_retries"] {
                     request.parameters.insert(name.into(), "1".into());
                 }
-                Next::Ask(request)
+                NextStep::Ask(request)
             }
             Phase::Restore => ask(FenceOperation::On),
-            Phase::Over => Next::Over,
+            Phase::Over => NextStep::Over,
         }
     }
 
@@ -286,7 +290,7 @@ impl FenceSequence {
                 }
                 if ok || !self.should_retry(outcome) {
                     self.to_restore.remove(0);
-                    self.restore();
+                    self.restore_next_supply();
                 } else {
                     self.is_pausing = true;
                 }
@@ -315,12 +319,12 @@ impl FenceSequence {
             // The target was to be switched off, so its power supplies stay off.
             self.to_restore.clear();
         }
-        self.restore();
+        self.restore_next_supply();
     }
 
     /// Moves on to switching the next power supply on again, or ends the sequence. After a successful fencing, devices that are configured
     /// to leave the node off are skipped.
-    fn restore(&mut self) {
+    fn restore_next_supply(&mut self) {
         if self.failure.is_none() {
             self.to_restore.retain(|device| !device.stays_off());
         }
@@ -341,12 +345,12 @@ impl FenceSequence {
         if self.level < self.levels.len() && !self.is_back {
             self.phase = Phase::Query;
         } else {
-            self.restore();
+            self.restore_next_supply();
         }
     }
 
     /// Stops fencing because the target is online again. A request that is in progress (`is_asked`) completes, but no other is started.
-    pub(super) fn spare(&mut self, is_asked: bool) {
+    pub(super) fn cancel_for_returned_node(&mut self, is_asked: bool) {
         self.is_back = true;
         if self.phase == Phase::Restore {
             // Power is still to be restored. A device that has failed to do that is retried at once.
@@ -359,7 +363,7 @@ impl FenceSequence {
     /// Ends the fencing as failed, and switches on the power supplies that were switched off.
     fn restore_power(&mut self) {
         self.failure = Some("the node came back".to_string());
-        self.restore();
+        self.restore_next_supply();
     }
 
     /// Describes a supply that couldn't be switched on again.
@@ -412,9 +416,9 @@ mod tests {
         let mut asked = Vec::new();
         loop {
             match sequence.next() {
-                Next::Over => return (asked, sequence.result()),
-                Next::Wait(..) => sequence.on_wait_over(),
-                Next::Ask(request) => {
+                NextStep::Over => return (asked, sequence.result()),
+                NextStep::Wait(..) => sequence.on_wait_over(),
+                NextStep::Ask(request) => {
                     let name = format!("{} {}", request.parameters["id"], request.operation);
                     let code = if fails.contains(&&*name) {
                         ExitCode::Error
@@ -440,12 +444,12 @@ mod tests {
                 FenceSequence::new("n3", FenceOperation::Off, levels, minute, Duration::ZERO);
             sequence.on_answer(&Outcome::done(ExitCode::Ok));
             sequence.on_wait_over();
-            assert!(matches!(sequence.next(), Next::Ask(_)));
+            assert!(matches!(sequence.next(), NextStep::Ask(_)));
             if returns {
-                sequence.spare(true);
+                sequence.cancel_for_returned_node(true);
             }
             sequence.on_answer(&Outcome::done(ExitCode::Error));
-            assert_eq!(matches!(sequence.next(), Next::Over), returns);
+            assert_eq!(matches!(sequence.next(), NextStep::Over), returns);
         }
     }
 
@@ -500,7 +504,7 @@ mod tests {
             let mut sequence =
                 FenceSequence::new("n3", FenceOperation::Off, levels, minute, Duration::ZERO);
             sequence.on_answer(&Outcome::done(answer));
-            assert_eq!(sequence.next(), Next::Over);
+            assert_eq!(sequence.next(), NextStep::Over);
             assert_eq!(sequence.result().unwrap_err().no_device, is_nobody);
         }
         let (_, result) = play(vec![vec![device("p1", &[])]], &["p1 reboot"]);
@@ -521,7 +525,7 @@ mod tests {
         let mut sequence = FenceSequence::new("n3", FenceOperation::Reboot, levels, minute, second);
         sequence.on_answer(&Outcome::done(ExitCode::NotConfigured));
         sequence.on_answer(&Outcome::done(ExitCode::Ok));
-        assert_eq!(sequence.next(), Next::Wait(second, second));
+        assert_eq!(sequence.next(), NextStep::Wait(second, second));
         sequence.on_wait_over();
         sequence.on_answer(&Outcome::done(ExitCode::Error));
         assert_eq!(sequence.result().unwrap_err().why, "p2: error");
@@ -536,17 +540,17 @@ mod tests {
         let ok = Outcome::done(ExitCode::Ok);
         sequence.on_answer(&ok);
         sequence.on_answer(&ok);
-        assert_eq!(sequence.next(), Next::Wait(second, second));
+        assert_eq!(sequence.next(), NextStep::Wait(second, second));
         assert!(!sequence.has_begun());
         sequence.on_wait_over();
         sequence.on_answer(&ok);
-        sequence.spare(false);
-        let Next::Ask(request) = sequence.next() else {
+        sequence.cancel_for_returned_node(false);
+        let NextStep::Ask(request) = sequence.next() else {
             panic!("{sequence:?}");
         };
         assert_eq!(request.operation, FenceOperation::On);
         sequence.on_answer(&ok);
-        assert_eq!(sequence.next(), Next::Over);
+        assert_eq!(sequence.next(), NextStep::Over);
         assert!(sequence.result().is_err());
     }
 
@@ -561,14 +565,16 @@ mod tests {
             sequence.on_wait_over();
             sequence.on_answer(outcome);
         }
-        assert_eq!(sequence.next(), Next::Wait(PAUSE, PAUSE));
+        assert_eq!(sequence.next(), NextStep::Wait(PAUSE, PAUSE));
         // The device fails at first here, too, while the ring reports the node online.
         for outcome in [&refused, &refused] {
-            sequence.spare(false);
-            assert!(matches!(sequence.next(), Next::Ask(it) if it.operation == FenceOperation::On));
+            sequence.cancel_for_returned_node(false);
+            assert!(
+                matches!(sequence.next(), NextStep::Ask(it) if it.operation == FenceOperation::On)
+            );
             sequence.on_answer(outcome);
         }
-        assert_eq!(sequence.next(), Next::Over);
+        assert_eq!(sequence.next(), NextStep::Over);
         assert!(sequence.unrestored().is_some());
     }
 

@@ -28,7 +28,7 @@ fn listed(device: &Device) -> Option<Vec<&str>> {
 }
 
 /// Describes why a level can't be used; `None` if all its devices exist and are enabled.
-fn unusable(level: &[String], devices: &[Device], disabled: &[String]) -> Option<String> {
+fn why_unusable(level: &[String], devices: &[Device], disabled: &[String]) -> Option<String> {
     let missing = level
         .iter()
         .find(|id| devices.iter().all(|device| device.id != **id))?;
@@ -60,7 +60,7 @@ pub(crate) fn unserved_nodes(shared: &SharedState, cib: &Cib) -> Vec<String> {
         let levels = levels(cib, name);
         let mut usable = Vec::new();
         for (index, level) in levels.iter().flatten() {
-            match unusable(level, &devices, &disabled) {
+            match why_unusable(level, &devices, &disabled) {
                 Some(why) => {
                     warnings.push(format!("fencing level {index} of {name} is skipped: {why}"));
                 }

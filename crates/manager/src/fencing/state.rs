@@ -8,7 +8,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fence, FenceState, FencingNotes, NotFencedReason};
+use super::{ActiveFencing, FenceState, FencingNotes, NotFencedReason};
 use crate::shared::SharedState;
 use crate::sync::context::Context;
 use crate::sync::message::InFlight;
@@ -18,7 +18,7 @@ use crate::{Instant, NodeId};
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Fencings {
     /// The fencings that this member carries out, by target.
-    pub(crate) own: BTreeMap<NodeId, Fence>,
+    pub(crate) own: BTreeMap<NodeId, ActiveFencing>,
     /// How long corosync takes to declare a node lost. A node that is back within this time isn't fenced.
     pub(crate) corosync_detection_time: Duration,
     /// Since when each node has been off the ring.

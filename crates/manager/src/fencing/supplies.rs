@@ -7,7 +7,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::super::device::{self, Device};
-use super::{Fence, FenceSequence, FenceState, Fencer};
+use super::{ActiveFencing, FenceSequence, FenceState, Fencer};
 use crate::NodeId;
 use crate::sync::message::Message;
 
@@ -56,7 +56,7 @@ impl Fencer<'_> {
                     .get(&target)
                     .map(|status| status.name.clone());
                 let timeout = self.shared.config.setting("stonith-timeout").period();
-                let fence = Fence {
+                let fence = ActiveFencing {
                     id: self.local.next_attempt(),
                     step: None,
                     was_online: true,
@@ -64,7 +64,11 @@ impl Fencer<'_> {
                     restarted: false,
                     last_heard: None,
                     reported_off: off,
-                    sequence: FenceSequence::restoring(&name.unwrap_or_default(), devices, timeout),
+                    sequence: FenceSequence::for_restoring_power(
+                        &name.unwrap_or_default(),
+                        devices,
+                        timeout,
+                    ),
                     state: FenceState::Waiting(self.cx.now),
                 };
                 self.fencing.own.insert(target, fence);

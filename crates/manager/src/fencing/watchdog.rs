@@ -89,7 +89,7 @@ impl Watchdog {
     }
 
     /// Returns the services on this node that another node may start only after this node has been fenced.
-    fn guarded(&self, cx: &Context, shared: &SharedState) -> impl Iterator<Item = &str> {
+    fn guarded_services(&self, cx: &Context, shared: &SharedState) -> impl Iterator<Item = &str> {
         let services = self.services.iter().map(String::as_str);
         // A new process may have an outdated configuration, because its predecessor may not have stored the last change.
         let may_be_configured =
@@ -99,7 +99,7 @@ impl Watchdog {
     }
 
     fn has_guarded(&self, cx: &Context, shared: &SharedState) -> bool {
-        self.guarded(cx, shared).next().is_some()
+        self.guarded_services(cx, shared).next().is_some()
     }
 
     /// Returns until when the host may feed its watchdog while it runs services; `None` if it has announced no reset delay.
@@ -117,7 +117,7 @@ impl Watchdog {
         let lease = kept?.saturating_sub(timeout? * 2);
         Some(
             leases
-                .until(lease)
+                .lease_end(lease)
                 .max(since.map(|at| at + lease))
                 .unwrap_or(Instant::ZERO),
         )
@@ -247,7 +247,7 @@ impl Watchdog {
 
 /// A fencing that waits for the target's watchdog.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Resetting {
+pub(super) struct PendingReset {
     /// Why no fence device has fenced the target.
     pub(super) device_failure: NotFenced,
     /// When the target was asked to reset itself, if it is online.
@@ -262,7 +262,7 @@ pub(crate) struct WatchdogHandler<'a> {
     pub(crate) shared: &'a SharedState,
     /// This node's evidence of quorum.
     pub(crate) leases: &'a Leases,
-    /// Tells whether a majority of the votes rules out a second quorate ring.
+    /// The lease acknowledgements, which tell whether a majority of the votes rules out a second quorate ring.
     pub(crate) lease_acks: &'a LeaseAcks,
     /// How long corosync takes to declare a node lost.
     pub(crate) corosync_detection_time: Duration,
@@ -272,7 +272,7 @@ pub(crate) struct WatchdogHandler<'a> {
     pub(crate) own: &'a mut NodeStatus,
     /// This node's watchdog.
     pub(crate) watchdog: &'a mut Watchdog,
-    /// Takes the announcement and the lease.
+    /// The output queues, which take the announcement and the lease.
     pub(crate) out: &'a mut Effects,
 }
 
@@ -355,7 +355,10 @@ impl WatchdogHandler<'_> {
         // A node that leaves with unmanaged services still running must not be reset, so it withdraws its announcement.
         let leaves_services = self.is_leaving
             && self.watchdog.has_guarded(self.cx, self.shared)
-            && self.watchdog.guarded(self.cx, self.shared).all(stays);
+            && self
+                .watchdog
+                .guarded_services(self.cx, self.shared)
+                .all(stays);
         (self.lease_acks.is_majority_required() && !leaves_services).then_some(reset_delay)
     }
 }
@@ -377,7 +380,7 @@ impl Fencer<'_> {
     }
 
     /// Returns the next state of a fencing that waits for a watchdog.
-    pub(super) fn await_reset(&mut self, target: NodeId, mut wait: Resetting) -> FenceState {
+    pub(super) fn await_reset(&mut self, target: NodeId, mut wait: PendingReset) -> FenceState {
         let over = |result| FenceState::Over {
             result,
             reported: false,

@@ -119,7 +119,7 @@ pub(crate) fn ban((id, node): &(&str, &str)) -> Constraint {
 }
 
 /// Returns how many instances of each resource run after a placement, and how many of them are promoted.
-fn running(placed: &Placement) -> BTreeMap<(&str, bool), usize> {
+fn running_counts(placed: &Placement) -> BTreeMap<(&str, bool), usize> {
     let mut roles: BTreeMap<&str, Role> = placed
         .now
         .iter()
@@ -148,9 +148,9 @@ fn running(placed: &Placement) -> BTreeMap<(&str, bool), usize> {
 
 /// Returns the resources that have fewer running instances in the placement `other` than in `one`.
 fn resources_with_fewer_instances<'a>(one: &'a Placement, other: &Placement) -> BTreeSet<&'a str> {
-    let others = running(other);
+    let others = running_counts(other);
     let is_less = |(what, count): &(&(&str, bool), &usize)| others.get(*what) < Some(*count);
-    let ones = running(one);
+    let ones = running_counts(one);
     ones.iter()
         .filter(is_less)
         .map(|((id, _), _)| *id)

@@ -203,7 +203,7 @@ impl LeaseAcks {
     ) -> Option<Instant> {
         let lease = lease?;
         let asks = leases.is_holding() && self.is_majority(cx.members());
-        let last = leases.until(Duration::ZERO).filter(|_| asks)?;
+        let last = leases.lease_end(Duration::ZERO).filter(|_| asks)?;
         let asked = self.requests.back().map(|it| it.sent_at);
         let again = asked.unwrap_or_default() + lease / ACK_REQUESTS_MAX;
         let reserve = last + lease.saturating_sub(LEASE_RESERVE);

@@ -135,7 +135,7 @@ impl Leases {
     }
 
     /// Returns until when a resource may be held, given the last evidence and leases of this length. Returns `None` without any evidence.
-    pub(crate) fn until(&self, lease: Duration) -> Option<Instant> {
+    pub(crate) fn lease_end(&self, lease: Duration) -> Option<Instant> {
         self.token_evidence()
             .max(self.majority_seen_at)
             .map(|at| at + lease)
@@ -176,16 +176,18 @@ impl Leases {
 
     /// Returns true if no lease ends later than `length` after the last evidence.
     pub(crate) fn end_within(&self, length: Duration) -> bool {
-        let is_within =
-            |held: &HeldLease| held.until.is_some() && held.requested_until <= self.until(length);
-        let has_ended =
-            |end: &Option<Instant>| Some(end.unwrap_or(self.leftovers_end)) <= self.until(length);
+        let is_within = |held: &HeldLease| {
+            held.until.is_some() && held.requested_until <= self.lease_end(length)
+        };
+        let has_ended = |end: &Option<Instant>| {
+            Some(end.unwrap_or(self.leftovers_end)) <= self.lease_end(length)
+        };
         self.held.values().all(is_within) && self.released.values().all(has_ended)
     }
 
     /// Returns true if a lease of this length from the last evidence has more than half of its time left.
     pub(crate) fn is_fresh(&self, now: Instant, length: Duration) -> bool {
-        self.until(length / 2) > Some(now)
+        self.lease_end(length / 2) > Some(now)
     }
 
     /// Returns true if anything is held on a lease or being started.
@@ -208,7 +210,7 @@ impl Leases {
     /// Stops renewing a resource's lease. The resource may remain on the host until the lease ends.
     pub(crate) fn release(&mut self, resource: &str) {
         if let Some(held) = self.held.remove(resource) {
-            let (evidence, leftovers_end) = (self.until(Duration::ZERO), self.leftovers_end);
+            let (evidence, leftovers_end) = (self.lease_end(Duration::ZERO), self.leftovers_end);
             let latest = |end: &Option<Instant>| end.unwrap_or(leftovers_end);
             self.released.retain(|_, end| Some(latest(end)) > evidence);
             // A resource that a probe has found here still has the lease of an earlier process.
@@ -232,7 +234,10 @@ impl Leases {
 
     /// Returns the resources to renew now, with their new end.
     pub(crate) fn renewals(&mut self, now: Instant, lease: Duration) -> Vec<(String, Instant)> {
-        let Some(until) = self.until(lease).filter(|_| now >= self.renew_at(lease)) else {
+        let Some(until) = self
+            .lease_end(lease)
+            .filter(|_| now >= self.renew_at(lease))
+        else {
             return Vec::new();
         };
         let mut renewals = Vec::new();
@@ -256,7 +261,7 @@ impl Leases {
     }
 
     /// Records the executor's answer to a renewal. `until` is `None` if the renewal failed.
-    pub(crate) fn renewed(&mut self, resource: &str, until: Option<Instant>) {
+    pub(crate) fn on_renewed(&mut self, resource: &str, until: Option<Instant>) {
         if let Some(held) = self.held.get_mut(resource) {
             held.renewing = false;
             match until {
@@ -288,7 +293,7 @@ impl Leases {
         let ends = held.filter_map(|held| held.until).min();
         let renewal = lease.filter(|_| !self.held.is_empty()).and_then(|lease| {
             // Without newer evidence there is nothing to renew.
-            let until = self.until(lease)?;
+            let until = self.lease_end(lease)?;
             let is_due = |held: &HeldLease| held.is_due(now, until, lease);
             self.held.values().any(is_due).then(|| self.renew_at(lease))
         });
@@ -340,18 +345,18 @@ mod tests {
     #[test]
     fn evidence_dates_from_the_previous_rotation() {
         let mut leases = on_a_ring();
-        assert_eq!(leases.until(LEASE), Some(at(5900)));
+        assert_eq!(leases.lease_end(LEASE), Some(at(5900)));
         leases.on_quorum(false);
         leases.on_visits(visits(4, Some(1000), 1100));
         assert_eq!(
-            leases.until(LEASE),
+            leases.lease_end(LEASE),
             Some(at(5900)),
             "no quorum, no evidence"
         );
         leases.on_quorum(true);
         leases.on_visits(visits(8, None, 1200));
         assert_eq!(
-            leases.until(LEASE),
+            leases.lease_end(LEASE),
             Some(at(5900)),
             "a ring that is not installed"
         );
@@ -360,7 +365,7 @@ mod tests {
     #[test]
     fn unrenewed_lease_lapses() {
         let mut leases = on_a_ring();
-        leases.hold("ClusterIP", leases.until(LEASE));
+        leases.hold("ClusterIP", leases.lease_end(LEASE));
         leases.on_visits(visits(4, Some(2000), 2100));
         let renewals = leases.renewals(at(2100), LEASE);
         assert_eq!(renewals, vec![("ClusterIP".to_string(), at(7000))]);
@@ -384,7 +389,7 @@ mod tests {
         leases.on_visits(visits(4, Some(2000), 2100));
         let renewals = leases.renewals(at(2100), LEASE);
         assert_eq!(renewals, vec![("ClusterIP".to_string(), at(7000))]);
-        leases.renewed("ClusterIP", Some(at(7000)));
+        leases.on_renewed("ClusterIP", Some(at(7000)));
         assert!(!leases.is_held("ClusterIP"));
         assert_eq!(leases.take_expired(at(9000)), Vec::<String>::new());
         leases.hold("ClusterIP", Some(at(5900)));
@@ -406,14 +411,14 @@ mod tests {
     #[test]
     fn a_lease_is_only_short_once_the_executor_has_confirmed_it() {
         let (mut leases, short) = (on_a_ring(), Duration::from_secs(1));
-        leases.hold("ClusterIP", leases.until(LEASE));
+        leases.hold("ClusterIP", leases.lease_end(LEASE));
         assert!(!leases.end_within(short));
         let renewals = leases.renewals(at(1000), short);
         assert_eq!(renewals, vec![("ClusterIP".to_string(), at(1900))]);
-        leases.renewed("ClusterIP", None);
+        leases.on_renewed("ClusterIP", None);
         assert!(!leases.end_within(short));
         leases.renewals(at(1500), short);
-        leases.renewed("ClusterIP", Some(at(1900)));
+        leases.on_renewed("ClusterIP", Some(at(1900)));
         assert!(leases.end_within(short));
         leases.renewals(at(1900), LEASE);
         leases.release("ClusterIP");

@@ -256,13 +256,13 @@ impl PeerLeases {
 
     /// Returns the nodes to which this node has given evidence that other members can't know about, each with how long ago that was. This
     /// goes into the `Hello`.
-    pub(crate) fn support(&self, now: Instant) -> Vec<(NodeId, Duration)> {
+    pub(crate) fn privately_acknowledged_nodes(&self, now: Instant) -> Vec<(NodeId, Duration)> {
         let age =
             |(node, other): (&NodeId, &PeerLease)| Some((*node, now.since(other.supported_here?)));
         self.nodes.iter().filter_map(age).collect()
     }
 
-    /// Records the [`Self::support`] that a member has reported.
+    /// Records the [`Self::privately_acknowledged_nodes`] that a member has reported.
     pub(crate) fn on_support(&mut self, now: Instant, support: &[(NodeId, Duration)]) {
         for (node, age) in support {
             if let Some(other) = self.nodes.get_mut(node) {
@@ -433,7 +433,7 @@ mod tests {
         peers.on_token(ring(1000), at(1000), || Some(ids(&[1, 2, 3, 4, 5])));
         peers.on_acknowledged(at(4000), NodeId(4));
         install(&mut peers, 4300, &[1, 2, 3], &[]);
-        peers.on_support(at(4400), &peers.support(at(4400)));
+        peers.on_support(at(4400), &peers.privately_acknowledged_nodes(at(4400)));
         assert_eq!(free(&peers), at(4000) + wait_of(SHORT));
     }
 
@@ -462,7 +462,7 @@ mod tests {
             install(&mut peers, 1500, &[1, 2, 3], &[]);
             assert_eq!(free(&peers), at(silent) + wait_of(SHORT));
             let mut peer = after_the_loss_of_node_4();
-            peer.on_support(at(1500), &peers.support(at(1500)));
+            peer.on_support(at(1500), &peers.privately_acknowledged_nodes(at(1500)));
             assert_eq!(free(&peer), at(silent) + wait_of(SHORT));
         }
     }

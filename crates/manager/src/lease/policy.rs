@@ -115,8 +115,8 @@ impl OwnLeasePolicy {
     }
 
     /// Returns a time within which the ring, in its present mode, has dropped a lost node and is working again.
-    pub(crate) fn outage(&self) -> Duration {
-        self.lengths.needed(self.conditions, false)
+    pub(crate) fn outage_bound(&self) -> Duration {
+        self.lengths.needed_length(self.conditions, false)
     }
 
     /// Returns the length that this node gives to its leases; `None` if leases are off.
@@ -211,7 +211,7 @@ pub(crate) struct LeasePolicyHandler<'a> {
     pub(crate) local: &'a JobQueue,
     /// What the other nodes have announced.
     pub(crate) peer_leases: &'a PeerLeases,
-    /// Tells whether the other members can acknowledge this node's renewals.
+    /// The lease acknowledgements, which tell whether the other members can acknowledge this node's renewals.
     pub(crate) lease_acks: &'a LeaseAcks,
     /// Resources that will be started on a lease again.
     pub(crate) suspended: &'a BTreeSet<String>,
@@ -221,7 +221,7 @@ pub(crate) struct LeasePolicyHandler<'a> {
     pub(crate) leases: &'a mut Leases,
     /// This node's lease policy.
     pub(crate) lease_policy: &'a mut OwnLeasePolicy,
-    /// Takes the announcements.
+    /// The output queues, which take the announcements.
     pub(crate) out: &'a mut Effects,
 }
 
@@ -257,7 +257,7 @@ impl LeasePolicyHandler<'_> {
         // moment.
         let can_get_acks = self.lease_acks.is_majority(&others(self.cx.members()))
             && !self.shared.has_services(self.own);
-        rounded_up(lengths.needed(*conditions, can_get_acks))
+        rounded_up(lengths.needed_length(*conditions, can_get_acks))
     }
 
     /// Notes which resources a new plan starts here with a lease and without a lease. All of them are then announced at once, before their

@@ -70,7 +70,7 @@ impl LeaseDurations {
 
     /// Returns the length for a ring in these conditions. On a slow network it grows in large steps, so that a new length rarely has to be
     /// announced.
-    pub(crate) fn needed(&self, conditions: Conditions, can_get_acks: bool) -> Duration {
+    pub(crate) fn needed_length(&self, conditions: Conditions, can_get_acks: bool) -> Duration {
         let brief = self
             .with_acks
             .filter(|_| can_get_acks && !conditions.is_patient);
@@ -108,7 +108,7 @@ mod tests {
                 has_corosync,
                 delay: Duration::from_millis(delay),
             };
-            lengths.needed(conditions, can_get_acks).as_millis()
+            lengths.needed_length(conditions, can_get_acks).as_millis()
         };
         assert_eq!(millis(false, false, true, 1), 457);
         assert_eq!(millis(false, false, true, 225), 2057);

@@ -97,7 +97,7 @@ struct OperationKey {
 
 /// A job that was passed to the executor and hasn't been answered yet.
 #[derive(Debug, Serialize, Deserialize)]
-struct Running {
+struct RunningJob {
     /// The job itself.
     job: Job,
     /// When the job was passed to the executor.
@@ -132,7 +132,7 @@ struct MonitorResult {
 
 /// A job that has ended, and its outcome.
 #[derive(Debug)]
-pub(crate) struct Ended {
+pub(crate) struct EndedJob {
     /// The id of the request to the executor.
     pub(crate) attempt: AttemptId,
     /// The job that has ended.
@@ -168,7 +168,7 @@ pub(crate) struct JobQueue {
     /// Repetitions that are due but haven't started.
     due: VecDeque<Job>,
     /// The jobs that the executor is working on.
-    running: BTreeMap<AttemptId, Running>,
+    running: BTreeMap<AttemptId, RunningJob>,
     /// The recurring operations.
     recurring: BTreeMap<OperationKey, RecurringOp>,
     /// The last job that was queued for each resource. Unplanned stops and starts take their agent and parameters from it.
@@ -211,7 +211,7 @@ impl Effects {
 }
 
 impl JobQueue {
-    /// `jobs` is the number of agents that run at once.
+    /// Creates an empty queue that runs at most `jobs` agents at once.
     pub(crate) fn new(jobs: usize) -> Self {
         Self {
             jobs,
@@ -225,8 +225,8 @@ impl JobQueue {
     }
 
     /// Counts a failure of a resource. Returns the number of consecutive failures, and the pause before a restart.
-    pub(crate) fn failed(&mut self, now: Instant, resource: &str) -> (u32, Duration) {
-        self.streaks.failed(now, resource)
+    pub(crate) fn count_failure(&mut self, now: Instant, resource: &str) -> (u32, Duration) {
+        self.streaks.count_failure(now, resource)
     }
 
     /// Forgets all failures, since their cause may be fixed.
@@ -248,7 +248,7 @@ impl JobQueue {
     ///
     /// A delayed recurring operation counts as started at once, so that it doesn't hold up the transition. In that case this returns its
     /// end, with the expected result, and the job must not be queued.
-    pub(crate) fn delay(&mut self, now: Instant, job: &Job, delay: Duration) -> Option<Ended> {
+    pub(crate) fn delay(&mut self, now: Instant, job: &Job, delay: Duration) -> Option<EndedJob> {
         if job.action.interval.is_zero() {
             self.delays.begin(now, &job.action, delay);
             return None;
@@ -260,7 +260,7 @@ impl JobQueue {
         self.recurring.remove(&job.key());
         self.schedule_repetition(now, job, &outcome);
         self.recurring.get_mut(&job.key())?.due = now + delay;
-        Some(Ended {
+        Some(EndedJob {
             attempt: self.next_attempt(),
             job: job.clone(),
             outcome,
@@ -357,7 +357,7 @@ impl JobQueue {
         job.action.attempt = self.next_attempt();
         self.delays.end(&job.action);
         let begun = ExecutorRequest::Act(job.action.clone());
-        let running = Running {
+        let running = RunningJob {
             since: now,
             deadline: now + job.action.timeout + ANSWER_GRACE,
             job,
@@ -402,12 +402,12 @@ impl JobQueue {
             }
         }
         self.waiting = left;
-        self.repeat(now, &mut begun);
+        self.start_due_repetitions(now, &mut begun);
         begun
     }
 
     /// Starts repetitions that are due.
-    fn repeat(&mut self, now: Instant, begun: &mut Vec<ExecutorRequest>) {
+    fn start_due_repetitions(&mut self, now: Instant, begun: &mut Vec<ExecutorRequest>) {
         for watch in self.recurring.values_mut().filter(|watch| watch.due <= now) {
             // The operation isn't due again until this repetition has ended.
             watch.due = Instant::from_nanos(u64::MAX);
@@ -432,16 +432,16 @@ impl JobQueue {
     }
 
     /// Handles an executor's answer. Returns `None` if it is no longer awaited.
-    pub(crate) fn done(
+    pub(crate) fn on_action_done(
         &mut self,
         now: Instant,
         attempt: AttemptId,
         outcome: Outcome,
-    ) -> Option<Ended> {
-        let Running { job, .. } = self.running.remove(&attempt)?;
+    ) -> Option<EndedJob> {
+        let RunningJob { job, .. } = self.running.remove(&attempt)?;
         self.instances.on_done(&job.action, &outcome);
         let quiet = !job.action.interval.is_zero() && self.schedule_repetition(now, &job, &outcome);
-        Some(Ended {
+        Some(EndedJob {
             attempt,
             job,
             outcome,
@@ -528,7 +528,7 @@ impl JobQueue {
     }
 
     /// Ends and returns actions that the executor should have answered by now.
-    pub(crate) fn overdue(&mut self, now: Instant) -> Vec<Ended> {
+    pub(crate) fn take_overdue(&mut self, now: Instant) -> Vec<EndedJob> {
         for running in self.running.values_mut() {
             if running.deadline + PAUSE_THRESHOLD <= now {
                 running.deadline = now + ANSWER_GRACE;
@@ -544,7 +544,7 @@ impl JobQueue {
             let reason = "the executor did not answer";
             // This isn't reported as a timeout, which could get the node fenced: the agent may never have run.
             let outcome = Outcome::failed(Execution::Error, ExitCode::Error, reason);
-            ended.extend(self.done(now, attempt, outcome));
+            ended.extend(self.on_action_done(now, attempt, outcome));
         }
         ended
     }

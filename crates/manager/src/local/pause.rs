@@ -25,18 +25,18 @@ pub(crate) fn backoff(first: Duration, most: Duration, failures: u32) -> Duratio
 
 /// Consecutive failures of each resource that failed recently.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct FailureStreaks(BTreeMap<String, Streak>);
+pub(crate) struct FailureStreaks(BTreeMap<String, FailureStreak>);
 
 /// The consecutive failures of one resource.
 #[derive(Debug, Serialize, Deserialize)]
-struct Streak {
+struct FailureStreak {
     /// The number of consecutive failures.
     count: u32,
     /// When the last failure happened.
     last: Instant,
 }
 
-impl Streak {
+impl FailureStreak {
     /// Returns the pause before the next start.
     fn pause(&self) -> Duration {
         match self.count {
@@ -48,8 +48,8 @@ impl Streak {
 
 impl FailureStreaks {
     /// Counts a failure. Returns the number of consecutive failures, and the pause before a restart.
-    pub(crate) fn failed(&mut self, now: Instant, resource: &str) -> (u32, Duration) {
-        let streak = self.0.entry(resource.into()).or_insert(Streak {
+    pub(crate) fn count_failure(&mut self, now: Instant, resource: &str) -> (u32, Duration) {
+        let streak = self.0.entry(resource.into()).or_insert(FailureStreak {
             count: 0,
             last: now,
         });
@@ -77,7 +77,7 @@ mod tests {
         let mut now = Instant::from_nanos(1);
         let pauses: Vec<_> = (0..12)
             .map(|_| {
-                let (_, pause) = streaks.failed(now, "ClusterIP");
+                let (_, pause) = streaks.count_failure(now, "ClusterIP");
                 assert_eq!(streaks.pauses_until("ClusterIP"), Some(now + pause));
                 now = now + pause;
                 pause.as_millis()
@@ -89,7 +89,10 @@ mod tests {
         assert_eq!(pauses, expected);
         // After it has run for a while, earlier failures are forgotten.
         let later = now + PAUSE_MAX * 2;
-        assert_eq!(streaks.failed(later, "ClusterIP"), (1, Duration::ZERO));
+        assert_eq!(
+            streaks.count_failure(later, "ClusterIP"),
+            (1, Duration::ZERO)
+        );
     }
 
     #[test]

@@ -71,7 +71,7 @@ impl Retries {
     }
 
     /// Counts a failure, and sets the time at which it may be cleared.
-    pub(crate) fn failed(&mut self, now: Instant, resource: &str) {
+    pub(crate) fn count_failure(&mut self, now: Instant, resource: &str) {
         let retry = self.state_mut(resource);
         retry.failures = retry.failures.saturating_add(1);
         (retry.late_starts, retry.last_late_start) = (0, None);
@@ -79,7 +79,7 @@ impl Retries {
     }
 
     /// Notes that the resource was started, here or elsewhere. Its fail count on this node stays until the resource runs nowhere again.
-    pub(crate) fn started(&mut self, resource: &str) {
+    pub(crate) fn on_started(&mut self, resource: &str) {
         if let Some(retry) = self.0.get_mut(resource) {
             *retry = RetryState {
                 clear_at: retry.clear_at,
@@ -145,17 +145,17 @@ mod tests {
         let mut retries = Retries::default();
         let mut pauses = Vec::new();
         for _ in 0..9 {
-            retries.failed(at(0), "ip");
+            retries.count_failure(at(0), "ip");
             pauses.push(retries.poll_timeout(at(0)).unwrap().since(at(0)).as_secs());
         }
         assert_eq!(pauses, [2, 4, 8, 16, 32, 64, 120, 120, 120]);
-        retries.started("ip");
+        retries.on_started("ip");
         assert_eq!(
             retries.due(at(120)),
             ["ip"],
             "in case it runs nowhere again"
         );
-        retries.failed(at(200), "ip");
+        retries.count_failure(at(200), "ip");
         assert_eq!(retries.poll_timeout(at(200)), Some(at(202)));
     }
 
@@ -165,7 +165,7 @@ mod tests {
         assert!((0..LATE_MAX).all(|second| retries.on_late_start(at(second.into()), "ip")));
         assert_eq!(retries.last_late_start("ip"), Some(at(4)));
         assert!(!retries.on_late_start(at(9), "ip"));
-        retries.started("ip");
+        retries.on_started("ip");
         assert!(retries.on_late_start(at(10), "ip"));
     }
 }

@@ -56,7 +56,7 @@ fn stop_uses_agent_and_parameters_of_start() {
     assert_eq!(local.with_started_agent(&stop), stop, "nothing was started");
     local.push(with(Operation::Start, "old", "anything"));
     local.begin(at(0), open);
-    local.done(at(1), AttemptId(1), ok());
+    local.on_action_done(at(1), AttemptId(1), ok());
     let old = with(Operation::Stop, "old", "anything").action;
     assert_eq!(local.with_started_agent(&stop), old);
 }
@@ -68,10 +68,10 @@ fn actions_on_a_resource_are_serialised() {
     local.push(job(Operation::Monitor, 30));
     assert_eq!(names(local.begin(at(0), open)), ["+start"]);
     assert_eq!(names(local.begin(at(0), open)), Vec::<String>::new());
-    assert!(local.done(at(1), AttemptId(1), ok()).is_some());
+    assert!(local.on_action_done(at(1), AttemptId(1), ok()).is_some());
     assert_eq!(names(local.begin(at(1), open)), ["+monitor"]);
     assert!(
-        local.done(at(1), AttemptId(1), ok()).is_none(),
+        local.on_action_done(at(1), AttemptId(1), ok()).is_none(),
         "answered already"
     );
 }
@@ -81,13 +81,28 @@ fn unchanged_monitor_results_are_quiet() {
     let mut local = JobQueue::default();
     local.push(job(Operation::Monitor, 30));
     local.begin(at(0), open);
-    assert!(!local.done(at(0), AttemptId(1), ok()).unwrap().is_unchanged);
+    assert!(
+        !local
+            .on_action_done(at(0), AttemptId(1), ok())
+            .unwrap()
+            .is_unchanged
+    );
     assert_eq!(local.poll_timeout(), Some(at(30)));
     assert_eq!(names(local.begin(at(30), open)), ["+monitor"]);
-    assert!(local.done(at(31), AttemptId(2), ok()).unwrap().is_unchanged);
+    assert!(
+        local
+            .on_action_done(at(31), AttemptId(2), ok())
+            .unwrap()
+            .is_unchanged
+    );
     assert_eq!(names(local.begin(at(61), open)), ["+monitor"]);
     let gone = Outcome::done(ExitCode::NotRunning);
-    assert!(!local.done(at(61), AttemptId(3), gone).unwrap().is_unchanged);
+    assert!(
+        !local
+            .on_action_done(at(61), AttemptId(3), gone)
+            .unwrap()
+            .is_unchanged
+    );
 }
 
 #[test]
@@ -95,11 +110,11 @@ fn stop_cancels_running_monitor() {
     let mut local = JobQueue::default();
     local.push(job(Operation::Monitor, 30));
     local.begin(at(0), open);
-    local.done(at(0), AttemptId(1), ok());
+    local.on_action_done(at(0), AttemptId(1), ok());
     local.begin(at(30), open);
     assert_eq!(names(local.push(job(Operation::Stop, 0))), ["-2"]);
     assert_eq!(names(local.begin(at(30), open)), ["+stop"]);
-    local.done(at(31), AttemptId(3), ok());
+    local.on_action_done(at(31), AttemptId(3), ok());
     assert_eq!(local.poll_timeout(), None);
     assert!(local.is_idle());
 }
@@ -109,8 +124,8 @@ fn silent_executor_is_an_execution_error() {
     let mut local = JobQueue::default();
     local.push(job(Operation::Start, 0));
     local.begin(at(0), open);
-    assert!(local.overdue(at(24)).is_empty());
-    let ended = local.overdue(at(25));
+    assert!(local.take_overdue(at(24)).is_empty());
+    let ended = local.take_overdue(at(25));
     assert_eq!(ended[0].outcome.execution, Execution::Error);
 }
 
@@ -119,9 +134,9 @@ fn deadlines_restart_after_a_pause() {
     let mut local = JobQueue::default();
     local.push(job(Operation::Start, 0));
     local.begin(at(0), open);
-    assert!(local.overdue(at(40)).is_empty());
+    assert!(local.take_overdue(at(40)).is_empty());
     assert_eq!(local.poll_timeout(), Some(at(45)));
-    assert!(local.done(at(40), AttemptId(1), ok()).is_some());
+    assert!(local.on_action_done(at(40), AttemptId(1), ok()).is_some());
 }
 
 #[test]
@@ -160,14 +175,14 @@ fn watch(local: &mut JobQueue, resource: &str) {
 #[test]
 fn repeated_failures_delay_the_next_start() {
     let mut local = JobQueue::default();
-    local.failed(at(1), "ClusterIP");
-    let (_, pause) = local.failed(at(1), "ClusterIP");
+    local.count_failure(at(1), "ClusterIP");
+    let (_, pause) = local.count_failure(at(1), "ClusterIP");
     local.push(job(Operation::Start, 0));
     assert!(local.begin(at(1), open).is_empty());
     assert_eq!(local.poll_timeout(), Some(at(1) + pause));
     assert_eq!(names(local.begin(at(1) + pause, open)), ["+start"]);
     local.reset_failure_streaks();
-    assert_eq!(local.failed(at(2), "ClusterIP"), (1, Duration::ZERO));
+    assert_eq!(local.count_failure(at(2), "ClusterIP"), (1, Duration::ZERO));
 }
 
 #[test]
@@ -179,14 +194,14 @@ fn due_monitors_are_spread() {
     // Transition steps start at once, since a transition has its own limits.
     assert_eq!(local.begin(at(0), open).len(), 5);
     for attempt in 1..=5 {
-        local.done(at(0), AttemptId(attempt), ok());
+        local.on_action_done(at(0), AttemptId(attempt), ok());
     }
     assert_eq!(local.begin(at(10), open).len(), 2);
     assert_eq!(local.begin(at(10), open).len(), 0);
     // Abandoning a plan doesn't drop any repetitions.
     local.drop_waiting();
     assert_eq!(local.begin(at(11), open).len(), 2);
-    local.done(at(11), AttemptId(8), ok());
+    local.on_action_done(at(11), AttemptId(8), ok());
     assert_eq!(local.begin(at(11), open).len(), 1);
 }
 

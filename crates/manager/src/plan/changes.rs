@@ -37,7 +37,7 @@ pub(crate) struct ChangeHandler<'a> {
     pub(crate) shared: &'a mut SharedState,
     /// The callers that wait for an answer.
     pub(crate) callers: &'a mut Callers,
-    /// Takes the changes and the answers.
+    /// The output queues, which take the changes and the answers.
     pub(crate) out: &'a mut Effects,
 }
 

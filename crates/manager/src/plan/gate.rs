@@ -46,19 +46,19 @@ pub(crate) struct Gatekeeper<'a> {
     pub(crate) cx: &'a Context,
     /// The configuration, and who may hold each resource.
     pub(crate) shared: &'a SharedState,
-    /// Tells when a start last came too late.
+    /// The record of late and failed starts, which tells when a start last came too late.
     pub(crate) retries: &'a Retries,
     /// This node's evidence of quorum.
     pub(crate) leases: &'a Leases,
     /// What the members know that this node may hold.
     pub(crate) lease_policy: &'a OwnLeasePolicy,
-    /// Tells when the leases of other nodes have expired.
+    /// What is known about the other nodes' leases, which tells when the leases of other nodes have expired.
     pub(crate) peer_leases: &'a PeerLeases,
-    /// Tells whether this host is known to be connected.
+    /// The checks of this host's network, which tell whether this host is known to be connected.
     pub(crate) network_checks: &'a NetworkChecks,
-    /// Tells whether this ring has a majority of the votes.
+    /// The lease acknowledgements, which tell whether this ring has a majority of the votes.
     pub(crate) lease_acks: &'a LeaseAcks,
-    /// Tells whether the host may start a service.
+    /// This host's watchdog, which tells whether the host may start a service.
     pub(crate) watchdog: &'a Watchdog,
 }
 
@@ -182,7 +182,7 @@ pub(crate) struct WaitHandler<'a> {
     pub(crate) revocation_nonces: &'a RevocationNonces,
     /// Resources whose wait for a lease was already reported.
     pub(crate) reported_waits: &'a mut BTreeSet<String>,
-    /// Numbers the requests to the executor.
+    /// This node's job queue, which numbers the requests to the executor.
     pub(crate) local: &'a mut JobQueue,
     /// Notes the addresses that will start without a lease.
     pub(crate) lease_policy: &'a mut OwnLeasePolicy,
@@ -190,7 +190,7 @@ pub(crate) struct WaitHandler<'a> {
     pub(crate) peer_leases: &'a mut PeerLeases,
     /// Notes the checks that were requested.
     pub(crate) network_checks: &'a mut NetworkChecks,
-    /// Takes the requests and events.
+    /// The output queues, which take the requests and events.
     pub(crate) out: &'a mut Effects,
 }
 

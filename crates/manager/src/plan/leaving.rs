@@ -82,13 +82,13 @@ pub(crate) struct Departure<'a> {
     pub(crate) local: &'a JobQueue,
     /// The leases, which end by themselves.
     pub(crate) leases: &'a Leases,
-    /// Tells whether leaving would reset the host.
+    /// This host's watchdog, which tells whether leaving would reset the host.
     pub(crate) watchdog: &'a Watchdog,
 }
 
 impl Departure<'_> {
     /// Returns the maximum time that a leaving node waits for its resources to stop.
-    fn escalation(&self) -> Duration {
+    fn shutdown_escalation(&self) -> Duration {
         self.shared.config.setting("shutdown-escalation").period()
     }
 
@@ -98,7 +98,7 @@ impl Departure<'_> {
         let ends = [
             since + STOP_REQUEST_WAIT,
             since + HANDOVER_WAIT,
-            since + self.escalation(),
+            since + self.shutdown_escalation(),
         ];
         ends.into_iter().find(|end| *end > self.cx.now)
     }
@@ -150,7 +150,7 @@ impl Departure<'_> {
             && waited >= HANDOVER_WAIT
             && self.local.is_idle()
             && self.own.possibly_held().all(|id| self.leases.is_held(id));
-        idle || is_in_minority || is_unheard || waited >= self.escalation()
+        idle || is_in_minority || is_unheard || waited >= self.shutdown_escalation()
     }
 
     /// Returns true if the members have received this node's `shutdown` attribute.

@@ -36,7 +36,7 @@ use crate::support::refusals;
 
 /// The result of planning.
 #[derive(Debug, Default)]
-pub(crate) struct Planned {
+pub(crate) struct PlanResult {
     /// The steps from the current state to the desired state.
     pub(crate) graph: Graph,
     /// The nodes that the scheduler wants to fence but that aren't fenced, with the reason.
@@ -50,7 +50,7 @@ pub(crate) struct Planned {
 /// # Errors
 ///
 /// Returns the scheduler's message if the scheduler rejects the configuration.
-pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<Planned, String> {
+pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<PlanResult, String> {
     let shared = situation.shared;
     let whole = shared.cib(situation.quorate, Some(situation.dc));
     let unrunnable = refusals::unrunnable(&shared.config);
@@ -70,7 +70,7 @@ pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<Planned, String> {
         names: names(situation, &cib),
         cib: &cib,
         unrunnable,
-        planned: Planned::default(),
+        planned: PlanResult::default(),
         fences_online_node: false,
     };
     let mut left_out = BTreeSet::new();
@@ -88,7 +88,7 @@ pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<Planned, String> {
             after.retain(|before| !left_out.contains(before));
         }
         let blocked = after.iter().any(|before| left_out.contains(before));
-        match planner.work(step) {
+        match planner.translate_step(step) {
             Verdict::Do(work) if !blocked && !is_busy(situation.busy, &work) => {
                 planner.planned.graph.steps.push(Step { id, work, after });
             }
@@ -100,7 +100,7 @@ pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<Planned, String> {
     }
     let mut made = planner.planned;
     made.graph.steps.sort_by_key(|step| step.id);
-    made.graph.recheck = Some(recheck(situation));
+    made.graph.recheck = Some(next_recheck(situation));
     Ok(made)
 }
 
@@ -162,14 +162,14 @@ struct Planner<'a> {
     /// Resources that can't be run and are left as they are.
     unrunnable: BTreeMap<String, String>,
     /// The plan so far.
-    planned: Planned,
+    planned: PlanResult,
     /// True if the plan already fences an online node.
     fences_online_node: bool,
 }
 
 impl Planner<'_> {
     /// Translates one of the scheduler's steps.
-    fn work(&mut self, step: &placement::Step) -> Verdict {
+    fn translate_step(&mut self, step: &placement::Step) -> Verdict {
         let node = step
             .node
             .as_deref()
@@ -177,7 +177,7 @@ impl Planner<'_> {
             .copied();
         if let (Some(how), false) = (&step.fence, step.pseudo) {
             let name = step.node.as_deref().unwrap_or("");
-            return self.fence(node, name, how);
+            return self.translate_fencing(node, name, how);
         }
         let resource = || {
             let history = step.history.as_ref().or(step.resource.as_ref());
@@ -246,7 +246,7 @@ impl Planner<'_> {
 
     /// Translates a step that fences the node called `name`, unless the final check refuses it. `how` is the scheduler's word for the
     /// operation.
-    fn fence(&mut self, target: Option<NodeId>, name: &str, how: &str) -> Verdict {
+    fn translate_fencing(&mut self, target: Option<NodeId>, name: &str, how: &str) -> Verdict {
         let operation = match how {
             "off" => FenceOperation::Off,
             "on" => FenceOperation::On,
@@ -360,7 +360,7 @@ fn agent_work(
 
 /// Returns when time alone may change the plan, in seconds since 1970: when a failure expires, a date in a rule passes, or
 /// `cluster-recheck-interval` ends.
-fn recheck(situation: &PlanInput<'_>) -> u64 {
+fn next_recheck(situation: &PlanInput<'_>) -> u64 {
     let shared = situation.shared;
     let interval = shared.config.setting("cluster-recheck-interval").period();
     let latest = shared.now + interval.as_secs().max(1);

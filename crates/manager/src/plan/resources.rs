@@ -16,7 +16,7 @@ use crate::lease::Leases;
 use crate::lease::policy::OwnLeasePolicy;
 use crate::local::delay::delay;
 use crate::local::retry::Retries;
-use crate::local::{Ended, Job, JobQueue};
+use crate::local::{EndedJob, Job, JobQueue};
 use crate::resource::{Action, AttemptId, Execution, ExitCode, Operation, Outcome, Renewal};
 use crate::shared::SharedState;
 use crate::shared::history::History;
@@ -54,7 +54,7 @@ pub(crate) struct ResourceHandler<'a> {
     pub(crate) suspended: &'a mut BTreeSet<String>,
     /// Tracks the services that may run here.
     pub(crate) watchdog: &'a mut Watchdog,
-    /// Takes requests to the executor, and reports to the members.
+    /// The output queues, which take requests to the executor, and reports to the members.
     pub(crate) out: &'a mut Effects,
 }
 
@@ -66,9 +66,9 @@ impl ResourceHandler<'_> {
             // Whatever the outcome, the resource no longer counts as held.
             self.leases.release(&action.resource);
         }
-        if let Some(ended) = self
-            .local
-            .delay(self.cx.now, &job, delay(action, self.cx.unix()))
+        if let Some(ended) =
+            self.local
+                .delay(self.cx.now, &job, delay(action, self.cx.unix_seconds()))
         {
             return self.on_ended(ended);
         }
@@ -98,7 +98,7 @@ impl ResourceHandler<'_> {
 
     /// Ends the actions that the executor has not answered in time.
     pub(crate) fn end_overdue(&mut self) {
-        for mut ended in self.local.overdue(self.cx.now) {
+        for mut ended in self.local.take_overdue(self.cx.now) {
             self.out.push(Output::Cancel(ended.attempt));
             let action = &ended.job.action;
             let had_lease = self.shared.needs_lease(&action.resource)
@@ -116,8 +116,8 @@ impl ResourceHandler<'_> {
     }
 
     /// Records the result of an action in this node's leases and status, and reports it to the members.
-    pub(crate) fn on_ended(&mut self, ended: Ended) {
-        let Ended {
+    pub(crate) fn on_ended(&mut self, ended: EndedJob) {
+        let EndedJob {
             attempt,
             job,
             outcome,
@@ -153,7 +153,7 @@ impl ResourceHandler<'_> {
             return;
         }
         *self.last_call_id += 1;
-        let mut record = job.record(*self.last_call_id, self.cx.unix());
+        let mut record = job.record(*self.last_call_id, self.cx.unix_seconds());
         record.transition = self.local.starting_step(&job);
         record.set(&outcome);
         if let Some(restart) = &outcome.restart_parameters {
@@ -187,9 +187,9 @@ impl ResourceHandler<'_> {
     fn note_failure(&mut self, job: &Job) {
         let resource = &job.action.resource;
         if job.leased {
-            self.retries.failed(self.cx.now, resource);
+            self.retries.count_failure(self.cx.now, resource);
         }
-        let (failures, pause) = self.local.failed(self.cx.now, resource);
+        let (failures, pause) = self.local.count_failure(self.cx.now, resource);
         if !pause.is_zero() {
             self.out.event(Event::RestartDelayed {
                 resource: resource.clone(),
@@ -295,14 +295,14 @@ impl ResourceHandler<'_> {
             },
         };
         let last = alloc::format!("last-failure-{suffix}");
-        let now = alloc::format!("{}", self.cx.unix());
+        let now = alloc::format!("{}", self.cx.unix_seconds());
         alloc::vec![(name, Some(count)), (last, Some(now))]
     }
 
     /// Handles the executor's answer to a lease renewal.
     pub(crate) fn on_renewed(&mut self, resource: &str, until: Instant, renewal: Renewal) {
         let renewed = (renewal == Renewal::Renewed).then_some(until);
-        self.leases.renewed(resource, renewed);
+        self.leases.on_renewed(resource, renewed);
         // An executor may be the first to notice that a lease has expired.
         self.expire_leases();
         if !self.leases.is_held(resource) {
@@ -371,7 +371,7 @@ impl ResourceHandler<'_> {
     }
 
     /// Returns the history of a resource if all members know that it may be here.
-    fn held(&self, resource: &str) -> Option<&History> {
+    fn history_if_held(&self, resource: &str) -> Option<&History> {
         let history = self.own.resources.get(resource)?;
         history.may_hold().then_some(history)
     }
@@ -382,7 +382,7 @@ impl ResourceHandler<'_> {
     /// found stopped, another node may be about to start it.
     pub(crate) fn start_in_place(&mut self, resource: &str) {
         self.leases.release(resource);
-        let Some(history) = self.held(resource) else {
+        let Some(history) = self.history_if_held(resource) else {
             return;
         };
         // The last action may be a recurring one, whose parameters differ.
@@ -431,7 +431,7 @@ impl ResourceHandler<'_> {
     fn on_taken_away(&mut self, resource: &str) {
         let reason = "it was removed from outside the cluster";
         match self.local.recurring_of(resource) {
-            Some(job) => self.on_ended(Ended {
+            Some(job) => self.on_ended(EndedJob {
                 attempt: AttemptId(0),
                 job,
                 outcome: Outcome::done(ExitCode::NotRunning).because(reason),
@@ -453,7 +453,7 @@ impl ResourceHandler<'_> {
                 .or_else(|| self.local.last_action_as(id, Operation::Monitor))
         };
         for job in instances.filter_map(monitor).collect::<Vec<_>>() {
-            self.on_ended(Ended {
+            self.on_ended(EndedJob {
                 attempt: AttemptId(0),
                 job,
                 outcome: Outcome::done(ExitCode::Error)
@@ -478,7 +478,7 @@ impl ResourceHandler<'_> {
     /// Reports that a resource is no longer held here, as if a probe had found it stopped.
     fn report_as_stopped(&mut self, resource: &str, reason: &str) {
         self.leases.release(resource);
-        let Some(history) = self.held(resource) else {
+        let Some(history) = self.history_if_held(resource) else {
             return;
         };
         let agent = history.agent.clone();
@@ -505,7 +505,7 @@ impl ResourceHandler<'_> {
             digests,
             leased: true,
         };
-        let mut record = job.record(*self.last_call_id, self.cx.unix());
+        let mut record = job.record(*self.last_call_id, self.cx.unix_seconds());
         record.set(&found);
         let resource = resource.to_string();
         self.send_report(Report {

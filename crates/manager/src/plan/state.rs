@@ -79,7 +79,11 @@ impl Planning {
             matches!(progress, Progress::Waiting | Progress::Running(_))
                 && resource_of(&step.work) == Some(resource)
         };
-        steps.any(is_meant) || self.unfinished.busy(cx).contains(base_id(resource))
+        steps.any(is_meant)
+            || self
+                .unfinished
+                .busy_resources(cx)
+                .contains(base_id(resource))
     }
 
     /// Ends a step of the current transition. Returns false if that transition has no such running step.

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::state::Planning;
-use super::{Planned, plan};
+use super::{PlanResult, plan};
 use crate::fencing::state::Fencings;
 use crate::graph::{Graph, Limits, Step, Transition, Work};
 use crate::io::{AbandonReason, Event};
@@ -94,7 +94,9 @@ impl Planning {
         let retries = fencing.retry_at.is_some_and(|at| at <= cx.now);
         if retries || self.recheck.is_some_and(|at| cx.at_unix(at) <= cx.now) {
             (self.recheck, fencing.retry_at) = (None, None);
-            out.send(&Message::Tick { now: cx.unix() });
+            out.send(&Message::Tick {
+                now: cx.unix_seconds(),
+            });
         }
     }
 }
@@ -111,14 +113,14 @@ pub(crate) struct TransitionHandler<'a> {
     pub(crate) planning: &'a mut Planning,
     /// This node's recurring operations, which steps cancel.
     pub(crate) local: &'a mut JobQueue,
-    /// Takes events, and requests to the executor.
+    /// The output queues, which take events, and requests to the executor.
     pub(crate) out: &'a mut Effects,
 }
 
 impl TransitionHandler<'_> {
     /// Makes a plan; `None` without a membership.
-    pub(crate) fn make_plan(&self) -> Option<Planned> {
-        let busy = self.planning.unfinished.busy(self.cx);
+    pub(crate) fn make_plan(&self) -> Option<PlanResult> {
+        let busy = self.planning.unfinished.busy_resources(self.cx);
         let (view, dc) = (self.cx.view.as_ref()?, self.cx.dc()?);
         let planned = plan(&PlanInput {
             shared: self.shared,
@@ -126,12 +128,12 @@ impl TransitionHandler<'_> {
             dc,
             members: &view.id.members,
             ring_members: &self.cx.ring.members,
-            features: view.features(),
+            features: view.protocol_versions(),
             busy: &busy,
         });
-        Some(planned.unwrap_or_else(|why| Planned {
+        Some(planned.unwrap_or_else(|why| PlanResult {
             errors: BTreeSet::from([why]),
-            ..Planned::default()
+            ..PlanResult::default()
         }))
     }
 
@@ -145,7 +147,7 @@ impl TransitionHandler<'_> {
         self.planning.errors = impossible;
         self.planning.recheck = graph.recheck;
         if graph.steps.is_empty() {
-            if self.planning.unfinished.busy(self.cx).is_empty() {
+            if self.planning.unfinished.busy_resources(self.cx).is_empty() {
                 self.shared.handovers.clear();
             }
             return false;
@@ -167,7 +169,7 @@ impl TransitionHandler<'_> {
     fn limits(&self) -> Limits {
         let config = &self.shared.config;
         let limit = config.setting("node-action-limit").limit();
-        let jobs = self.cx.view.iter().flat_map(View::jobs);
+        let jobs = self.cx.view.iter().flat_map(View::job_limits);
         let own = |jobs: u32| {
             if jobs == 0 {
                 crate::DEFAULT_JOBS
@@ -251,7 +253,7 @@ impl TransitionHandler<'_> {
         if self.planning.unfinished.is_empty() {
             self.planning.reported_overdue.clear();
         }
-        if abandoned.is_none() && self.planning.unfinished.busy(self.cx).is_empty() {
+        if abandoned.is_none() && self.planning.unfinished.busy_resources(self.cx).is_empty() {
             // No node has taken these resources over. A node that starts one of them later isn't the direct successor of its last holder.
             self.shared.handovers.clear();
         }

@@ -87,7 +87,7 @@ impl Unfinished {
     }
 
     /// Handles the DC's announcement: the next plan doesn't wait for actions from an earlier membership.
-    pub(crate) fn proceed(&mut self) {
+    pub(crate) fn on_announcement(&mut self) {
         self.skip_wait = true;
     }
 
@@ -112,7 +112,7 @@ impl Unfinished {
 
     /// Returns the resources with a running action. Clone instances are listed without their number, because each plan numbers them anew.
     /// An empty name stands for a running fencing.
-    pub(super) fn busy(&self, cx: &Context) -> BTreeSet<String> {
+    pub(super) fn busy_resources(&self, cx: &Context) -> BTreeSet<String> {
         let steps = self.running();
         let steps = steps.filter_map(|(_, step, _)| resource_of(&step.work));
         let in_flight = cx.view.iter().flat_map(|view| view.in_flight.values());

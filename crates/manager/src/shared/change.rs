@@ -87,7 +87,7 @@ pub enum ChangeError {
     #[error("{0} is a member of the cluster")]
     IsMember(String),
     /// Too many changes are pending.
-    #[error("more than {limit} changes are pending")]
+    #[error("more than {limit} changes are pending on this node; try again")]
     TooMany {
         /// How many changes may be pending on one node.
         limit: usize,

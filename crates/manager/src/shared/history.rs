@@ -165,32 +165,32 @@ pub struct History {
     records: BTreeMap<String, Record>,
     /// Values that are computed from `records` when they are first needed.
     #[serde(skip)]
-    derived: Derived,
+    derived: DerivedValues,
 }
 
 /// Cached values that follow from the records. They are cached because each plan reads the histories of all resources on all nodes.
 #[derive(Clone, Debug, Default)]
-struct Derived {
+struct DerivedValues {
     /// The history as in a CIB.
     converted: OnceCell<Arc<HistoryResource>>,
     /// Whether the last operation was a stop that failed.
     failed_to_stop: OnceCell<bool>,
 }
 
-impl PartialEq for Derived {
+impl PartialEq for DerivedValues {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl Eq for Derived {}
+impl Eq for DerivedValues {}
 
 impl History {
     pub(crate) fn new(agent: Agent) -> Self {
         Self {
             agent,
             records: BTreeMap::new(),
-            derived: Derived::default(),
+            derived: DerivedValues::default(),
         }
     }
 
@@ -202,7 +202,7 @@ impl History {
 
     /// Returns the records for modification, and clears the cached values.
     fn records_mut(&mut self) -> &mut BTreeMap<String, Record> {
-        self.derived = Derived::default();
+        self.derived = DerivedValues::default();
         &mut self.records
     }
 

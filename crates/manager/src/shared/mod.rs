@@ -356,7 +356,7 @@ impl SharedState {
 
     /// Records that a member has left. `held` lists the resources on which it had running actions, which it may hold besides those in its
     /// status.
-    pub(crate) fn departed<'a>(
+    pub(crate) fn on_departed<'a>(
         &mut self,
         node: NodeId,
         orderly: bool,
@@ -380,8 +380,8 @@ impl SharedState {
         status.history_before_cleanup.clear();
         let lost = status.presence == Presence::Lost;
         self.possible_holders
-            .lost(node, holds.iter().map(String::as_str));
-        self.possible_holders.lost(node, held);
+            .on_lost(node, holds.iter().map(String::as_str));
+        self.possible_holders.on_lost(node, held);
         // A lost node may have started anything in a last step that no member has heard of.
         if lost {
             self.possible_holders
@@ -401,9 +401,9 @@ impl SharedState {
     }
 
     /// Records that a node was fenced, and so holds nothing.
-    pub(crate) fn fenced(&mut self, node: NodeId) {
+    pub(crate) fn on_fenced(&mut self, node: NodeId) {
         self.bump_num_updates();
-        self.possible_holders.fenced(node);
+        self.possible_holders.on_fenced(node);
         self.unfenced.remove(&node);
         if let Some(status) = self.nodes.get_mut(&node) {
             let refuses = |history: &History| {
@@ -475,7 +475,7 @@ impl SharedState {
                 if self.nodes[&id].presence == Presence::Member {
                     return Err(ChangeError::IsMember(node.clone()));
                 }
-                self.fenced(id);
+                self.on_fenced(id);
             }
         }
         Ok(())

@@ -211,7 +211,7 @@ impl Default for PossibleHolders {
 
 impl PossibleHolders {
     /// Notes that `node` has left or was restarted while it may have held these resources.
-    pub(crate) fn lost<'a>(&mut self, node: NodeId, held: impl Iterator<Item = &'a str>) {
+    pub(crate) fn on_lost<'a>(&mut self, node: NodeId, held: impl Iterator<Item = &'a str>) {
         for resource in held {
             let holders = self.held.entry(resource.to_string()).or_default();
             holders.insert(node);
@@ -237,7 +237,7 @@ impl PossibleHolders {
     }
 
     /// Notes that a node was fenced, and so holds nothing.
-    pub(crate) fn fenced(&mut self, node: NodeId) {
+    pub(crate) fn on_fenced(&mut self, node: NodeId) {
         self.held.retain(|_, holders| {
             holders.remove(&node);
             !holders.is_empty()
@@ -334,15 +334,15 @@ mod tests {
         assert_eq!(possible_holders.holders("a"), None);
         possible_holders.held_by_member("a");
         assert_eq!(possible_holders.holders("a"), Some(BTreeSet::new()));
-        possible_holders.lost(n(1), ["a", "b"].into_iter());
-        possible_holders.lost(n(2), ["a"].into_iter());
+        possible_holders.on_lost(n(1), ["a", "b"].into_iter());
+        possible_holders.on_lost(n(2), ["a"].into_iter());
         assert_eq!(
             possible_holders.holders("a"),
             Some(BTreeSet::from([n(1), n(2)]))
         );
         assert_eq!(possible_holders.holders("b"), None);
         possible_holders.not_held(n(1), "a");
-        possible_holders.fenced(n(2));
+        possible_holders.on_fenced(n(2));
         assert_eq!(possible_holders.holders("a"), Some(BTreeSet::new()));
     }
 }

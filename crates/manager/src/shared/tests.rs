@@ -34,7 +34,9 @@ fn state_round_trips_with_the_recorded_bytes() {
         },
     );
     shared.note_handover(NodeId(1), "ip");
-    shared.possible_holders.lost(NodeId(2), ["ip"].into_iter());
+    shared
+        .possible_holders
+        .on_lost(NodeId(2), ["ip"].into_iter());
     shared.fatal_stops.count("n3", &["db"], 10);
     shared
         .supplies_off
@@ -98,7 +100,7 @@ fn started_address_clears_former_holders() {
         ..Report::default()
     };
     shared.apply_report(NodeId(1), &started);
-    shared.departed(NodeId(1), false, core::iter::empty());
+    shared.on_departed(NodeId(1), false, core::iter::empty());
     assert!(shared.nodes[&NodeId(1)].resources.contains_key("ClusterIP"));
     assert!(shared.handovers.contains_key("ClusterIP"));
     shared.apply_report(NodeId(2), &started);
@@ -113,7 +115,7 @@ fn members_cannot_be_confirmed_fenced() {
     let confirm = |name: &str| Change::ConfirmFenced { node: name.into() };
     let refused = shared.apply_change(&confirm("primary")).unwrap_err();
     assert_eq!(refused.to_string(), "primary is a member of the cluster");
-    shared.departed(NodeId(1), false, ["ClusterIP"].into_iter());
+    shared.on_departed(NodeId(1), false, ["ClusterIP"].into_iter());
     assert_eq!(shared.possible_holders.held.len(), 1);
     assert_eq!(shared.apply_change(&confirm("primary")), Ok(()));
     assert!(shared.possible_holders.held.is_empty());

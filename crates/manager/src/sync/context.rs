@@ -84,7 +84,7 @@ impl Context {
     }
 
     /// Returns the current time in seconds since 1970.
-    pub(crate) fn unix(&self) -> u64 {
+    pub(crate) fn unix_seconds(&self) -> u64 {
         self.clock.unix_at_zero + self.now.since(Instant::ZERO).as_secs()
     }
 

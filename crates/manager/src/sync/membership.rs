@@ -75,7 +75,7 @@ impl View {
     }
 
     /// Number of agents that each member runs at once, as far as reported.
-    pub(crate) fn jobs(&self) -> impl Iterator<Item = (NodeId, u32)> {
+    pub(crate) fn job_limits(&self) -> impl Iterator<Item = (NodeId, u32)> {
         self.hellos.iter().map(|(node, hello)| (*node, hello.jobs))
     }
 
@@ -91,7 +91,7 @@ impl View {
     }
 
     /// Returns the lowest and the highest protocol version in the members' `Hello` messages.
-    pub(crate) fn features(&self) -> (u32, u32) {
+    pub(crate) fn protocol_versions(&self) -> (u32, u32) {
         let features = self.hellos.values().map(|hello| hello.own.feature);
         let low = features.clone().min().unwrap_or(PROTOCOL_VERSION);
         (low, features.max().unwrap_or(PROTOCOL_VERSION))

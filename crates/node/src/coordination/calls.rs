@@ -16,7 +16,7 @@ pub(super) const TIMEOUT_MAX: Duration = Duration::from_hours(1 << 20);
 /// A call that changes a voter.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Change {
+pub(super) struct VoterChange {
     /// The number of the call.
     pub(super) call: u64,
     /// When the call fails.
@@ -30,7 +30,7 @@ pub(super) struct Change {
 /// An operator's call that forces a replica to continue with fewer voters, although no majority is left.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Force {
+pub(super) struct ForceCall {
     /// The number of the call.
     pub(super) call: u64,
     /// When the call fails.
@@ -58,9 +58,9 @@ pub(super) struct Calls {
     /// The numbers of the stale reads, which only wait until the replica has any state, with their deadlines.
     pub(super) peeks: VecDeque<(u64, Duration)>,
     /// The changes of voters.
-    pub(super) changes: Vec<Change>,
+    pub(super) changes: Vec<VoterChange>,
     /// The calls that force the replica to go on.
-    pub(super) forces: Vec<Force>,
+    pub(super) forces: Vec<ForceCall>,
 }
 
 impl Calls {

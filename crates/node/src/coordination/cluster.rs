@@ -15,7 +15,7 @@ use ringwright_cluster::{
 use ringwright_map::VecMap;
 use ringwright_replica::{Consent, Creation, Failure, Fence, State, Voters};
 
-use super::calls::{Force, TIMEOUT_MAX};
+use super::calls::{ForceCall, TIMEOUT_MAX};
 use super::instance::{Fences, Outbox, ReplicaInstance};
 use super::io::{ClusterInput, Output, Start, View};
 use super::wire::Topic;
@@ -50,7 +50,10 @@ fn encode(command: &Command) -> Vec<u8> {
 }
 
 /// Issues the command that gives the registry the new voters, for each forcing call that `is_due` selects and that has no such command yet.
-pub(super) fn tell_forced_voters(registry: &mut ReplicaInstance, is_due: impl Fn(&Force) -> bool) {
+pub(super) fn tell_forced_voters(
+    registry: &mut ReplicaInstance,
+    is_due: impl Fn(&ForceCall) -> bool,
+) {
     for force in &mut registry.calls.forces {
         if force.command.is_none() && is_due(force) {
             let command = encode(&Command::Force(force.voters.clone()));
@@ -310,7 +313,7 @@ impl ClusterProcess {
     }
 
     /// Tells a replica what the registry says about it: its voters, and the record of its creation.
-    pub(super) fn instruct(&self, now: Duration, instance: &mut ReplicaInstance) {
+    pub(super) fn inform_replica(&self, now: Duration, instance: &mut ReplicaInstance) {
         let replica = &mut instance.replica;
         if instance.follows_cluster {
             replica.set_first_voters(now, &self.voters);

@@ -10,7 +10,7 @@ use core::time::Duration;
 use ringwright_map::VecMap;
 use ringwright_replica::{self as replica, Fence, LogCondition, Replica, UnavailabilityReason};
 
-use super::calls::{Calls, Change, Force};
+use super::calls::{Calls, ForceCall, VoterChange};
 use super::io::{Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report, RingRequest};
 use super::wire::Topic;
 use crate::GroupName;
@@ -164,7 +164,7 @@ impl ReplicaInstance {
             }
             ReplicaInput::Peek(call) => self.calls.peeks.push_back((call, deadline)),
             ReplicaInput::ChangeVoter { call, node, votes } => {
-                let change = Change {
+                let change = VoterChange {
                     call,
                     deadline,
                     node,
@@ -219,7 +219,7 @@ impl ReplicaInstance {
         }
     }
 
-    fn change_voter(&mut self, now: Duration, change: Change) -> Result<(), Refusal> {
+    fn change_voter(&mut self, now: Duration, change: VoterChange) -> Result<(), Refusal> {
         if !change.votes && self.replica.voters().nodes() == [change.node].into() {
             return Err(Refusal::NoVoter);
         }
@@ -253,7 +253,7 @@ impl ReplicaInstance {
         if !absent.is_empty() {
             return Err(Refusal::Absent(absent));
         }
-        self.calls.forces.push(Force {
+        self.calls.forces.push(ForceCall {
             call,
             deadline,
             shut_out: earlier - &voters,
@@ -290,7 +290,7 @@ impl ReplicaInstance {
                     }
                 }
                 replica::Output::Voters(ref voters) => {
-                    let is_done = |it: &mut Change| voters.has_change(it.node, it.votes);
+                    let is_done = |it: &mut VoterChange| voters.has_change(it.node, it.votes);
                     let done: Vec<_> = self.calls.changes.extract_if(.., is_done).collect();
                     for change in done {
                         self.report(Report::Call(change.call, Outcome::Changed), outbox);
@@ -366,7 +366,7 @@ impl ReplicaInstance {
     /// Answers the forcing calls whose new voters now serve.
     fn answer_forces(&mut self, outbox: &mut Outbox) {
         let (status, first_pending) = (self.replica.status(), self.replica.first_pending());
-        let is_done = |force: &mut Force| match force.command {
+        let is_done = |force: &mut ForceCall| match force.command {
             Some(number) => number < first_pending,
             // The registry has to be told of the new voters first.
             None => self.id != ReplicaId::REGISTRY && force.voters == status.voters,

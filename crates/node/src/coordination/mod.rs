@@ -161,7 +161,7 @@ impl Coordinator {
         self.restored_token = self.restored_token.max(open.restored_token);
         let mut instance = ReplicaInstance::new(now, self.me, id, group.clone(), open);
         if let Some(cluster) = &mut self.cluster {
-            cluster.instruct(now, &mut instance);
+            cluster.inform_replica(now, &mut instance);
             cluster.member.on_restore(self.restored_token);
             self.is_cluster_touched = true;
         }
@@ -246,14 +246,14 @@ impl Coordinator {
         }
         let content = Topic::Replicas.content(datagram)?;
         let ((from, group), message) = postcard::take_from_bytes::<(u32, &[u8])>(content).ok()?;
-        let instance = self.touch(&GroupName::new(group).ok()?);
+        let instance = self.replica_mut(&GroupName::new(group).ok()?);
         instance
             .is_none_or(|it| it.on_datagram(now, from, message))
             .then_some(())
     }
 
     /// Returns the replica of a group, which may have outputs afterwards.
-    fn touch(&mut self, group: &GroupName) -> Option<&mut ReplicaInstance> {
+    fn replica_mut(&mut self, group: &GroupName) -> Option<&mut ReplicaInstance> {
         let id = *self.groups.get(group)?;
         self.touched.insert(id);
         self.replicas.get_mut(&id)
@@ -269,7 +269,7 @@ impl Coordinator {
 
     /// Sets the nodes that are in a process group now. Returns false if the group belongs to none of the replicas.
     pub fn on_members(&mut self, now: Duration, group: &GroupName, members: BTreeSet<u32>) -> bool {
-        let instance = self.touch(group);
+        let instance = self.replica_mut(group);
         instance.map(|it| it.on_members(now, members)).is_some()
     }
 
@@ -367,7 +367,7 @@ impl Coordinator {
                 (output, cluster) => {
                     // The voters change one at a time, so the next change can be requested now.
                     if let (replica::Output::Voters(_), Some(cluster)) = (&output, cluster) {
-                        cluster.instruct(now, instance);
+                        cluster.inform_replica(now, instance);
                     }
                     outbox.outputs.push_back(Output::Replica(id, output));
                 }
@@ -384,7 +384,7 @@ impl Coordinator {
         self.is_cluster_touched = true;
         if cluster.update_view(now, instance, outbox) {
             for (id, instance) in &mut self.replicas {
-                cluster.instruct(now, instance);
+                cluster.inform_replica(now, instance);
                 self.touched.insert(*id);
             }
         }

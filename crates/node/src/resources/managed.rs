@@ -17,7 +17,7 @@ use crate::manager::{self, Manager};
 /// A node's resource manager, and what the ring has been told about it.
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Managed {
+pub(crate) struct ManagerState {
     /// The manager's state machine.
     manager: Manager,
     /// True if the ring knows that the manager has services.
@@ -28,7 +28,7 @@ pub(crate) struct Managed {
     leaves_ring: bool,
 }
 
-impl Managed {
+impl ManagerState {
     /// Returns the manager, for callers of the node.
     pub(crate) fn manager(&self) -> &Manager {
         &self.manager
@@ -79,7 +79,7 @@ impl Managed {
     }
 }
 
-impl ResourceManager for Managed {
+impl ResourceManager for ManagerState {
     fn start(config: &Config, now: Instant) -> Option<Self> {
         let settings = config.resources()?.clone();
         Some(Self {

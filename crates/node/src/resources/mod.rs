@@ -13,7 +13,7 @@ use core::ops::ControlFlow::{self, Continue};
 use ringwright_totem::{self as totem, Engine, Instant, Rejected};
 
 #[cfg(feature = "resources")]
-pub(crate) use managed::Managed as Resources;
+pub(crate) use managed::ManagerState as Resources;
 
 use crate::config::Config;
 use crate::io::{Input, Output};

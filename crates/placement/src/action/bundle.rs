@@ -20,7 +20,7 @@ impl WorkingSet<'_> {
         self.create_actions(child);
         if self.rscs[child].promotable {
             for task in ["promote", "promoted", "demote", "demoted"] {
-                self.collective(bundle, task, true, true);
+                self.collective_action(bundle, task, true, true);
             }
         }
     }
@@ -114,7 +114,7 @@ impl WorkingSet<'_> {
                 any = true;
                 // The connection's probe waits for the container's start, because it depends on where the container runs.
                 let start = Endpoint::task(replica.container, "start".into());
-                self.order(start, Endpoint::Action(probe), OrderFlags::PROBE);
+                self.record_order(start, Endpoint::Action(probe), OrderFlags::PROBE);
             }
         }
         any

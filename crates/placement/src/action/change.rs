@@ -113,7 +113,7 @@ impl WorkingSet<'_> {
 
     fn cancel_recorded(&mut self, rsc: RscId, node: NodeId, entry: &HistoryEntry) {
         let cancel = self.cancel_action(rsc, &entry.operation, entry.interval_ms, node);
-        self.order(
+        self.record_order(
             Endpoint::task(rsc, "stop".into()),
             Endpoint::Action(cancel),
             OrderFlags::OPTIONAL,
@@ -184,12 +184,12 @@ impl WorkingSet<'_> {
         let reload = self.rsc_action(rsc, "reload-agent", 0, Some(node), false);
         self.replace_reason(reload, "resource definition change");
         let flags = OrderFlags::OPTIONAL | OrderFlags::THEN_CANCELS_FIRST;
-        self.order(
+        self.record_order(
             Endpoint::Action(reload),
             Endpoint::task(rsc, "stop".into()),
             flags,
         );
-        self.order(
+        self.record_order(
             Endpoint::Action(reload),
             Endpoint::task(rsc, "demote".into()),
             flags,

@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 
 use crate::arena::RscId;
-use crate::state::{OrderFlags, WorkingSet, natural};
+use crate::state::{OrderFlags, WorkingSet, natural_order};
 
 /// A summary of what the instances of a clone are about to do.
 #[expect(
@@ -42,14 +42,14 @@ impl WorkingSet<'_> {
         for &i in instances {
             self.collect_pending(i, &mut pending);
         }
-        let start = self.collective(rsc, "start", !pending.starting, true);
-        let started = self.collective(rsc, "running", !pending.starting, false);
+        let start = self.collective_action(rsc, "start", !pending.starting, true);
+        let started = self.collective_action(rsc, "running", !pending.starting, false);
         if pending.active || pending.starting {
             self.actions[started].runnable = true;
         }
         let start_notify = self.notify_boundaries(rsc, "start", Some(start), Some(started));
-        let stop = self.collective(rsc, "stop", !pending.stopping, true);
-        let stopped = self.collective(rsc, "stopped", !pending.stopping, true);
+        let stop = self.collective_action(rsc, "stop", !pending.stopping, true);
+        let stopped = self.collective_action(rsc, "stopped", !pending.stopping, true);
         // An instance that moves or restarts is away for a while, so the resources ordered after the clone restart instead of migrating.
         self.actions[stop].migrate_runnable = !instances.iter().any(|instance| {
             let mut own = PendingActions::default();
@@ -94,11 +94,11 @@ impl WorkingSet<'_> {
     fn create_promotable_actions(&mut self, rsc: RscId) {
         let mut pending = PendingActions::default();
         self.collect_pending(rsc, &mut pending);
-        let promote = self.collective(rsc, "promote", !pending.promoting, true);
-        let promoted = self.collective(rsc, "promoted", !pending.promoting, true);
+        let promote = self.collective_action(rsc, "promote", !pending.promoting, true);
+        let promoted = self.collective_action(rsc, "promoted", !pending.promoting, true);
         let up = self.notify_boundaries(rsc, "promote", Some(promote), Some(promoted));
-        let demote = self.collective(rsc, "demote", !pending.demoting, true);
-        let demoted = self.collective(rsc, "demoted", !pending.demoting, true);
+        let demote = self.collective_action(rsc, "demote", !pending.demoting, true);
+        let demoted = self.collective_action(rsc, "demoted", !pending.demoting, true);
         let down = self.notify_boundaries(rsc, "demote", Some(demote), Some(demoted));
         let data = self.rscs[rsc].clone.as_mut().expect("a clone");
         data.promote_notify = up;
@@ -129,7 +129,7 @@ impl WorkingSet<'_> {
         let ordered = self.rscs[rsc].clone.as_ref().is_some_and(|c| c.ordered);
         if ordered {
             let mut children = core::mem::take(&mut self.rscs[rsc].children);
-            children.sort_by(|a, b| natural(&self.rscs[*a].id, &self.rscs[*b].id));
+            children.sort_by(|a, b| natural_order(&self.rscs[*a].id, &self.rscs[*b].id));
             self.rscs[rsc].children = children;
         }
         let mut before: Vec<RscId> = Vec::new();

@@ -9,7 +9,9 @@ use alloc::string::{String, ToString};
 
 use crate::arena::{ActionId, NodeId, RscId};
 use crate::cib::HistoryEntry;
-use crate::state::{Action, Needs, NotifyKey, OrderFlags, Quorum, Reason, Role, WorkingSet, task};
+use crate::state::{
+    Action, Needs, NoQuorumPolicy, NotifyKey, OrderFlags, Reason, Role, WorkingSet, task,
+};
 
 impl WorkingSet<'_> {
     /// Returns the newest action of a resource with this task and interval, on a node if one is given. An action that has no node
@@ -140,8 +142,8 @@ impl WorkingSet<'_> {
 
     fn apply_quorum_policy(&mut self, id: ActionId, rsc: RscId) {
         let (allowed, why) = match self.quorum_policy(rsc) {
-            Quorum::Stop => (false, "no quorum"),
-            Quorum::Freeze => {
+            NoQuorumPolicy::Stop => (false, "no quorum"),
+            NoQuorumPolicy::Freeze => {
                 let r = &self.rscs[rsc];
                 if self.is_active(rsc, true) && r.next_role <= r.role {
                     // With `freeze`, a resource that is already running keeps its current role.
@@ -158,18 +160,18 @@ impl WorkingSet<'_> {
     }
 
     /// Returns the quorum policy that currently applies to a resource.
-    fn quorum_policy(&mut self, rsc: RscId) -> Quorum {
+    fn quorum_policy(&mut self, rsc: RscId) -> NoQuorumPolicy {
         if self.config.have_quorum {
-            return Quorum::Ignore;
+            return NoQuorumPolicy::Ignore;
         }
         match self.config.quorum_policy {
-            Quorum::Demote if self.rscs[rsc].role >= Role::Unpromoted => {
+            NoQuorumPolicy::Demote if self.rscs[rsc].role >= Role::Unpromoted => {
                 if self.rscs[rsc].next_role > Role::Unpromoted {
                     self.set_next_role(rsc, Role::Unpromoted);
                 }
-                Quorum::Ignore
+                NoQuorumPolicy::Ignore
             }
-            Quorum::Demote => Quorum::Stop,
+            NoQuorumPolicy::Demote => NoQuorumPolicy::Stop,
             other => other,
         }
     }
@@ -204,7 +206,7 @@ impl WorkingSet<'_> {
     }
 
     /// Returns the pseudo action with this name, creating it if necessary.
-    pub(crate) fn pseudo(&mut self, name: &str) -> ActionId {
+    pub(crate) fn pseudo_action(&mut self, name: &str) -> ActionId {
         if let Some(&id) = self.actions_by_name.get(name) {
             return id;
         }
@@ -221,7 +223,7 @@ impl WorkingSet<'_> {
     }
 
     /// Returns the pseudo action with this task for a group, clone or bundle as a whole, creating it if necessary.
-    pub(crate) fn collective(
+    pub(crate) fn collective_action(
         &mut self,
         rsc: RscId,
         task: &'static str,

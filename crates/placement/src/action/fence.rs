@@ -252,13 +252,13 @@ impl WorkingSet<'_> {
         for node in self.rscs[rsc].allowed.nodes() {
             let unfence = self.unfence_op(node);
             let flags = OrderFlags::OPTIONAL | OrderFlags::SAME_NODE;
-            self.order(
+            self.record_order(
                 Endpoint::task(rsc, "stop".into()),
                 Endpoint::Action(unfence),
                 flags,
             );
             let flags = OrderFlags::IMPLIES_THEN_ON_NODE | OrderFlags::SAME_NODE;
-            self.order(
+            self.record_order(
                 Endpoint::Action(unfence),
                 Endpoint::task(rsc, "start".into()),
                 flags,

@@ -11,11 +11,11 @@ impl WorkingSet<'_> {
             self.create_actions(member);
         }
         for task in ["start", "running", "stop", "stopped"] {
-            self.collective(rsc, task, true, true);
+            self.collective_action(rsc, task, true, true);
         }
         if self.group_promotable(rsc) {
             for task in ["demote", "demoted", "promote", "promoted"] {
-                self.collective(rsc, task, true, true);
+                self.collective_action(rsc, task, true, true);
             }
         }
     }

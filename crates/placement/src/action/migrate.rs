@@ -38,14 +38,14 @@ impl WorkingSet<'_> {
         let together = OrderFlags::OPTIONAL | OrderFlags::IMPLIES_FIRST_MIGRATABLE;
         if let Some(to) = to {
             self.actions[to].needs = needs;
-            self.order(on("monitor"), on("migrate_to"), OrderFlags::OPTIONAL);
-            self.order(on("migrate_to"), on("migrate_from"), together);
+            self.record_order(on("monitor"), on("migrate_to"), OrderFlags::OPTIONAL);
+            self.record_order(on("migrate_to"), on("migrate_from"), together);
         } else {
             self.actions[from].needs = needs;
-            self.order(on("monitor"), on("migrate_from"), OrderFlags::OPTIONAL);
+            self.record_order(on("monitor"), on("migrate_from"), OrderFlags::OPTIONAL);
         }
-        self.order(on("migrate_from"), on("stop"), together);
-        self.order(
+        self.record_order(on("migrate_from"), on("stop"), together);
+        self.record_order(
             on("migrate_from"),
             on("start"),
             together | OrderFlags::PSEUDO_LEFT,

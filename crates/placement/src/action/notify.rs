@@ -22,7 +22,7 @@ impl WorkingSet<'_> {
     }
 
     /// Returns the pseudo action for the notification phase `kind` of the action `of`. It is required if `of` is.
-    fn boundary(
+    fn notification_boundary(
         &mut self,
         rsc: RscId,
         task: &'static str,
@@ -56,8 +56,8 @@ impl WorkingSet<'_> {
         }
         let mut made = NotifyActions::default();
         if let Some(action) = action {
-            let pre = self.boundary(rsc, "notify", "pre", action);
-            let done = self.boundary(rsc, "notified", "confirmed-pre", action);
+            let pre = self.notification_boundary(rsc, "notify", "pre", action);
+            let done = self.notification_boundary(rsc, "notified", "confirmed-pre", action);
             self.actions[pre].runnable = true;
             self.actions[done].runnable = true;
             self.order_actions(pre, done, OrderFlags::OPTIONAL);
@@ -66,8 +66,8 @@ impl WorkingSet<'_> {
             made.pre_done = Some(done);
         }
         if let Some(complete) = complete {
-            let post = self.boundary(rsc, "notify", "post", complete);
-            let done = self.boundary(rsc, "notified", "confirmed-post", complete);
+            let post = self.notification_boundary(rsc, "notify", "post", complete);
+            let done = self.notification_boundary(rsc, "notified", "confirmed-post", complete);
             let runnable = self.actions[complete].runnable;
             self.actions[post].runnable = runnable;
             self.actions[done].runnable = runnable;

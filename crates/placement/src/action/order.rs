@@ -11,7 +11,7 @@ use crate::state::{Endpoint, NotifyKey, OrderFlags, Ordering, Role, Task, Wait, 
 
 impl WorkingSet<'_> {
     /// Records an ordering, and its equivalents for live migrations.
-    pub(crate) fn order(&mut self, first: Endpoint, then: Endpoint, flags: OrderFlags) {
+    pub(crate) fn record_order(&mut self, first: Endpoint, then: Endpoint, flags: OrderFlags) {
         let order = Ordering { first, then, flags };
         let equivalents = self.for_migration(&order);
         self.orderings.push(order);
@@ -77,14 +77,14 @@ impl WorkingSet<'_> {
         then_task: Task,
         flags: OrderFlags,
     ) {
-        self.order(
+        self.record_order(
             Endpoint::task(first, first_task),
             Endpoint::task(then, then_task),
             flags,
         );
     }
 
-    /// Orders two tasks whose names are constants.
+    /// Orders two tasks whose names are fixed in the code, such as `start` and `stop`, and don't come from the configuration.
     pub(crate) fn order_known(
         &mut self,
         first: (RscId, &'static str),
@@ -232,7 +232,8 @@ impl WorkingSet<'_> {
         if a.notify.is_some() {
             return id;
         }
-        let Some(done) = task::done(&a.task).filter(|_| a.interval_ms == 0 && !a.is("notify"))
+        let Some(done) =
+            task::completion_task(&a.task).filter(|_| a.interval_ms == 0 && !a.is("notify"))
         else {
             return id;
         };

@@ -5,7 +5,9 @@
 
 use crate::arena::{NodeId, RscId};
 use crate::cib::INFINITY;
-use crate::state::{Colocation, Endpoint, Kind, Multiple, OrderFlags, Role, Strategy, WorkingSet};
+use crate::state::{
+    Colocation, Endpoint, Kind, MultipleActive, OrderFlags, PlacementStrategy, Role, WorkingSet,
+};
 
 /// Returns the next role on the way from the role `from` to the role `to`.
 fn step(from: Role, to: Role) -> Role {
@@ -102,12 +104,12 @@ impl WorkingSet<'_> {
         self.rscs[rsc].stop_unexpected = false;
         if multiple {
             match self.rscs[rsc].multiple {
-                Multiple::StopUnexpected => {
+                MultipleActive::StopUnexpected => {
                     *need_stop = true;
                     self.rscs[rsc].stop_unexpected = true;
                 }
-                Multiple::StopStart => *need_stop = true,
-                Multiple::StopOnly | Multiple::Block => {}
+                MultipleActive::StopStart => *need_stop = true,
+                MultipleActive::StopOnly | MultipleActive::Block => {}
             }
             *migrate = false;
         }
@@ -315,7 +317,9 @@ impl WorkingSet<'_> {
         if !self.rscs[rsc].fence_device && self.have_unfencing && self.rscs[rsc].needs_unfencing {
             self.unfencing_constraints(rsc);
         }
-        if self.config.strategy != Strategy::Default && !self.rscs[rsc].utilization.is_empty() {
+        if self.config.strategy != PlacementStrategy::Default
+            && !self.rscs[rsc].utilization.is_empty()
+        {
             self.load_constraints(rsc);
         }
         if self.rscs[rsc].container.is_some() {
@@ -330,7 +334,7 @@ impl WorkingSet<'_> {
     fn load_constraints(&mut self, rsc: RscId) {
         for node in self.rscs[rsc].running_on.clone() {
             let load = self.load_stopped(node);
-            self.order(
+            self.record_order(
                 Endpoint::task(rsc, "stop".into()),
                 Endpoint::Action(load),
                 OrderFlags::LOAD,
@@ -338,12 +342,12 @@ impl WorkingSet<'_> {
         }
         for node in self.rscs[rsc].allowed.nodes() {
             let load = self.load_stopped(node);
-            self.order(
+            self.record_order(
                 Endpoint::Action(load),
                 Endpoint::task(rsc, "start".into()),
                 OrderFlags::LOAD,
             );
-            self.order(
+            self.record_order(
                 Endpoint::Action(load),
                 Endpoint::task(rsc, "migrate_to".into()),
                 OrderFlags::LOAD,
@@ -354,7 +358,7 @@ impl WorkingSet<'_> {
     /// Returns the pseudo action that marks that all stops on the node have freed their capacity.
     fn load_stopped(&mut self, node: NodeId) -> crate::arena::ActionId {
         let name = alloc::format!("load_stopped_{}", self.nodes[node].uname);
-        let id = self.pseudo(&name);
+        let id = self.pseudo_action(&name);
         self.actions[id].node = Some(node);
         self.actions[id].optional = false;
         id

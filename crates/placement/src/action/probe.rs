@@ -5,7 +5,7 @@
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
-use crate::state::{Discovery, Endpoint, Kind, OrderFlags, Role, Wait, WorkingSet, natural};
+use crate::state::{Discovery, Endpoint, Kind, OrderFlags, Role, Wait, WorkingSet, natural_order};
 
 impl WorkingSet<'_> {
     pub(crate) fn schedule_probes(&mut self) {
@@ -47,7 +47,7 @@ impl WorkingSet<'_> {
             }
         }
         let mut children = self.children(rsc);
-        children.sort_by(|a, b| natural(&self.rscs[*a].id, &self.rscs[*b].id));
+        children.sort_by(|a, b| natural_order(&self.rscs[*a].id, &self.rscs[*b].id));
         // The instances of a unique clone are probed individually. For an anonymous clone, one probe per node is enough.
         if self.rscs[rsc].unique {
             let mut any = false;
@@ -127,7 +127,7 @@ impl WorkingSet<'_> {
         } else {
             return false;
         };
-        self.order(
+        self.record_order(
             Endpoint::task(container, awaited.into()),
             Endpoint::task(self.uber_parent(rsc), "start".into()),
             OrderFlags::OPTIONAL,
@@ -161,12 +161,12 @@ impl WorkingSet<'_> {
             flags |= OrderFlags::RUNNABLE_LEFT;
         }
         let started = self.clone_of(rsc).unwrap_or(rsc);
-        self.order(
+        self.record_order(
             Endpoint::Action(probe),
             Endpoint::task(started, "start".into()),
             flags,
         );
-        self.order(
+        self.record_order(
             Endpoint::Action(probe),
             Endpoint::task(rsc, "reload-agent".into()),
             OrderFlags::OPTIONAL,

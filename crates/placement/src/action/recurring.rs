@@ -41,7 +41,7 @@ impl WorkingSet<'_> {
     }
 
     /// Returns the actions that the history has for this operation on the node. If there is one, the operation is already running.
-    fn recorded(&self, rsc: RscId, op: &OpSpec, node: NodeId) -> Vec<ActionId> {
+    fn recorded_actions(&self, rsc: RscId, op: &OpSpec, node: NodeId) -> Vec<ActionId> {
         self.actions_of(rsc, &op.name, op.interval_ms)
             .into_iter()
             .filter(|a| self.actions[*a].node == Some(node))
@@ -53,7 +53,7 @@ impl WorkingSet<'_> {
         if op.role == Some(Role::Stopped) {
             return;
         }
-        let recorded = self.recorded(rsc, op, node);
+        let recorded = self.recorded_actions(rsc, op, node);
         let optional = self.actions[start].optional
             && !recorded.is_empty()
             && !recorded.iter().any(|a| self.actions[*a].reschedule);
@@ -85,13 +85,13 @@ impl WorkingSet<'_> {
     fn order_monitor(&mut self, rsc: RscId, monitor: ActionId, next: Role) {
         let after = |task: &'static str| Endpoint::task(rsc, task.into());
         let flags = OrderFlags::IMPLIES_THEN | OrderFlags::RUNNABLE_LEFT;
-        self.order(after("start"), Endpoint::Action(monitor), flags);
-        self.order(after("reload-agent"), Endpoint::Action(monitor), flags);
+        self.record_order(after("start"), Endpoint::Action(monitor), flags);
+        self.record_order(after("reload-agent"), Endpoint::Action(monitor), flags);
         let flags = OrderFlags::OPTIONAL | OrderFlags::RUNNABLE_LEFT;
         if next == Role::Promoted {
-            self.order(after("promote"), Endpoint::Action(monitor), flags);
+            self.record_order(after("promote"), Endpoint::Action(monitor), flags);
         } else if self.rscs[rsc].role == Role::Promoted {
-            self.order(after("demote"), Endpoint::Action(monitor), flags);
+            self.record_order(after("demote"), Endpoint::Action(monitor), flags);
         }
     }
 
@@ -99,12 +99,12 @@ impl WorkingSet<'_> {
     fn recur_inactive(&mut self, rsc: RscId, active: Option<NodeId>, op: &OpSpec) {
         for node in self.node_order.clone() {
             if Some(node) == active {
-                if !self.recorded(rsc, op, node).is_empty() {
+                if !self.recorded_actions(rsc, op, node).is_empty() {
                     self.cancel(rsc, op, node);
                 }
                 continue;
             }
-            let optional = !self.recorded(rsc, op, node).is_empty();
+            let optional = !self.recorded_actions(rsc, op, node).is_empty();
             let monitor = self.rsc_action(rsc, &op.name, op.interval_ms, Some(node), optional);
             self.actions[monitor].expects = Some(7);
             self.order_after_stop(rsc, node, monitor);
@@ -153,7 +153,7 @@ impl WorkingSet<'_> {
             (Role::Promoted, Role::Started | Role::Unpromoted) => "demote",
             _ => return,
         };
-        self.order(
+        self.record_order(
             Endpoint::Action(cancel),
             Endpoint::task(rsc, then.into()),
             OrderFlags::RUNNABLE_LEFT,

@@ -25,7 +25,7 @@ enum Connection {
 
 /// A class of actions that are ordered in the same way relative to the connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Need {
+enum OrderingClass {
     /// A start or a promotion.
     Up,
     /// A stop, or either half of a live migration.
@@ -36,7 +36,7 @@ enum Need {
     Other,
 }
 
-impl Need {
+impl OrderingClass {
     fn from_task(task: &str) -> Self {
         match task {
             "start" | "promote" => Self::Up,
@@ -60,7 +60,7 @@ impl WorkingSet<'_> {
             };
             if self.is_connection(rsc) && a.is("clear_failcount") {
                 let start = Endpoint::task(rsc, "start".into());
-                self.order(Endpoint::Action(id), start, OrderFlags::OPTIONAL);
+                self.record_order(Endpoint::Action(id), start, OrderFlags::OPTIONAL);
                 continue;
             }
             let Some(node) = a.node.filter(|n| self.nodes[*n].is_remote() && !a.pseudo) else {
@@ -87,7 +87,7 @@ impl WorkingSet<'_> {
             let a = &self.actions[stop];
             if a.is("stop") && a.node.is_some() && a.node != node {
                 let start = Endpoint::task(connection, "start".into());
-                self.order(start, Endpoint::Action(stop), OrderFlags::OPTIONAL);
+                self.record_order(start, Endpoint::Action(stop), OrderFlags::OPTIONAL);
             }
         }
     }
@@ -95,7 +95,7 @@ impl WorkingSet<'_> {
     /// Makes `action` wait for the start of `rsc`.
     fn start_first(&mut self, rsc: RscId, action: ActionId, more: OrderFlags) {
         let flags = OrderFlags::PRESERVE | OrderFlags::RUNNABLE_LEFT | more;
-        self.order(
+        self.record_order(
             Endpoint::task(rsc, "start".into()),
             Endpoint::Action(action),
             flags,
@@ -105,7 +105,7 @@ impl WorkingSet<'_> {
     /// Makes the stop of `rsc` wait for `action`.
     fn stop_after(&mut self, action: ActionId, rsc: RscId, more: OrderFlags) {
         let stop = Endpoint::task(rsc, "stop".into());
-        self.order(Endpoint::Action(action), stop, OrderFlags::PRESERVE | more);
+        self.record_order(Endpoint::Action(action), stop, OrderFlags::PRESERVE | more);
     }
 
     fn order_in_guest(&mut self, id: ActionId, node: NodeId, connection: RscId, container: RscId) {
@@ -113,35 +113,39 @@ impl WorkingSet<'_> {
         if failed {
             self.fence_node(node, "container failed");
         }
-        match Need::from_task(&self.actions[id].task) {
-            Need::Up => {
+        match OrderingClass::from_task(&self.actions[id].task) {
+            OrderingClass::Up => {
                 self.start_first(container, id, OrderFlags::IMPLIES_THEN);
                 self.start_first(connection, id, OrderFlags::NONE);
             }
-            Need::Demote | Need::Stop if self.actions[id].task.starts_with("migrate") => {
+            OrderingClass::Demote | OrderingClass::Stop
+                if self.actions[id].task.starts_with("migrate") =>
+            {
                 self.start_first(connection, id, OrderFlags::NONE);
             }
             // If the container failed, the resources inside have stopped too.
-            Need::Demote | Need::Stop if failed => {}
-            Need::Demote | Need::Stop => self.stop_after(id, connection, OrderFlags::NONE),
-            Need::Other if self.actions[id].interval_ms > 0 => {
+            OrderingClass::Demote | OrderingClass::Stop if failed => {}
+            OrderingClass::Demote | OrderingClass::Stop => {
+                self.stop_after(id, connection, OrderFlags::NONE);
+            }
+            OrderingClass::Other if self.actions[id].interval_ms > 0 => {
                 self.start_first(connection, id, OrderFlags::IMPLIES_THEN);
             }
-            Need::Other => self.start_first(connection, id, OrderFlags::NONE),
+            OrderingClass::Other => self.start_first(connection, id, OrderFlags::NONE),
         }
     }
 
     fn order_on_remote(&mut self, id: ActionId, node: NodeId, connection: RscId) {
         let state = self.connection_state(node, connection);
-        match Need::from_task(&self.actions[id].task) {
-            Need::Up if state == Connection::Failed => {
+        match OrderingClass::from_task(&self.actions[id].task) {
+            OrderingClass::Up if state == Connection::Failed => {
                 self.start_first(connection, id, OrderFlags::IMPLIES_THEN);
             }
-            Need::Up => self.start_first(connection, id, OrderFlags::NONE),
-            Need::Stop if state == Connection::Failed => {
+            OrderingClass::Up => self.start_first(connection, id, OrderFlags::NONE),
+            OrderingClass::Stop if state == Connection::Failed => {
                 self.fence_node(node, "resources are active but connection is unrecoverable");
             }
-            Need::Stop => {
+            OrderingClass::Stop => {
                 let goes = self.rscs[connection].next_role == Role::Stopped;
                 if state == Connection::Alive || goes {
                     self.stop_after(id, connection, OrderFlags::IMPLIES_FIRST);
@@ -149,15 +153,15 @@ impl WorkingSet<'_> {
                     self.start_first(connection, id, OrderFlags::NONE);
                 }
             }
-            Need::Demote => {
+            OrderingClass::Demote => {
                 if matches!(state, Connection::Relocating | Connection::Unknown) {
                     self.start_first(connection, id, OrderFlags::NONE);
                 }
             }
-            Need::Other if self.actions[id].interval_ms > 0 => {
+            OrderingClass::Other if self.actions[id].interval_ms > 0 => {
                 self.start_first(connection, id, OrderFlags::IMPLIES_THEN);
             }
-            Need::Other => self.order_check(id, node, connection, state),
+            OrderingClass::Other => self.order_check(id, node, connection, state),
         }
     }
 

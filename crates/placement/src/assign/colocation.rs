@@ -12,7 +12,7 @@ use crate::state::{ABSENT, Colocation, Kind, OrderFlags, Role, WorkingSet};
 
 /// What a colocation can still change for its dependent.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Affects {
+pub(crate) enum ColocationEffect {
     /// The colocation doesn't apply, or it is too early or too late for it.
     Nothing,
     /// The dependent's node.
@@ -91,16 +91,16 @@ impl WorkingSet<'_> {
     }
 
     /// Determines what a colocation can change for `dependent`. With `preview`, it doesn't matter whether either resource is assigned yet.
-    pub(crate) fn affects(
+    pub(crate) fn colocation_effect(
         &self,
         dependent: RscId,
         primary: RscId,
         c: &Colocation,
         preview: bool,
-    ) -> Affects {
+    ) -> ColocationEffect {
         let (d, p) = (&self.rscs[dependent], &self.rscs[primary]);
         if !preview && p.provisional {
-            return Affects::Nothing;
+            return ColocationEffect::Nothing;
         }
         let (dependent, primary) = (self.role_holder(dependent), self.role_holder(primary));
         let inside = &self.rscs[dependent];
@@ -108,19 +108,19 @@ impl WorkingSet<'_> {
             .clone_of(dependent)
             .is_some_and(|x| self.rscs[x].promotable);
         if c.dependent_role >= Role::Unpromoted && promotable && !inside.provisional {
-            return Affects::Role;
+            return ColocationEffect::Role;
         }
         if !preview && !d.provisional {
-            return Affects::Nothing;
+            return ColocationEffect::Nothing;
         }
         let inverted = c.score < 0 && self.rules.negative_colocations_need_other_roles();
         let fits = |wanted: Role, rsc: RscId| {
             wanted == Role::Unknown || (wanted == self.rscs[rsc].next_role) != inverted
         };
         if fits(c.dependent_role, dependent) && fits(c.primary_role, primary) {
-            Affects::Location
+            ColocationEffect::Location
         } else {
-            Affects::Nothing
+            ColocationEffect::Nothing
         }
     }
 
@@ -164,13 +164,13 @@ impl WorkingSet<'_> {
         match self.rscs[primary].kind {
             Kind::Primitive => {
                 let c = &self.colocations[id];
-                match self.affects(dependent, primary, c, false) {
-                    Affects::Nothing => 0,
-                    Affects::Location => {
+                match self.colocation_effect(dependent, primary, c, false) {
+                    ColocationEffect::Nothing => 0,
+                    ColocationEffect::Location => {
                         self.colocation_to_scores(dependent, primary, id);
                         0
                     }
-                    Affects::Role => self.colocation_to_priority(dependent, primary, id),
+                    ColocationEffect::Role => self.colocation_to_priority(dependent, primary, id),
                 }
             }
             Kind::Group => self.apply_group_as_primary(dependent, primary, id),

@@ -25,12 +25,12 @@ pub(crate) use inherited::Side;
 use alloc::vec::Vec;
 
 use crate::arena::{NodeId, RscId};
-use crate::state::{Kind, Strategy, WorkingSet};
+use crate::state::{Kind, PlacementStrategy, WorkingSet};
 
 impl WorkingSet<'_> {
     /// Assigns all resources: remote connections first, then by priority.
     pub(crate) fn assign_all(&mut self) {
-        if self.config.strategy != Strategy::Default {
+        if self.config.strategy != PlacementStrategy::Default {
             self.sort_by_scores();
         }
         let top: Vec<RscId> = self.top.clone();

@@ -10,7 +10,7 @@ use crate::arena::{NodeId, RscId};
 use crate::cib::{INFINITY, Score};
 use crate::reason::Cause;
 use crate::sort::merge_sort;
-use crate::state::{Role, Strategy, Table, WorkingSet};
+use crate::state::{PlacementStrategy, Role, Table, WorkingSet};
 
 impl WorkingSet<'_> {
     /// Returns the nodes of a table, best first.
@@ -20,7 +20,7 @@ impl WorkingSet<'_> {
         current: Option<NodeId>,
     ) -> Vec<(NodeId, Score)> {
         let mut nodes: Vec<(NodeId, Score)> = table.iter().collect();
-        if self.config.strategy == Strategy::Balanced {
+        if self.config.strategy == PlacementStrategy::Balanced {
             // Nodes may each have more of a different capacity, so the comparison isn't transitive. Start from Pacemaker's order.
             let order = self.in_table_order(table).into_iter().rev();
             nodes = order.filter_map(|n| Some((n, table.get(n)?))).collect();
@@ -39,11 +39,11 @@ impl WorkingSet<'_> {
         let effective = |(n, s): (NodeId, Score)| if self.available(n) { s } else { -INFINITY };
         let by_score = effective(b).cmp(&effective(a));
         let by_name = || self.nodes[a.0].uname.cmp(&self.nodes[b.0].uname);
-        if self.config.strategy == Strategy::Minimal {
+        if self.config.strategy == PlacementStrategy::Minimal {
             return by_score.then_with(by_name);
         }
         let capacity = || {
-            if self.config.strategy == Strategy::Balanced {
+            if self.config.strategy == PlacementStrategy::Balanced {
                 self.compare_capacity(a.0, b.0)
             } else {
                 Ordering::Equal
@@ -92,7 +92,7 @@ impl WorkingSet<'_> {
 
     fn best_node(&self, rsc: RscId, current: Option<NodeId>) -> Option<(NodeId, Score)> {
         let table = &self.rscs[rsc].allowed;
-        if self.config.strategy == Strategy::Balanced {
+        if self.config.strategy == PlacementStrategy::Balanced {
             return self.sorted_nodes(table, current).first().copied();
         }
         table

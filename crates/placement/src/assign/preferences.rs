@@ -49,7 +49,7 @@ impl PreferencePath {
     }
 
     /// Extends the path by another colocation.
-    pub(crate) fn through(self, colocation: ColocationId, factor: f32) -> Self {
+    pub(crate) fn extended_by(self, colocation: ColocationId, factor: f32) -> Self {
         Self {
             colocation,
             factor,
@@ -132,7 +132,7 @@ impl WorkingSet<'_> {
             let factor = before * fraction(c.score);
             // In 2.1.5, an indirect dependent that can run nowhere never bans a node, even if the first colocation of the chain is
             // mandatory.
-            let mut path = path.through(id, factor);
+            let mut path = path.extended_by(id, factor);
             path.options.revocable |= !self.rules.chains_weaken_preferences();
             self.add_preferences(c.dependent, table, path);
         }

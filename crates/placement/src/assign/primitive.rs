@@ -7,7 +7,7 @@ use super::preferences::{MergeOptions, PreferencePath};
 use crate::arena::{ColocationId, NodeId, RscId};
 use crate::cib::{INFINITY, Score};
 use crate::reason::Cause;
-use crate::state::{Quorum, Role, Table, WorkingSet};
+use crate::state::{NoQuorumPolicy, Role, Table, WorkingSet};
 
 impl WorkingSet<'_> {
     pub(super) fn assign_primitive(
@@ -124,7 +124,7 @@ impl WorkingSet<'_> {
             }
         } else if r.next_role > r.role
             && !self.config.have_quorum
-            && self.config.quorum_policy == Quorum::Freeze
+            && self.config.quorum_policy == NoQuorumPolicy::Freeze
         {
             let role = r.role;
             self.set_next_role(rsc, role);

@@ -13,7 +13,7 @@ use crate::arena::{ColocationId, NodeId, RscId};
 use crate::cib::value::parse_score;
 use crate::cib::{INFINITY, Score, score};
 use crate::sort::merge_sort;
-use crate::state::{Colocation, Quorum, Role, WorkingSet};
+use crate::state::{Colocation, NoQuorumPolicy, Role, WorkingSet};
 
 impl WorkingSet<'_> {
     /// Adds each positive promotion score to the node's score, so that instances prefer nodes on which they can be promoted.
@@ -55,7 +55,7 @@ impl WorkingSet<'_> {
             let key = format!("master-{name}");
             self.node_attribute(node, rsc, &key).map(parse_score)
         };
-        value(r.history()).or_else(|| {
+        value(r.history_name()).or_else(|| {
             if r.unique {
                 None
             } else {
@@ -147,7 +147,7 @@ impl WorkingSet<'_> {
                 None
             };
             let frozen = !self.config.have_quorum
-                && self.config.quorum_policy == Quorum::Freeze
+                && self.config.quorum_policy == NoQuorumPolicy::Freeze
                 && self.role(child, true) < Role::Promoted;
             match node.filter(|_| !frozen) {
                 Some(node) => {

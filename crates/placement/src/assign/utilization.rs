@@ -6,13 +6,13 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
-use super::colocation::Affects;
+use super::colocation::ColocationEffect;
 use super::hash_order::hash_order;
 use super::inherited::Side;
 use super::preferences::{MergeOptions, PreferencePath, fraction};
 use crate::arena::{NodeId, RscId};
 use crate::cib::{INFINITY, Text};
-use crate::state::{Kind, Strategy, Table, WorkingSet};
+use crate::state::{Kind, PlacementStrategy, Table, WorkingSet};
 
 /// Amounts of capacity, by name.
 type Amounts = BTreeMap<Text, i64>;
@@ -61,7 +61,7 @@ impl WorkingSet<'_> {
     /// Bans the nodes that lack the capacity for the resource and all resources that must run with it. If no node has that much, only the
     /// resource's own needs count, and the node with the most free capacity is returned as the preferred one.
     pub(super) fn ban_full_nodes(&mut self, rsc: RscId) -> Option<NodeId> {
-        if self.config.strategy == Strategy::Default {
+        if self.config.strategy == PlacementStrategy::Default {
             return None;
         }
         let mut together = Vec::new();
@@ -130,7 +130,7 @@ impl WorkingSet<'_> {
             let c = &self.colocations[id];
             if c.primary != origin
                 && c.score >= INFINITY
-                && self.affects(rsc, c.primary, c, true) == Affects::Location
+                && self.colocation_effect(rsc, c.primary, c, true) == ColocationEffect::Location
             {
                 self.colocated(c.primary, origin, found);
             }
@@ -140,7 +140,9 @@ impl WorkingSet<'_> {
             if c.dependent == origin || self.in_clone(rsc) && !self.in_clone(c.dependent) {
                 continue;
             }
-            if c.score >= INFINITY && self.affects(c.dependent, rsc, c, true) == Affects::Location {
+            if c.score >= INFINITY
+                && self.colocation_effect(c.dependent, rsc, c, true) == ColocationEffect::Location
+            {
                 self.colocated(c.dependent, origin, found);
             }
         }
@@ -223,7 +225,8 @@ impl WorkingSet<'_> {
                     .unwrap_or(primary),
                 _ => primary,
             };
-            let path = PreferencePath::new(id, c.score, MergeOptions::default()).through(id, by);
+            let path =
+                PreferencePath::new(id, c.score, MergeOptions::default()).extended_by(id, by);
             self.add_matching(source, &mut work, path);
             if self.any_available(&work) {
                 self.add_primaries(source, &mut work, by);

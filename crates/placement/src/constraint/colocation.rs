@@ -9,7 +9,7 @@ use crate::state::{Colocation, Role, WorkingSet};
 
 /// Settings shared by all pairs of one constraint.
 #[derive(Clone, Copy)]
-struct Shared<'c> {
+struct ConstraintSettings<'c> {
     /// The id of the constraint.
     id: &'c Text,
     /// The constraint's `node-attribute`, if any.
@@ -22,7 +22,7 @@ impl WorkingSet<'_> {
     pub(super) fn unpack_colocation(&mut self, c: &cib::Colocation) {
         let score = c.attrs.get("score").map_or(0, parse_score);
         let id = Text::from(c.attrs.id());
-        let shared = Shared {
+        let shared = ConstraintSettings {
             id: &id,
             attribute: c.attrs.text("node-attribute"),
             influence: c.attrs.get("influence").and_then(parse_bool),
@@ -64,7 +64,7 @@ impl WorkingSet<'_> {
         primary: RscId,
         roles: (Role, Role),
         score: Score,
-        shared: Shared<'_>,
+        shared: ConstraintSettings<'_>,
     ) {
         let influence = shared.influence.unwrap_or(self.rscs[dependent].critical);
         self.new_colocation(Colocation {
@@ -79,7 +79,12 @@ impl WorkingSet<'_> {
         });
     }
 
-    fn colocate_sets(&mut self, sets: &[ResourceSet], score: Score, shared: Shared<'_>) {
+    fn colocate_sets(
+        &mut self,
+        sets: &[ResourceSet],
+        score: Score,
+        shared: ConstraintSettings<'_>,
+    ) {
         for set in sets {
             self.colocate_within(set, score, shared);
         }
@@ -89,7 +94,7 @@ impl WorkingSet<'_> {
     }
 
     /// Colocates the members of a sequential set: each with its neighbour if the score is positive, and otherwise every pair.
-    fn colocate_within(&mut self, set: &ResourceSet, score: Score, shared: Shared<'_>) {
+    fn colocate_within(&mut self, set: &ResourceSet, score: Score, shared: ConstraintSettings<'_>) {
         if !sequential(set) {
             return;
         }
@@ -121,7 +126,7 @@ impl WorkingSet<'_> {
         one: &ResourceSet,
         two: &ResourceSet,
         score: Score,
-        shared: Shared<'_>,
+        shared: ConstraintSettings<'_>,
     ) {
         let roles = (
             role_of(one.attrs.get("role")),

@@ -116,7 +116,7 @@ impl WorkingSet<'_> {
         let attrs = c.attrs();
         let named = ["rsc", "with-rsc", "first", "then"].into_iter();
         let mut named = named.filter_map(|name| attrs.get(name));
-        if let Some(explanation) = named.find_map(|name| self.unknown(name)) {
+        if let Some(explanation) = named.find_map(|name| self.explain_unknown_name(name)) {
             return Some(explanation);
         }
         if matches!(c, Constraint::Ticket(_)) {
@@ -129,25 +129,29 @@ impl WorkingSet<'_> {
         match c {
             Constraint::Location(l) => {
                 let made = self.locations[locations..].iter();
-                all(made.map(|made| self.ineffective_location(made)))
+                combine_verdicts(made.map(|made| self.ineffective_location(made)))
                     .unwrap_or_else(|| self.location_without_nodes(l))
             }
             Constraint::Colocation(c) => {
                 let made = self.colocations.ids().skip(colocations);
-                all(made.map(|made| self.ineffective_colocation(&self.colocations[made])))
-                    .unwrap_or_else(|| Some(self.colocation_without_pair(c)))
+                combine_verdicts(
+                    made.map(|made| self.ineffective_colocation(&self.colocations[made])),
+                )
+                .unwrap_or_else(|| Some(self.colocation_without_pair(c)))
             }
             _ => {
                 let made = self.orderings[orderings..].iter();
-                all(made.map(|made| self.ineffective_ordering(made))).unwrap_or_else(|| {
-                    let explanation = || {
-                        Explanation::permanent(nonsequential_sets(
-                            sets(c),
-                            "it orders fewer than two resources",
-                        ))
-                    };
-                    Some(self.unknown_member(sets(c)).unwrap_or_else(explanation))
-                })
+                combine_verdicts(made.map(|made| self.ineffective_ordering(made))).unwrap_or_else(
+                    || {
+                        let explanation = || {
+                            Explanation::permanent(nonsequential_sets(
+                                sets(c),
+                                "it orders fewer than two resources",
+                            ))
+                        };
+                        Some(self.unknown_member(sets(c)).unwrap_or_else(explanation))
+                    },
+                )
             }
         }
     }
@@ -160,11 +164,11 @@ impl WorkingSet<'_> {
     /// Finds a member of the sets that refers to no resource.
     fn unknown_member(&self, sets: &[ResourceSet]) -> Option<Explanation> {
         let mut members = sets.iter().flat_map(|set| &set.members);
-        members.find_map(|name| self.unknown(name))
+        members.find_map(|name| self.explain_unknown_name(name))
     }
 
     /// Explains why a name in a constraint refers to no resource.
-    fn unknown(&self, name: &str) -> Option<Explanation> {
+    fn explain_unknown_name(&self, name: &str) -> Option<Explanation> {
         if let Some(members) = self.tagged(name) {
             let mut members = members.iter();
             let known = members.any(|member| self.constraint_rsc(member).is_some());
@@ -386,7 +390,9 @@ fn nonsequential_sets(sets: &[ResourceSet], otherwise: &'static str) -> &'static
 /// Combines the verdicts on the parts that a constraint expands to. Returns `None` if there are no parts, `Some(None)` if any part has an
 /// effect, and otherwise the first explanation.
 #[expect(clippy::option_option, reason = "no parts, or parts that count")]
-fn all(parts: impl Iterator<Item = Option<Explanation>>) -> Option<Option<Explanation>> {
+fn combine_verdicts(
+    parts: impl Iterator<Item = Option<Explanation>>,
+) -> Option<Option<Explanation>> {
     let mut first = None;
     for part in parts {
         let Some(explanation) = part else {

@@ -19,13 +19,13 @@ impl WorkingSet<'_> {
                 Some(names) => {
                     for n in &names {
                         if let Some(rsc) = self.constraint_rsc(n) {
-                            self.locate(l, &l.attrs, rsc, &[]);
+                            self.add_locations(l, &l.attrs, rsc, &[]);
                         }
                     }
                 }
                 None => {
                     if let Some(rsc) = self.constraint_rsc(name) {
-                        self.locate(l, &l.attrs, rsc, &[]);
+                        self.add_locations(l, &l.attrs, rsc, &[]);
                     }
                 }
             }
@@ -35,7 +35,7 @@ impl WorkingSet<'_> {
         }
         for set in &l.sets {
             for rsc in self.set_members(set) {
-                self.locate(l, &set.attrs, rsc, &[]);
+                self.add_locations(l, &set.attrs, rsc, &[]);
             }
         }
     }
@@ -51,7 +51,7 @@ impl WorkingSet<'_> {
                 .set("node", node.attrs.get("uname").unwrap_or_default());
             ban.attrs.set("score", "-INFINITY");
             for rsc in self.top.clone() {
-                self.locate(&ban, &ban.attrs, rsc, &[]);
+                self.add_locations(&ban, &ban.attrs, rsc, &[]);
             }
         }
     }
@@ -72,9 +72,9 @@ impl WorkingSet<'_> {
                         .iter()
                         .map(|g| g.map_or_else(String::new, |m| m.as_str().to_string()))
                         .collect();
-                    self.locate(l, &l.attrs, rsc, &groups);
+                    self.add_locations(l, &l.attrs, rsc, &groups);
                 }
-                (None, true) => self.locate(l, &l.attrs, rsc, &[]),
+                (None, true) => self.add_locations(l, &l.attrs, rsc, &[]),
                 _ => {}
             }
         }
@@ -82,7 +82,7 @@ impl WorkingSet<'_> {
 
     /// Adds the locations of one resource. `extra` is the set or the constraint itself, either of which may have the role and
     /// score.
-    fn locate(&mut self, l: &cib::Location, extra: &Attrs, rsc: RscId, matched: &[String]) {
+    fn add_locations(&mut self, l: &cib::Location, extra: &Attrs, rsc: RscId, matched: &[String]) {
         let role = extra
             .get("role")
             .or_else(|| l.attrs.get("role"))

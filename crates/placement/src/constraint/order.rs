@@ -145,17 +145,17 @@ impl WorkingSet<'_> {
         flags: OrderFlags,
         needed: u32,
     ) {
-        let met = self.pseudo(&format!("clone-one-or-more:{id}"));
+        let met = self.pseudo_action(&format!("clone-one-or-more:{id}"));
         self.actions[met].required_before = needed;
         self.actions[met].requires_any = true;
         for child in self.children(first.0) {
-            self.order(
+            self.record_order(
                 Endpoint::task(child, first.1.clone()),
                 Endpoint::Action(met),
                 OrderFlags::ONE_OR_MORE | OrderFlags::THEN_PRINTED,
             );
         }
-        self.order(
+        self.record_order(
             Endpoint::Action(met),
             Endpoint::task(then.0, then.1.clone()),
             flags | OrderFlags::RUNNABLE_LEFT,
@@ -274,17 +274,17 @@ impl WorkingSet<'_> {
         then: &Task,
         flags: OrderFlags,
     ) {
-        let met = self.pseudo(&format!("one-or-more:{}", one.attrs.id()));
+        let met = self.pseudo_action(&format!("one-or-more:{}", one.attrs.id()));
         self.actions[met].requires_any = true;
         for f in self.set_members(one) {
-            self.order(
+            self.record_order(
                 Endpoint::task(f, first.clone()),
                 Endpoint::Action(met),
                 OrderFlags::ONE_OR_MORE | OrderFlags::THEN_PRINTED,
             );
         }
         for t in self.set_members(two) {
-            self.order(
+            self.record_order(
                 Endpoint::Action(met),
                 Endpoint::task(t, then.clone()),
                 flags | OrderFlags::RUNNABLE_LEFT,

@@ -33,7 +33,7 @@ pub(super) fn compile(pattern: &str) -> Result<Regex, &'static str> {
                 translated.push(')');
                 translated.push(c);
                 if c == '{' {
-                    translated += &bounds(&mut chars).ok_or(INVALID)?;
+                    translated += &translate_repetition(&mut chars).ok_or(INVALID)?;
                 }
             }
             '(' | '|' | '^' | '$' => {
@@ -49,8 +49,8 @@ pub(super) fn compile(pattern: &str) -> Result<Regex, &'static str> {
             _ => {
                 translated += &match c {
                     '.' => ".".into(),
-                    '[' => bracket(&mut chars).ok_or(INVALID)?,
-                    '\\' => escape(chars.next().ok_or(INVALID)?)?,
+                    '[' => translate_bracket(&mut chars).ok_or(INVALID)?,
+                    '\\' => translate_escape(chars.next().ok_or(INVALID)?)?,
                     _ => literal(c),
                 };
                 item = Some(here);
@@ -71,7 +71,7 @@ fn literal(c: char) -> String {
 }
 
 /// Translates the character after a backslash.
-fn escape(c: char) -> Result<String, &'static str> {
+fn translate_escape(c: char) -> Result<String, &'static str> {
     let meaning = match c {
         'w' => "[[:word:]]",
         'W' => "[[:^word:]]",
@@ -90,7 +90,7 @@ fn escape(c: char) -> Result<String, &'static str> {
 }
 
 /// Translates what follows the `{` of a repetition, up to its `}`.
-fn bounds(chars: &mut Chars<'_>) -> Option<String> {
+fn translate_repetition(chars: &mut Chars<'_>) -> Option<String> {
     let (bounds, rest) = chars.as_str().split_once('}')?;
     *chars = rest.chars();
     let is_valid = bounds.chars().all(|c| c.is_ascii_digit() || c == ',');
@@ -100,7 +100,7 @@ fn bounds(chars: &mut Chars<'_>) -> Option<String> {
 }
 
 /// Translates what follows the `[` of a list of characters, up to its `]`. A backslash is an ordinary character there.
-fn bracket(chars: &mut Chars<'_>) -> Option<String> {
+fn translate_bracket(chars: &mut Chars<'_>) -> Option<String> {
     let mut list = String::from("[");
     if chars.as_str().starts_with('^') {
         list.extend(chars.next());

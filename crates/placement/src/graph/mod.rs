@@ -96,7 +96,7 @@ impl Graph {
 impl Graph {
     /// Returns the indices of steps that form a cycle: each waits for the next, and the last for the first. Empty if there is no cycle.
     pub fn cycle(&self) -> Vec<usize> {
-        let places = self.places();
+        let places = self.positions();
         // `sequence` broke a cycle wherever a step comes before a step that it waits for.
         let waits_from = |step: usize, from: usize| {
             let mut waits = self.steps[step].waits_for.iter().copied();
@@ -121,7 +121,7 @@ impl Graph {
     ///
     /// Pacemaker executes the other steps and then plans again. The next plan may or may not get stuck too.
     pub fn stuck(&self) -> Vec<usize> {
-        let places = self.places();
+        let places = self.positions();
         let mut stuck = alloc::vec![false; self.steps.len()];
         for index in self.sequence() {
             let step = &self.steps[index];
@@ -135,7 +135,7 @@ impl Graph {
     /// Removes the dependencies that make steps [`stuck`](Self::stuck), as ringwright's resource manager does. Each cycle is broken at its
     /// first step, and no step waits for an action that can't run.
     pub fn unstick(&mut self) {
-        let places = self.places();
+        let places = self.positions();
         for (place, step) in self.steps.iter_mut().enumerate() {
             step.waits_for
                 .retain(|first| places[*first] < places[place]);
@@ -144,7 +144,7 @@ impl Graph {
     }
 
     /// Returns each step's position in [`sequence`](Self::sequence).
-    fn places(&self) -> Vec<usize> {
+    fn positions(&self) -> Vec<usize> {
         let mut places = alloc::vec![0; self.steps.len()];
         for (place, step) in self.sequence().into_iter().enumerate() {
             places[step] = place;
@@ -201,7 +201,7 @@ impl WorkingSet<'_> {
                 let wait = self.actions[id].before[place];
                 if wait.flags == OrderFlags::LOAD
                     && self.ordering_applies(wait.action, wait.flags, id)
-                    && self.follows(wait.action, id)
+                    && self.waits_for(wait.action, id)
                 {
                     self.actions[id].before[place].flags = OrderFlags::NONE;
                 }
@@ -210,7 +210,7 @@ impl WorkingSet<'_> {
     }
 
     /// Returns true if `then` waits for `first`, directly or indirectly.
-    fn follows(&self, then: ActionId, first: ActionId) -> bool {
+    fn waits_for(&self, then: ActionId, first: ActionId) -> bool {
         let (mut next, mut seen) = (alloc::vec![then], BTreeSet::from([then]));
         while let Some(at) = next.pop() {
             for wait in &self.actions[at].before {
@@ -330,7 +330,7 @@ impl WorkingSet<'_> {
             resource: rsc.map(|r| r.id.clone()),
             history: rsc.map(|r| {
                 if r.orphan && r.history_name.is_some() {
-                    Text::from(r.history())
+                    Text::from(r.history_name())
                 } else if r.unique {
                     r.id.clone()
                 } else {
@@ -341,7 +341,7 @@ impl WorkingSet<'_> {
                 if r.unique {
                     r.id.clone()
                 } else {
-                    Text::from(r.history())
+                    Text::from(r.history_name())
                 }
             }),
             agent: rsc

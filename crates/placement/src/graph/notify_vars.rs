@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
 use crate::cib::Text;
-use crate::state::{Role, WorkingSet, natural};
+use crate::state::{Role, WorkingSet, natural_order};
 
 /// The `notify_…` attributes of a clone, the same for all of its instances.
 pub(super) type NotifyVars = BTreeMap<Text, Text>;
@@ -99,7 +99,7 @@ impl WorkingSet<'_> {
         }
         let nodes = self.nodes.ids().map(|id| &*self.nodes[id].uname);
         let mut all: Vec<&str> = nodes.collect();
-        all.sort_by(|one, other| natural(one, other));
+        all.sort_by(|one, other| natural_order(one, other));
         let all = joined(all.into_iter());
         notify_vars.insert(Text::from("notify_all_uname"), all.clone());
         notify_vars.insert(Text::from("notify_available_uname"), all);

@@ -204,7 +204,7 @@ impl WorkingSet<'_> {
         } = effect;
         let before = (self.state_of(first), self.state_of(then));
         match kind {
-            OrderFlags::ASYMMETRICAL => self.asymmetric(first, then),
+            OrderFlags::ASYMMETRICAL => self.apply_asymmetric(first, then),
             OrderFlags::IMPLIES_FIRST if !self.actions[then].optional => {
                 if !flags.optional {
                     self.require(first, then);
@@ -307,7 +307,7 @@ impl WorkingSet<'_> {
 
     /// Applies a one-way ordering: if `first` can't run, `then` is blocked, unless its resource is already in the state that `then` leads
     /// to.
-    fn asymmetric(&mut self, first: ActionId, then: ActionId) {
+    fn apply_asymmetric(&mut self, first: ActionId, then: ActionId) {
         let Some(rsc) = self.actions[then].rsc else {
             return;
         };

@@ -70,17 +70,17 @@ enum Step {
 impl WorkingSet<'_> {
     /// Applies all orderings that end in an action, and then everything affected by the changes, depth first.
     pub(crate) fn update(&mut self, start: ActionId) {
-        self.work(alloc::vec![Step::Begin(start)]);
+        self.drain_stack(alloc::vec![Step::Begin(start)]);
     }
 
     /// Blocks mandatory dependents of a resource that cannot be started or promoted.
     pub(crate) fn block_dependents_of(&mut self, id: ActionId) {
         let blocks = self.dependents_to_block(id);
-        self.work(blocks.into_iter().rev().map(Step::Block).collect());
+        self.drain_stack(blocks.into_iter().rev().map(Step::Block).collect());
     }
 
     /// Processes the stack until it is empty.
-    fn work(&mut self, mut steps: Vec<Step>) {
+    fn drain_stack(&mut self, mut steps: Vec<Step>) {
         let mut next = Vec::new();
         for _ in 0..ROUNDS_MAX {
             let Some(step) = steps.pop() else {
@@ -128,7 +128,7 @@ impl WorkingSet<'_> {
 
     fn follow_next(&mut self, visit: &mut Visit, next: &mut Vec<ActionId>) {
         let first = self.actions[visit.then].before[visit.left].action;
-        let changed = self.follow(visit.then, visit.left, next);
+        let changed = self.propagate_ordering(visit.then, visit.left, next);
         visit.changed |= changed.then;
         if changed.first {
             next.extend(self.actions[first].after.iter().rev().copied());
@@ -168,7 +168,12 @@ impl WorkingSet<'_> {
     }
 
     /// Applies the ordering at `index` among those that end in `then`. Actions that need another visit are added to `next`.
-    fn follow(&mut self, then: ActionId, index: usize, next: &mut Vec<ActionId>) -> Changed {
+    fn propagate_ordering(
+        &mut self,
+        then: ActionId,
+        index: usize,
+        next: &mut Vec<ActionId>,
+    ) -> Changed {
         let wait = self.actions[then].before[index];
         if wait.flags == OrderFlags::NONE {
             return Changed::default();

@@ -40,7 +40,7 @@ pub(super) fn test(context: &RuleContext<'_>, e: &Attrs) -> bool {
 
 /// The type as which two values are compared.
 #[derive(Clone, Copy)]
-enum Kind {
+enum ComparisonType {
     /// As text, ignoring case.
     Text,
     /// As whole numbers.
@@ -52,38 +52,43 @@ enum Kind {
 }
 
 /// Returns the type of a comparison: the one that is `written`, or else the one that Pacemaker infers from the operator and the values.
-fn kind(written: Option<&str>, op: &str, left: Option<&str>, right: Option<&str>) -> Kind {
+fn kind(
+    written: Option<&str>,
+    op: &str,
+    left: Option<&str>,
+    right: Option<&str>,
+) -> ComparisonType {
     let fraction = |v: Option<&str>| v.is_some_and(|v| v.contains('.'));
     match written {
-        Some("integer") => Kind::Integer,
-        Some("number") => Kind::Number,
-        Some("version") => Kind::Version,
+        Some("integer") => ComparisonType::Integer,
+        Some("number") => ComparisonType::Number,
+        Some("version") => ComparisonType::Version,
         None if matches!(op, "lt" | "lte" | "gt" | "gte") => {
             if fraction(left) || fraction(right) {
-                Kind::Number
+                ComparisonType::Number
             } else {
-                Kind::Integer
+                ComparisonType::Integer
             }
         }
-        _ => Kind::Text,
+        _ => ComparisonType::Text,
     }
 }
 
-fn compare(left: Option<&str>, right: Option<&str>, kind: Kind) -> Ordering {
+fn compare(left: Option<&str>, right: Option<&str>, kind: ComparisonType) -> Ordering {
     let (Some(l), Some(r)) = (left, right) else {
         return left.is_some().cmp(&right.is_some());
     };
     match kind {
-        Kind::Integer => match (integer(l), integer(r)) {
+        ComparisonType::Integer => match (integer(l), integer(r)) {
             (Some(a), Some(b)) => a.cmp(&b),
-            _ => fold(l, r),
+            _ => compare_ignoring_case(l, r),
         },
-        Kind::Number => match (number(l), number(r)) {
+        ComparisonType::Number => match (number(l), number(r)) {
             (Some(a), Some(b)) => a.partial_cmp(&b).unwrap_or(Ordering::Equal),
-            _ => fold(l, r),
+            _ => compare_ignoring_case(l, r),
         },
-        Kind::Version => versions(l, r),
-        Kind::Text => fold(l, r),
+        ComparisonType::Version => compare_versions(l, r),
+        ComparisonType::Text => compare_ignoring_case(l, r),
     }
 }
 
@@ -103,7 +108,7 @@ fn number(s: &str) -> Option<f64> {
 }
 
 /// Compares two texts, ignoring ASCII case.
-fn fold(l: &str, r: &str) -> Ordering {
+fn compare_ignoring_case(l: &str, r: &str) -> Ordering {
     let lower = |s: &str| {
         s.bytes()
             .map(|b| b.to_ascii_lowercase())
@@ -113,7 +118,7 @@ fn fold(l: &str, r: &str) -> Ordering {
 }
 
 /// Compares versions part by part as numbers; a missing part is 0.
-pub(crate) fn versions(l: &str, r: &str) -> Ordering {
+pub(crate) fn compare_versions(l: &str, r: &str) -> Ordering {
     let part = |s: Option<&str>| s.map_or(0, crate::cib::value::leading_integer);
     let (mut a, mut b) = (l.split('.'), r.split('.'));
     loop {

@@ -41,7 +41,7 @@ pub fn next_date(cib: &Cib, now: i64) -> Option<i64> {
     for constraint in &cib.constraints {
         if let Constraint::Location(location) = constraint {
             let rules = location.rules.iter().chain(&location.lifetime);
-            rules.for_each(|rule| collect(rule, &mut dates));
+            rules.for_each(|rule| collect_dates(rule, &mut dates));
         }
     }
     let mut sets: Vec<&NvSet> = Vec::new();
@@ -50,7 +50,7 @@ pub fn next_date(cib: &Cib, now: i64) -> Option<i64> {
     sets.extend(&cib.op_defaults);
     cib.resources.iter().for_each(|it| add_sets(it, &mut sets));
     let rules = sets.into_iter().filter_map(|set| set.rule.as_ref());
-    rules.for_each(|rule| collect(rule, &mut dates));
+    rules.for_each(|rule| collect_dates(rule, &mut dates));
     let passed = dates.into_iter().map(|date| date.saturating_add(1));
     passed.filter(|at| *at > now).min()
 }
@@ -75,10 +75,10 @@ fn add_sets<'a>(resource: &'a Resource, sets: &mut Vec<&'a NvSet>) {
 }
 
 /// Adds the start and end dates in a rule to `dates`. Recurring patterns (`date_spec`) are ignored.
-fn collect(rule: &Rule, dates: &mut Vec<i64>) {
+fn collect_dates(rule: &Rule, dates: &mut Vec<i64>) {
     for expression in &rule.expressions {
         match expression {
-            Expression::Rule(rule) => collect(rule, dates),
+            Expression::Rule(rule) => collect_dates(rule, dates),
             Expression::Date(date) => {
                 let (start, end) = range(date);
                 dates.extend(start.into_iter().chain(end));
@@ -89,7 +89,7 @@ fn collect(rule: &Rule, dates: &mut Vec<i64>) {
 }
 
 /// Converts a Gregorian date to days since the epoch.
-fn days(year: i64, month: i64, day: i64) -> i64 {
+fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
     let y = if month <= 2 { year - 1 } else { year };
     let era = y.div_euclid(400);
     let yoe = y - era * 400;
@@ -98,7 +98,7 @@ fn days(year: i64, month: i64, day: i64) -> i64 {
 }
 
 /// Converts days since the epoch to year, month and day.
-fn civil(days: i64) -> (i64, i64, i64) {
+fn civil_from_days(days: i64) -> (i64, i64, i64) {
     let z = days + 719_468;
     let era = z.div_euclid(146_097);
     let doe = z - era * 146_097;
@@ -116,18 +116,18 @@ fn month_length(year: i64, month: i64) -> i64 {
     } else {
         (year, month + 1)
     };
-    days(y, m, 1) - days(year, month, 1)
+    days_from_civil(y, m, 1) - days_from_civil(year, month, 1)
 }
 
 /// Adds a duration to a time. If the resulting month is too short for the day, its last day is used.
 fn add(time: i64, d: Period) -> i64 {
-    let (year, month, day) = civil(time.div_euclid(86_400));
+    let (year, month, day) = civil_from_days(time.div_euclid(86_400));
     let months = (year.saturating_mul(12) + month - 1)
         .saturating_add(d.months)
         .clamp(0, 120_000);
     let (year, month) = (months.div_euclid(12), months.rem_euclid(12) + 1);
     let day = day.min(month_length(year, month));
-    (days(year, month, day) * 86_400 + time.rem_euclid(86_400)).saturating_add(d.seconds)
+    (days_from_civil(year, month, day) * 86_400 + time.rem_euclid(86_400)).saturating_add(d.seconds)
 }
 
 /// Parses a date to seconds since the epoch; without an offset, it is in UTC.
@@ -150,7 +150,7 @@ fn parse_day(s: &str) -> Option<i64> {
         let digits: String = week.chars().filter(char::is_ascii_digit).collect();
         let week: i64 = digits.get(..2)?.parse().ok()?;
         let day: i64 = digits.get(2..3).map_or(Some(1), |d| d.parse().ok())?;
-        let january4 = days(year.parse().ok()?, 1, 4);
+        let january4 = days_from_civil(year.parse().ok()?, 1, 4);
         return Some(january4 - (january4 + 3).rem_euclid(7) + (week - 1) * 7 + day - 1);
     }
     if !s.bytes().all(|b| b.is_ascii_digit() || b == b'-') {
@@ -160,12 +160,13 @@ fn parse_day(s: &str) -> Option<i64> {
     let n = |r: core::ops::Range<usize>| digits.get(r).and_then(|d| d.parse::<i64>().ok());
     let year = n(0..4)?;
     match digits.len() {
-        4 => Some(days(year, 1, 1)),
-        6 => Some(days(year, n(4..6)?, 1)),
-        7 => Some(days(year, 1, 1) + n(4..7)? - 1),
+        4 => Some(days_from_civil(year, 1, 1)),
+        6 => Some(days_from_civil(year, n(4..6)?, 1)),
+        7 => Some(days_from_civil(year, 1, 1) + n(4..7)? - 1),
         8 => {
             let (month, day) = (n(4..6)?, n(6..8)?);
-            ((1..=12).contains(&month) && (1..=31).contains(&day)).then(|| days(year, month, day))
+            ((1..=12).contains(&month) && (1..=31).contains(&day))
+                .then(|| days_from_civil(year, month, day))
         }
         _ => None,
     }
@@ -206,18 +207,18 @@ fn parse_clock(s: &str) -> Option<i64> {
 fn spec_holds(now: i64, spec: &Attrs) -> bool {
     let day = now.div_euclid(86_400);
     let second = now.rem_euclid(86_400);
-    let (year, month, monthday) = civil(day);
+    let (year, month, monthday) = civil_from_days(day);
     let weekday = (day + 3).rem_euclid(7) + 1;
     let thursday = day - weekday + 4;
-    let (weekyear, _, _) = civil(thursday);
-    let week = (thursday - days(weekyear, 1, 1)) / 7 + 1;
+    let (weekyear, _, _) = civil_from_days(thursday);
+    let week = (thursday - days_from_civil(weekyear, 1, 1)) / 7 + 1;
     [
         ("seconds", second % 60),
         ("minutes", second / 60 % 60),
         ("hours", second / 3600),
         ("monthdays", monthday),
         ("weekdays", weekday),
-        ("yeardays", day - days(year, 1, 1) + 1),
+        ("yeardays", day - days_from_civil(year, 1, 1) + 1),
         ("weeks", week),
         ("months", month),
         ("years", year),
@@ -282,12 +283,12 @@ mod tests {
 
     #[test]
     fn adding_a_month_clamps_the_day() {
-        let january = days(2021, 1, 31) * 86_400;
+        let january = days_from_civil(2021, 1, 31) * 86_400;
         let month = Period {
             months: 1,
             seconds: 0,
         };
-        assert_eq!(add(january, month), days(2021, 2, 28) * 86_400);
-        assert_eq!(civil(days(2024, 2, 29)), (2024, 2, 29));
+        assert_eq!(add(january, month), days_from_civil(2021, 2, 28) * 86_400);
+        assert_eq!(civil_from_days(days_from_civil(2024, 2, 29)), (2024, 2, 29));
     }
 }

@@ -10,7 +10,7 @@ use alloc::string::{String, ToString};
 
 use crate::cib::{Attrs, Expression, NvSet, Rule, Text};
 use crate::release::Release;
-pub(crate) use attribute::versions;
+pub(crate) use attribute::compare_versions;
 pub use date::next_date;
 
 /// Names and values after evaluating all rules.
@@ -54,12 +54,12 @@ impl RuleContext<'_> {
             Expression::Attribute(e) => attribute::test(self, e),
             Expression::Date(e) => date::test(self, e),
             Expression::Resource(e) => self.agent.is_some_and(|(class, provider, kind)| {
-                fits(e, "class", Some(class))
-                    && fits(e, "provider", provider)
-                    && fits(e, "type", Some(kind))
+                attribute_matches(e, "class", Some(class))
+                    && attribute_matches(e, "provider", provider)
+                    && attribute_matches(e, "type", Some(kind))
             }),
             Expression::Operation(e) => self.op.is_some_and(|(name, interval)| {
-                fits(e, "name", Some(name))
+                attribute_matches(e, "name", Some(name))
                     && e.get("interval")
                         .is_none_or(|i| crate::cib::value::parse_ms(i) == Some(i64::from(interval)))
             }),
@@ -134,7 +134,7 @@ fn sorted<'s>(
 }
 
 /// Returns true if the expression has no attribute `key`, or if that attribute equals `actual`, ignoring case.
-fn fits(e: &Attrs, key: &str, actual: Option<&str>) -> bool {
+fn attribute_matches(e: &Attrs, key: &str, actual: Option<&str>) -> bool {
     match e.get(key) {
         None => true,
         Some(want) => actual.is_some_and(|a| a.eq_ignore_ascii_case(want)),

@@ -11,7 +11,7 @@ use super::cluster::WorkingSet;
 use super::container::Layout;
 use super::resource::Replica;
 use super::setup::expand;
-use super::{Def, Discovery, Kind, NodeKind, Rsc, Table};
+use super::{Definition, Discovery, Kind, NodeKind, Rsc, Table};
 use crate::arena::{NodeId, RscId};
 use crate::cib::{self, Attrs, INFINITY, Primitive, Text};
 
@@ -76,9 +76,9 @@ impl<'a> WorkingSet<'a> {
         self.clone_limits(clone);
         for number in 0..layout.replicas {
             let def = if p.attrs.get("template").is_some() {
-                Def::Generated(Rc::new(expand(p, &self.cib.templates)))
+                Definition::Generated(Rc::new(expand(p, &self.cib.templates)))
             } else {
-                Def::Configured(p)
+                Definition::Configured(p)
             };
             let instance = self.unpack_primitive(def, p.attrs.id(), Some(clone), Some(number));
             self.rscs[clone].children.push(instance);
@@ -138,7 +138,8 @@ impl<'a> WorkingSet<'a> {
     /// Adds a generated primitive as a child of the bundle.
     fn unpack_part(&mut self, bundle: RscId, p: Primitive) -> RscId {
         let id = p.attrs.id().to_string();
-        let part = self.unpack_primitive(Def::Generated(Rc::new(p)), &id, Some(bundle), None);
+        let part =
+            self.unpack_primitive(Definition::Generated(Rc::new(p)), &id, Some(bundle), None);
         self.rscs[bundle].children.push(part);
         part
     }

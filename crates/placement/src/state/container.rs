@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::remote::connection;
+use super::remote::create_connection;
 use super::setup::nvset;
 use crate::cib::value::{is_true, leading_integer};
 use crate::cib::{Bundle, Element, Operation, Primitive};
@@ -236,7 +236,7 @@ impl<'b> Layout<'b> {
         }
         params.push(("monitor_cmd", text("/bin/true")));
         let id = format!("{}-{}-{number}", self.prefix, self.agent);
-        implicit(&id, self.agent, &params)
+        implicit_primitive(&id, self.agent, &params)
     }
 
     pub(super) fn address(&self, number: u32) -> Option<Primitive> {
@@ -246,7 +246,7 @@ impl<'b> Layout<'b> {
             params.push(("nic", interface.to_string()));
         }
         params.push(("cidr_netmask", self.netmask.unwrap_or("32").to_string()));
-        Some(implicit(
+        Some(implicit_primitive(
             &format!("{}-ip-{ip}", self.prefix),
             "IPaddr2",
             &params,
@@ -265,7 +265,7 @@ impl<'b> Layout<'b> {
             ("internal_rsc", "true".to_string()),
             ("container", container.to_string()),
         ];
-        connection(
+        create_connection(
             &self.node(number),
             &meta,
             &[("addr", addr), ("port", port)],
@@ -312,7 +312,7 @@ fn mount(e: &Element) -> Option<Mount> {
 }
 
 /// Creates a primitive with the agent `ocf:heartbeat:{agent}` and a monitor every 60 s.
-fn implicit(id: &str, agent: &str, params: &[(&str, String)]) -> Primitive {
+fn implicit_primitive(id: &str, agent: &str, params: &[(&str, String)]) -> Primitive {
     let mut p = Primitive::default();
     for (k, v) in [
         ("id", id),

@@ -12,7 +12,7 @@ use super::cluster::WorkingSet;
 use crate::arena::{ActionId, NodeId, RscId};
 use crate::cib::value::parse_ms;
 use crate::cib::{HistoryEntry, Text};
-use crate::rule::{Values, versions};
+use crate::rule::{Values, compare_versions};
 
 /// Difference between the current parameters and those of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,7 +92,7 @@ impl WorkingSet<'_> {
         let old = entry
             .feature_set
             .as_deref()
-            .is_none_or(|v| versions(v, "3.16.0").is_lt());
+            .is_none_or(|v| compare_versions(v, "3.16.0").is_lt());
         let mut params = if old {
             self.params(rsc, Some(node))
         } else {

@@ -5,7 +5,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use super::cluster::WorkingSet;
-use super::history::{HistoryScan, Outcome};
+use super::history::{HistoryScan, InterpretedEntry};
 use super::named::strip_instance_number;
 use super::result::rc;
 use crate::arena::{NodeId, RscId};
@@ -18,7 +18,7 @@ impl<'a> WorkingSet<'a> {
     /// Returns the resource's name in fail counts.
     fn fail_name(&self, rsc: RscId) -> String {
         let r = &self.rscs[rsc];
-        let name = r.history();
+        let name = r.history_name();
         if r.unique {
             name.to_string()
         } else {
@@ -130,7 +130,7 @@ impl<'a> WorkingSet<'a> {
     fn failed_entries(&self, rsc: RscId, node: NodeId) -> impl Iterator<Item = &'a HistoryEntry> {
         let (id, name) = (
             self.rscs[rsc].id.clone(),
-            self.rscs[rsc].history().to_string(),
+            self.rscs[rsc].history_name().to_string(),
         );
         let n = &self.nodes[node];
         let (node_id, uname) = (n.id.clone(), n.uname.clone());
@@ -150,7 +150,7 @@ impl<'a> WorkingSet<'a> {
         &mut self,
         scan: &HistoryScan<'a>,
         entry: &HistoryEntry,
-        op: &Outcome<'_>,
+        op: &InterpretedEntry<'_>,
     ) -> bool {
         let (rsc, node) = (scan.rsc, scan.node);
         let timeout = self.rscs[rsc].failure_timeout;

@@ -62,7 +62,7 @@ impl<'a> WorkingSet<'a> {
         let rsc = match self.find_in_history(node, &history.id, place.1) {
             Some(rsc) => rsc,
             None if history.ops.is_empty() => return,
-            None => self.orphan(history),
+            None => self.create_orphan(history),
         };
         if let Some(lock) = lock {
             self.unpack_lock(rsc, node, lock);
@@ -126,7 +126,7 @@ impl<'a> WorkingSet<'a> {
         if ignored || entry.status == status::CANCELLED {
             return;
         }
-        let mut op = Outcome::new(entry);
+        let mut op = InterpretedEntry::new(entry);
         let expired = self.expired(scan, entry, &op);
         let real = op.rc;
         let may_degrade = op.is_monitor() || self.rules.any_result_may_be_degraded();
@@ -157,7 +157,12 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Sets the operation's status by comparing its exit code with the expected one.
-    fn final_status(&mut self, scan: &mut HistoryScan<'a>, op: &mut Outcome<'_>, expired: bool) {
+    fn final_status(
+        &mut self,
+        scan: &mut HistoryScan<'a>,
+        op: &mut InterpretedEntry<'_>,
+        expired: bool,
+    ) {
         op.status = if op.rc == op.expected {
             status::DONE
         } else {
@@ -217,18 +222,18 @@ impl<'a> WorkingSet<'a> {
         &mut self,
         scan: &mut HistoryScan<'a>,
         entry: &'a HistoryEntry,
-        op: &Outcome<'_>,
+        op: &InterpretedEntry<'_>,
     ) {
         match op.status {
-            status::PENDING => return self.pending(scan, entry),
-            status::DONE => return self.succeeded(scan, entry, op.rc),
+            status::PENDING => return self.apply_pending(scan, entry),
+            status::DONE => return self.apply_success(scan, entry, op.rc),
             status::NOT_INSTALLED => {
                 let (fail, role) = self.on_fail(scan.rsc, &entry.operation, entry.interval_ms);
                 if fail == OnFail::Ignore {
                     scan.on_fail = OnFail::Migrate;
                 }
                 self.ban_for_failure(scan, entry, Some(scan.node));
-                return self.failed(scan, entry, op.rc, fail, role);
+                return self.apply_failure(scan, entry, op.rc, fail, role);
             }
             // The executor wasn't connected to the remote node, so the connection must have failed, whatever its own history says.
             8 => {
@@ -245,14 +250,14 @@ impl<'a> WorkingSet<'a> {
         let (fail, role) = self.on_fail(scan.rsc, &entry.operation, entry.interval_ms);
         let container_stop = fail == OnFail::RestartContainer && &*entry.operation == "stop";
         if fail == OnFail::Ignore || container_stop {
-            self.succeeded(scan, entry, op.expected);
+            self.apply_success(scan, entry, op.expected);
             self.rscs[scan.rsc].failure_ignored = true;
             if fail == OnFail::RestartContainer && scan.on_fail <= OnFail::Restart {
                 scan.on_fail = fail;
             }
             return;
         }
-        self.failed(scan, entry, op.rc, fail, role);
+        self.apply_failure(scan, entry, op.rc, fail, role);
         match op.status {
             status::ERROR_HARD => self.ban_for_failure(scan, entry, Some(scan.node)),
             status::ERROR_FATAL => self.ban_for_failure(scan, entry, None),
@@ -296,12 +301,12 @@ impl<'a> WorkingSet<'a> {
             .on_fail(scan.rsc, &entry.operation, entry.interval_ms)
             .0;
         let _ = fail;
-        self.succeeded(scan, entry, rc::NOT_INSTALLED);
+        self.apply_success(scan, entry, rc::NOT_INSTALLED);
         self.ban_for_failure(scan, entry, Some(scan.node));
     }
 
     /// Applies an operation that is still in progress.
-    fn pending(&mut self, scan: &HistoryScan<'a>, entry: &'a HistoryEntry) {
+    fn apply_pending(&mut self, scan: &HistoryScan<'a>, entry: &'a HistoryEntry) {
         let rsc = scan.rsc;
         let ended = |failure: &HistoryEntry| {
             failure.operation == entry.operation
@@ -343,7 +348,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Applies a successful operation with the exit code `code`.
-    fn succeeded(&mut self, scan: &mut HistoryScan<'a>, entry: &'a HistoryEntry, code: i32) {
+    fn apply_success(&mut self, scan: &mut HistoryScan<'a>, entry: &'a HistoryEntry, code: i32) {
         let rsc = scan.rsc;
         let mut clears = false;
         let below = self.rscs[rsc].role < Role::Started;
@@ -411,7 +416,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Applies a failed operation, whose configured reaction is `fail`.
-    fn failed(
+    fn apply_failure(
         &mut self,
         scan: &mut HistoryScan<'a>,
         entry: &'a HistoryEntry,
@@ -483,7 +488,7 @@ impl<'a> WorkingSet<'a> {
 }
 
 /// An entry with its interpreted exit code and status.
-pub(super) struct Outcome<'e> {
+pub(super) struct InterpretedEntry<'e> {
     /// The entry in the history.
     pub(super) entry: &'e HistoryEntry,
     /// The agent's exit code, with degraded results mapped to success.
@@ -494,7 +499,7 @@ pub(super) struct Outcome<'e> {
     pub(super) status: i32,
 }
 
-impl<'e> Outcome<'e> {
+impl<'e> InterpretedEntry<'e> {
     fn new(entry: &'e HistoryEntry) -> Self {
         let expected = entry
             .transition()

@@ -73,7 +73,7 @@ impl WorkingSet<'_> {
         let here = times.member.unwrap_or(0) > 0;
         let process = times.process > 0;
         let join = state.attrs.get("join").unwrap_or("down");
-        let terminate = self.terminate(node);
+        let terminate = self.is_termination_requested(node);
         let expected = state.attrs.get("expected");
         let expected_down = expected.is_none_or(|e| !e.eq_ignore_ascii_case("member"));
         let mut online = here;
@@ -129,7 +129,7 @@ impl WorkingSet<'_> {
     }
 
     /// Returns true if the node attribute `terminate` requests that the node be fenced.
-    fn terminate(&self, node: NodeId) -> bool {
+    fn is_termination_requested(&self, node: NodeId) -> bool {
         let Some(v) = self.nodes[node].attr("terminate") else {
             return false;
         };

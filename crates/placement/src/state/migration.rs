@@ -13,7 +13,7 @@ use crate::cib::HistoryEntry;
 impl<'a> WorkingSet<'a> {
     /// Returns the history entries of a resource on a node.
     fn entries_on(&self, rsc: RscId, node: NodeId) -> &'a [HistoryEntry] {
-        let names = [&*self.rscs[rsc].id, self.rscs[rsc].history()];
+        let names = [&*self.rscs[rsc].id, self.rscs[rsc].history_name()];
         let n = &self.nodes[node];
         self.cib
             .status
@@ -27,7 +27,7 @@ impl<'a> WorkingSet<'a> {
 
     /// Returns the resource's entry for the one-time `task` on the node. If `source` is given, the migration's other node must have that
     /// name.
-    fn last(
+    fn last_entry(
         &self,
         rsc: RscId,
         node: NodeId,
@@ -49,7 +49,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Returns the source and target of a migration, as named by an entry on one of them.
-    fn ends(&self, entry: &HistoryEntry) -> Option<(NodeId, NodeId)> {
+    fn source_and_target(&self, entry: &HistoryEntry) -> Option<(NodeId, NodeId)> {
         let source = self.node_by_name(entry.migrate_source()?)?;
         let target = self.node_by_name(entry.migrate_target()?)?;
         Some((source, target))
@@ -113,12 +113,13 @@ impl<'a> WorkingSet<'a> {
     /// Handles a successful `migrate_to` on the source.
     pub(super) fn migrated_away(&mut self, scan: &HistoryScan<'a>, entry: &'a HistoryEntry) {
         let rsc = scan.rsc;
-        let Some((source, target)) = self.ends(entry).filter(|e| e.0 == scan.node) else {
+        let Some((source, target)) = self.source_and_target(entry).filter(|e| e.0 == scan.node)
+        else {
             return;
         };
         let source_name = self.nodes[source].uname.clone();
         let source_newer = self.has_newer_action(rsc, source, entry, true);
-        let from = self.last(rsc, target, "migrate_from", Some(&source_name));
+        let from = self.last_entry(rsc, target, "migrate_from", Some(&source_name));
         if from.is_some() && source_newer {
             return;
         }
@@ -168,13 +169,14 @@ impl<'a> WorkingSet<'a> {
     /// Handles a failed `migrate_to`: the resource may also be running on the target.
     pub(super) fn migrate_to_failed(&mut self, scan: &HistoryScan<'a>, entry: &'a HistoryEntry) {
         let rsc = scan.rsc;
-        let Some((source, target)) = self.ends(entry).filter(|e| e.0 == scan.node) else {
+        let Some((source, target)) = self.source_and_target(entry).filter(|e| e.0 == scan.node)
+        else {
             return;
         };
         self.rscs[rsc].role = Role::Started;
         let source_name = self.nodes[source].uname.clone();
         let from = self
-            .last(rsc, target, "migrate_from", Some(&source_name))
+            .last_entry(rsc, target, "migrate_from", Some(&source_name))
             .filter(|f| succeeded_with(f, rc::OK));
         if !self.unknown_on(rsc, target) && !self.state_since(rsc, target, from, Some(entry)) {
             if self.nodes[target].online {
@@ -188,13 +190,14 @@ impl<'a> WorkingSet<'a> {
     /// Handles a failed `migrate_from`: the resource may still be running on the source.
     pub(super) fn migrate_from_failed(&mut self, scan: &HistoryScan<'a>, entry: &'a HistoryEntry) {
         let rsc = scan.rsc;
-        let Some((source, target)) = self.ends(entry).filter(|e| e.1 == scan.node) else {
+        let Some((source, target)) = self.source_and_target(entry).filter(|e| e.1 == scan.node)
+        else {
             return;
         };
         self.rscs[rsc].role = Role::Started;
         let target_name = self.nodes[target].uname.clone();
         let to = self
-            .last(rsc, source, "migrate_to", Some(&target_name))
+            .last_entry(rsc, source, "migrate_to", Some(&target_name))
             .filter(|t| succeeded_with(t, rc::OK));
         if !self.state_since(rsc, source, to, Some(entry)) && self.nodes[source].online {
             self.add_running(rsc, source, true);

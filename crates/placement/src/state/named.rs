@@ -73,7 +73,7 @@ impl<'a> WorkingSet<'a> {
         let mut inactive = None;
         let mut skip_inactive = false;
         for child in self.children(clone) {
-            let places = self.places(child);
+            let places = self.active_nodes(child);
             if places.contains(&node) {
                 found = self.named_within(child, base);
                 if found.is_some_and(|f| !self.rscs[f].running_on.is_empty()) {
@@ -110,7 +110,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Returns the nodes on which an instance is active or pending.
-    pub(super) fn places(&self, child: RscId) -> Vec<NodeId> {
+    pub(super) fn active_nodes(&self, child: RscId) -> Vec<NodeId> {
         let mut nodes = Vec::new();
         for p in self.primitives(child) {
             let r = &self.rscs[p];
@@ -149,7 +149,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Creates a resource that exists only in a history.
-    pub(super) fn orphan(&mut self, history: &HistoryResource) -> RscId {
+    pub(super) fn create_orphan(&mut self, history: &HistoryResource) -> RscId {
         let mut p = Primitive::default();
         p.attrs.set("id", &history.id);
         p.attrs.set("class", &history.class);
@@ -163,7 +163,7 @@ impl<'a> WorkingSet<'a> {
         }
         let remote = super::resource::is_remote_agent(&p);
         let rsc = self.unpack_primitive(
-            super::Def::Generated(alloc::rc::Rc::new(p)),
+            super::Definition::Generated(alloc::rc::Rc::new(p)),
             &history.id,
             None,
             None,

@@ -3,7 +3,7 @@
 use core::cmp::Ordering;
 
 /// Compares names ignoring case, and digits as numbers.
-pub(crate) fn natural(a: &str, b: &str) -> Ordering {
+pub(crate) fn natural_order(a: &str, b: &str) -> Ordering {
     let (mut a, mut b) = (a.as_bytes(), b.as_bytes());
     loop {
         match (a.first(), b.first()) {
@@ -43,8 +43,8 @@ mod tests {
 
     #[test]
     fn digits_in_names_compare_as_numbers() {
-        assert_eq!(natural("node10", "Node9"), Ordering::Greater);
-        assert_eq!(natural("a", "b"), Ordering::Less);
-        assert_eq!(natural("n1", "n01"), Ordering::Equal);
+        assert_eq!(natural_order("node10", "Node9"), Ordering::Greater);
+        assert_eq!(natural_order("a", "b"), Ordering::Less);
+        assert_eq!(natural_order("n1", "n01"), Ordering::Equal);
     }
 }

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use super::cluster::WorkingSet;
 use super::setup::amounts;
-use super::{Quorum, Role};
+use super::{NoQuorumPolicy, Role};
 use crate::arena::NodeId;
 use crate::cib::value::{is_true, parse_bool};
 use crate::cib::{NodeState, Text};
@@ -46,12 +46,12 @@ impl WorkingSet<'_> {
         }
         self.nodes[node].unclean = false;
         self.nodes[node].unseen = false;
-        self.transient(node, state);
+        self.add_transient_attributes(node, state);
         let n = &mut self.nodes[node];
         n.standby |= is_true(n.attrs.get("standby").map(|v| &**v));
         n.maintenance |= is_true(n.attrs.get("maintenance").map(|v| &**v));
         self.online(node, state);
-        if self.config.quorum_policy == Quorum::Suicide
+        if self.config.quorum_policy == NoQuorumPolicy::Suicide
             && !self.config.have_quorum
             && self.nodes[node].online
         {
@@ -60,7 +60,7 @@ impl WorkingSet<'_> {
     }
 
     /// Adds the transient attributes and capacities from the status to a node.
-    fn transient(&mut self, node: NodeId, state: &NodeState) {
+    fn add_transient_attributes(&mut self, node: NodeId, state: &NodeState) {
         let context = self.rule_context();
         let mut values = crate::rule::Values::new();
         context.merge(&mut values, &state.transient, None);
@@ -75,7 +75,7 @@ impl WorkingSet<'_> {
     }
 
     fn remote_attributes(&mut self, node: NodeId, state: &NodeState) {
-        self.transient(node, state);
+        self.add_transient_attributes(node, state);
         let maintenance = state.attrs.get("node_in_maintenance");
         self.nodes[node].remote_maintenance = maintenance.is_some_and(|v| v != "0" && v != "false");
     }
@@ -127,7 +127,7 @@ impl WorkingSet<'_> {
             return false;
         }
         self.config.have_quorum
-            || self.config.quorum_policy == Quorum::Ignore
+            || self.config.quorum_policy == NoQuorumPolicy::Ignore
             || self.nodes[node].online && self.may_fence_without_quorum(node)
     }
 

@@ -10,7 +10,7 @@ use crate::rule::{RuleContext, Values};
 
 /// What a partition without quorum does: the option `no-quorum-policy`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Quorum {
+pub(crate) enum NoQuorumPolicy {
     /// Carry on as usual.
     Ignore,
     /// Stop all resources.
@@ -26,7 +26,7 @@ pub(crate) enum Quorum {
 
 /// How capacities affect the choice of a node: the option `placement-strategy`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Strategy {
+pub(crate) enum PlacementStrategy {
     /// Ignore capacities, and spread the resources by their number.
     #[default]
     Default,
@@ -48,7 +48,7 @@ pub(crate) struct Config {
     /// All options that are set, by name.
     pub(crate) values: Values,
     /// `no-quorum-policy`.
-    pub(crate) quorum_policy: Quorum,
+    pub(crate) quorum_policy: NoQuorumPolicy,
     /// True if this partition has quorum.
     pub(crate) have_quorum: bool,
     /// `symmetric-cluster`: true if resources may run on any node by default.
@@ -85,7 +85,7 @@ pub(crate) struct Config {
     /// that old.
     pub(crate) counts_by_resource: bool,
     /// `placement-strategy`.
-    pub(crate) strategy: Strategy,
+    pub(crate) strategy: PlacementStrategy,
     /// `node-health-strategy`.
     pub(crate) health: String,
     /// `node-health-base`: the initial health score with the strategy `progressive`.
@@ -149,10 +149,10 @@ impl Config {
             counts_by_resource: version(cib.attrs.get("crm_feature_set").unwrap_or_default())
                 < [3, 0, 13],
             strategy: match get("placement-strategy") {
-                Some("utilization") => Strategy::Utilization,
-                Some("minimal") => Strategy::Minimal,
-                Some("balanced") => Strategy::Balanced,
-                _ => Strategy::Default,
+                Some("utilization") => PlacementStrategy::Utilization,
+                Some("minimal") => PlacementStrategy::Minimal,
+                Some("balanced") => PlacementStrategy::Balanced,
+                _ => PlacementStrategy::Default,
             },
             health: setting("node-health-strategy").text().to_string(),
             health_base: setting("node-health-base").score(),
@@ -166,19 +166,23 @@ impl Config {
     }
 }
 
-fn quorum_policy(value: Option<&str>, rules: Release, stonith: bool, cib: &Cib) -> Quorum {
+fn quorum_policy(value: Option<&str>, rules: Release, stonith: bool, cib: &Cib) -> NoQuorumPolicy {
     match value.map(str::to_ascii_lowercase).as_deref() {
-        Some("ignore") => Quorum::Ignore,
-        Some("freeze") => Quorum::Freeze,
-        Some("demote") => Quorum::Demote,
+        Some("ignore") => NoQuorumPolicy::Ignore,
+        Some("freeze") => NoQuorumPolicy::Freeze,
+        Some("demote") => NoQuorumPolicy::Demote,
         Some(fence)
             if stonith && (fence == "suicide" || fence == "fence" && rules.renames_options()) =>
         {
             // A partition that has never had quorum is only starting up, so it doesn't fence itself.
             let had =
                 is_true(cib.attrs.get("have-quorum")) || is_true(cib.attrs.get("no-quorum-panic"));
-            if had { Quorum::Suicide } else { Quorum::Stop }
+            if had {
+                NoQuorumPolicy::Suicide
+            } else {
+                NoQuorumPolicy::Stop
+            }
         }
-        _ => Quorum::Stop,
+        _ => NoQuorumPolicy::Stop,
     }
 }

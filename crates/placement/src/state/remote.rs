@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use super::cluster::WorkingSet;
 use super::resource::is_remote_agent;
 use super::setup::{expand, nvset};
-use super::{Def, NodeKind};
+use super::{Definition, NodeKind};
 use crate::arena::RscId;
 use crate::cib::{self, Primitive, Resource, Text};
 use crate::rule::{RuleContext, Values};
@@ -70,8 +70,8 @@ impl WorkingSet<'_> {
             params.push(("port", v));
         }
         let timeout = meta("remote-connect-timeout");
-        let p = connection(&name, &pairs, &params, timeout.as_deref());
-        let rsc = self.unpack_primitive(Def::Generated(Rc::new(p)), &name, None, None);
+        let p = create_connection(&name, &pairs, &params, timeout.as_deref());
+        let rsc = self.unpack_primitive(Definition::Generated(Rc::new(p)), &name, None, None);
         self.top.push(rsc);
     }
 
@@ -110,7 +110,7 @@ pub(super) fn guest_of(p: &Primitive, now: i64) -> Option<Text> {
 }
 
 /// Creates an implicit connection resource.
-pub(super) fn connection(
+pub(super) fn create_connection(
     id: &str,
     meta: &[(&str, String)],
     params: &[(&str, String)],

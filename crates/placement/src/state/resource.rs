@@ -16,14 +16,14 @@ use crate::rule::Values;
 
 /// The definition of a primitive: as configured, or created from several elements.
 #[derive(Clone, Debug)]
-pub(crate) enum Def<'a> {
+pub(crate) enum Definition<'a> {
     /// The primitive as it is in the configuration.
     Configured(&'a Primitive),
     /// A primitive that was merged with its template, or generated for a bundle, a guest node or an orphan.
     Generated(Rc<Primitive>),
 }
 
-impl Deref for Def<'_> {
+impl Deref for Definition<'_> {
     type Target = Primitive;
     fn deref(&self) -> &Primitive {
         match self {
@@ -49,7 +49,7 @@ pub(crate) enum Kind {
 
 /// What to do with a resource that is found running on several nodes: the meta attribute `multiple-active`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Multiple {
+pub(crate) enum MultipleActive {
     /// Stop it everywhere, and start it on one node.
     #[default]
     StopStart,
@@ -104,7 +104,7 @@ pub(crate) struct Rsc<'a> {
     /// Whether this is a primitive, group, clone or bundle.
     pub(crate) kind: Kind,
     /// The definition of a primitive; `None` for other kinds.
-    pub(crate) def: Option<Def<'a>>,
+    pub(crate) def: Option<Definition<'a>>,
     /// The class of a primitive's agent, such as `ocf`.
     pub(crate) class: Text,
     /// The provider of an OCF agent, such as `heartbeat`.
@@ -132,7 +132,7 @@ pub(crate) struct Rsc<'a> {
     /// `failure-timeout`: the time after which failures expire, in seconds; 0 means never.
     pub(crate) failure_timeout: i64,
     /// `multiple-active`.
-    pub(crate) multiple: Multiple,
+    pub(crate) multiple: MultipleActive,
     /// The effective value of `requires`.
     pub(crate) requires: super::operation::Needs,
     /// True if a location with `resource-discovery=exclusive` names the resource.
@@ -265,7 +265,7 @@ impl Rsc<'_> {
     }
 
     /// Returns the name in histories.
-    pub(crate) fn history(&self) -> &str {
+    pub(crate) fn history_name(&self) -> &str {
         self.history_name.as_deref().unwrap_or(&self.id)
     }
 

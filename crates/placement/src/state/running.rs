@@ -8,7 +8,7 @@ use alloc::format;
 use super::cluster::WorkingSet;
 use super::history::HistoryScan;
 use super::operation::OnFail;
-use super::{Kind, Multiple, Role};
+use super::{Kind, MultipleActive, Role};
 use crate::arena::{NodeId, RscId};
 use crate::cib::INFINITY;
 use crate::reason::Cause;
@@ -229,15 +229,15 @@ impl<'a> WorkingSet<'a> {
     /// Applies `multiple-active` to a resource that has been found on several nodes.
     pub(super) fn recover_multiple(&mut self, rsc: RscId) {
         match self.rscs[rsc].multiple {
-            Multiple::StopOnly => {
+            MultipleActive::StopOnly => {
                 self.with_cause(rsc, |_| Cause::MultipleActive, |c| c.ban_everywhere(rsc));
             }
-            Multiple::Block => {
+            MultipleActive::Block => {
                 let mut set = alloc::vec![rsc];
                 if let Some(p) = self.rscs[rsc].parent {
                     let whole = &self.rscs[p];
                     if matches!(whole.kind, Kind::Group | Kind::Bundle)
-                        && whole.multiple == Multiple::Block
+                        && whole.multiple == MultipleActive::Block
                     {
                         set.extend(whole.children.iter().copied());
                     }
@@ -247,7 +247,7 @@ impl<'a> WorkingSet<'a> {
                     self.rscs[r].blocked = true;
                 }
             }
-            Multiple::StopStart | Multiple::StopUnexpected => {}
+            MultipleActive::StopStart | MultipleActive::StopUnexpected => {}
         }
     }
 }

@@ -11,10 +11,13 @@ use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 
 use super::cluster::{TicketState, WorkingSet};
-use super::natural::natural;
+use super::natural::natural_order;
 use super::operation::Needs;
 use super::resource::is_remote_agent;
-use super::{CloneData, Config, Def, Kind, Multiple, NodeKind, NodeSet, Quorum, Role, Rsc, Table};
+use super::{
+    CloneData, Config, Definition, Kind, MultipleActive, NoQuorumPolicy, NodeKind, NodeSet, Role,
+    Rsc, Table,
+};
 use crate::arena::{Arena, NodeId, RscId};
 use crate::cib::value::{is_true, leading_integer, parse_bool, parse_ms, parse_score};
 use crate::cib::{self, Cib, INFINITY, NvSet, Primitive, Resource, Text};
@@ -163,7 +166,7 @@ impl<'a> WorkingSet<'a> {
         self.node_names.insert(uname, node);
         let nodes = &self.nodes;
         let at = self.node_order.partition_point(|n| {
-            natural(&nodes[*n].uname, &nodes[node].uname) != Ordering::Greater
+            natural_order(&nodes[*n].uname, &nodes[node].uname) != Ordering::Greater
         });
         self.node_order.insert(at, node);
         node
@@ -272,9 +275,9 @@ impl<'a> WorkingSet<'a> {
         match r {
             Resource::Primitive(p) => {
                 let def = if p.attrs.get("template").is_some() {
-                    Def::Generated(Rc::new(expand(p, &self.cib.templates)))
+                    Definition::Generated(Rc::new(expand(p, &self.cib.templates)))
                 } else {
-                    Def::Configured(p)
+                    Definition::Configured(p)
                 };
                 self.unpack_primitive(def, p.attrs.id(), parent, number)
             }
@@ -286,7 +289,7 @@ impl<'a> WorkingSet<'a> {
 
     pub(super) fn unpack_primitive(
         &mut self,
-        def: Def<'a>,
+        def: Definition<'a>,
         id: &str,
         parent: Option<RscId>,
         number: Option<u32>,
@@ -336,9 +339,9 @@ impl<'a> WorkingSet<'a> {
                 continue;
             }
             let def = if m.attrs.get("template").is_some() {
-                Def::Generated(Rc::new(expand(m, &self.cib.templates)))
+                Definition::Generated(Rc::new(expand(m, &self.cib.templates)))
             } else {
-                Def::Configured(m)
+                Definition::Configured(m)
             };
             let child = self.unpack_primitive(def, m.attrs.id(), Some(made), number);
             self.rscs[made].children.push(child);
@@ -571,10 +574,10 @@ impl<'a> WorkingSet<'a> {
         let remote = rsc.def.as_deref().is_some_and(is_remote_agent);
         rsc.allow_migrate = flag(rsc, "allow-migrate", remote);
         rsc.multiple = match rsc.meta("multiple-active") {
-            Some("stop_only") => Multiple::StopOnly,
-            Some("block") => Multiple::Block,
-            Some("stop_unexpected") => Multiple::StopUnexpected,
-            _ => Multiple::StopStart,
+            Some("stop_only") => MultipleActive::StopOnly,
+            Some("block") => MultipleActive::Block,
+            Some("stop_unexpected") => MultipleActive::StopUnexpected,
+            _ => MultipleActive::StopStart,
         };
         rsc.fence_device = &*rsc.class == "stonith";
         if rsc.fence_device {
@@ -594,7 +597,7 @@ impl<'a> WorkingSet<'a> {
             Needs::Unfencing
         } else if self.config.stonith {
             Needs::Fencing
-        } else if self.config.quorum_policy == Quorum::Ignore {
+        } else if self.config.quorum_policy == NoQuorumPolicy::Ignore {
             Needs::Nothing
         } else {
             Needs::Quorum

@@ -58,7 +58,7 @@ pub(crate) fn inverse(task: &str) -> Option<&'static str> {
 }
 
 /// Returns the task that marks the completion of `task` by all instances, such as `running` for `start`.
-pub(crate) fn done(task: &str) -> Option<&'static str> {
+pub(crate) fn completion_task(task: &str) -> Option<&'static str> {
     Some(match task {
         "start" | "running" => "running",
         "stop" | "stopped" => "stopped",

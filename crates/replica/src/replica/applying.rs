@@ -12,7 +12,7 @@ use core::time::Duration;
 
 use super::{Phase, Replica};
 use crate::apply::{Applied, Apply};
-use crate::log::{Entry, EntryKind, Log, LogCondition, Snapshot, SnapshotFile, length};
+use crate::log::{Entry, EntryKind, Log, LogCondition, Snapshot, SnapshotFile, to_usize};
 use crate::message::Request;
 use crate::output::{CommandExcerpt, Output};
 use crate::sessions::Sessions;
@@ -159,7 +159,7 @@ impl Replica {
         applier.searched = applier.apply_limit;
         // The other members skip a command that this state has already applied.
         if has_applied_one {
-            self.diverge();
+            self.drop_diverged_state();
         }
     }
 
@@ -206,7 +206,7 @@ impl Replica {
         let applier = &mut self.applier;
         assert!(take(&mut applier.is_applying), "no batch is away");
         if applier.sessions.is_none() {
-            let last = batch.sessions.last(own.node, own.incarnation);
+            let last = batch.sessions.last_applied(own.node, own.incarnation);
             applier.commands = batch.sessions.commands;
             applier.sessions = Some(batch.sessions);
             applier.applied += batch.entries;
@@ -216,7 +216,7 @@ impl Replica {
                 "an uncommitted entry was applied"
             );
             applier.end_stall();
-            self.answer(last, batch.answers);
+            self.complete_applied(last, batch.answers);
             self.on_effects(now, batch.effects, batch.digest);
             if let Some((command, failure)) = batch.failure {
                 self.on_failure(now, &command, failure);
@@ -298,8 +298,8 @@ impl Replica {
             // The snapshot may have commands of this process.
             let own = self.own_commands();
             let sessions = self.applier.sessions.as_ref().expect("a load resets them");
-            let last = sessions.last(own.node, own.incarnation);
-            self.answer(last, own.answers(sessions).collect());
+            let last = sessions.last_applied(own.node, own.incarnation);
+            self.complete_applied(last, own.answers(sessions).collect());
         } else {
             self.lose_state();
         }
@@ -307,7 +307,7 @@ impl Replica {
     }
 
     /// Drops the state and the log, because the state has entries that aren't in the agreed log.
-    pub(super) fn diverge(&mut self) {
+    pub(super) fn drop_diverged_state(&mut self) {
         self.outputs.push_back(Output::Diverged);
         self.begin_session();
         self.lose_state();
@@ -342,7 +342,7 @@ impl Replica {
         let file = self.log.file().filter(|_| !self.config.has_own_store);
         self.config
             .log_bytes
-            .max(file.map_or(0, |it| length(it.len) / 5))
+            .max(file.map_or(0, |it| to_usize(it.len) / 5))
     }
 
     /// Requests a snapshot of the state as it is now, or later. [`Replica::take_backup`] returns it.
@@ -411,7 +411,7 @@ impl Replica {
             sessions: sessions.clone(),
             file: None,
         };
-        self.applier.spread = length(self.random() % 5);
+        self.applier.spread = to_usize(self.random() % 5);
         self.applier.waiting = take(&mut self.applier.snapshot_requesters);
         (self.applier.is_compacting, self.applier.compacted) = (true, Some(snapshot));
         Some(Box::new(compaction))

@@ -9,7 +9,7 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::{Phase, Replica};
-use crate::log::{Change, Entry, Position, Snapshot, SnapshotFile, length};
+use crate::log::{Change, Entry, Position, Snapshot, SnapshotFile, to_usize};
 use crate::message::{Fetch, Message, TermMessage};
 use crate::output::{Output, Part};
 
@@ -119,7 +119,7 @@ impl Replica {
         let is_left_behind = self.is_left_behind();
         let fetch = Fetch {
             admission: self.phase.following().map_or(0, |it| it.admission),
-            ends: self.log.ends(),
+            ends: self.log.term_ends(),
             snapshot_after: is_left_behind.then(|| self.log.last().index),
             until: if is_left_behind {
                 self.tail.end().index
@@ -218,7 +218,11 @@ impl Replica {
         // If this member is stuck at a command, it can't make a snapshot. Its entries may still help, as one of them may skip the command
         // at which the other member is stuck.
         let has_use_for_entries = fetch.snapshot_after.is_none() || self.applier.stall.is_some();
-        let Some(after) = self.log.shared(&fetch.ends).filter(|_| has_use_for_entries) else {
+        let Some(after) = self
+            .log
+            .last_common_position(&fetch.ends)
+            .filter(|_| has_use_for_entries)
+        else {
             return self.serve_snapshot(to, fetch);
         };
         self.served_snapshots.remove(&to);
@@ -284,7 +288,7 @@ impl Replica {
         let part = Part {
             file,
             offset,
-            len: length(file.len.saturating_sub(offset))
+            len: to_usize(file.len.saturating_sub(offset))
                 .min(fetch.bytes.min(self.config.part_bytes * IDLE_FACTOR)),
             to,
             snapshot: (offset == 0).then(|| Box::new(snapshot.clone())),
@@ -345,7 +349,7 @@ impl Replica {
             return;
         }
         if after.index < committed.max(self.log.snapshot_index()) {
-            return self.diverge();
+            return self.drop_diverged_state();
         }
         if !self.log.contains(after) {
             return;
@@ -438,7 +442,7 @@ impl Replica {
             return;
         }
         if !is_known && last.index < committed {
-            return self.diverge();
+            return self.drop_diverged_state();
         }
         // A log that has the snapshot's last entry keeps its later entries, and these may not be the term's.
         following.is_matched |= !self.log.contains(last);

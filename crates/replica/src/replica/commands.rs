@@ -9,7 +9,7 @@ use crate::Failure;
 use crate::apply::OwnCommands;
 use crate::batch::{self, Batch, Fence};
 use crate::following::Following;
-use crate::log::length;
+use crate::log::to_usize;
 use crate::message::Request;
 use crate::output::Output;
 use crate::sessions::Answer;
@@ -43,7 +43,7 @@ pub(super) struct Commands {
 
 impl Commands {
     /// Returns the number of the first pending command.
-    fn awaited(&self) -> u64 {
+    fn first_pending(&self) -> u64 {
         self.last + 1 - self.pending.len() as u64
     }
 
@@ -55,7 +55,7 @@ impl Commands {
     /// Panics if the numbers contradict each other.
     pub(super) fn check(&self) {
         assert!(self.sent <= self.last, "an unknown command was sent");
-        let pending = self.awaited()..=self.last;
+        let pending = self.first_pending()..=self.last;
         assert!(
             self.fences.keys().all(|number| pending.contains(number)),
             "a fence has outlived its command"
@@ -93,7 +93,7 @@ impl Replica {
 
     /// Returns the number of the first command that hasn't been answered yet.
     pub fn first_pending(&self) -> u64 {
-        self.commands.offset + self.commands.awaited()
+        self.commands.offset + self.commands.first_pending()
     }
 
     /// Withdraws a command. Returns true if it will never be applied; false if it may be, or already was.
@@ -102,7 +102,7 @@ impl Replica {
         let number = number.saturating_sub(commands.offset);
         let is_unsent = number > commands.sent && number <= commands.last;
         if is_unsent {
-            let at = length(number - commands.awaited());
+            let at = to_usize(number - commands.first_pending());
             commands.pending[at] = None;
         }
         is_unsent
@@ -113,16 +113,16 @@ impl Replica {
         OwnCommands {
             node: self.config.me,
             incarnation: self.commands.incarnation,
-            first: self.commands.awaited(),
+            first: self.commands.first_pending(),
             offset: self.commands.offset,
         }
     }
 
     /// Forgets this process's commands up to the session's number `applied`, which the state now has, and outputs their `answers`.
-    pub(super) fn answer(&mut self, applied: u64, answers: Vec<(u64, Answer)>) {
+    pub(super) fn complete_applied(&mut self, applied: u64, answers: Vec<(u64, Answer)>) {
         let commands = &mut self.commands;
         assert!(applied <= commands.sent, "a command was applied unsent");
-        for number in commands.awaited()..=applied {
+        for number in commands.first_pending()..=applied {
             commands.pending.pop_front();
             commands.fences.remove(&number);
         }
@@ -159,7 +159,7 @@ impl Replica {
             && may_send
             && !core::mem::replace(&mut following.sends_commands, true)
         {
-            for number in self.commands.awaited()..=self.commands.last {
+            for number in self.commands.first_pending()..=self.commands.last {
                 self.send_command(number);
             }
         }
@@ -174,7 +174,7 @@ impl Replica {
         if let Some(fence) = commands.fences.get(&number) {
             batch::push_fence(&mut commands.payloads, fence);
         }
-        let payload = &commands.pending[length(number - commands.awaited())];
+        let payload = &commands.pending[to_usize(number - commands.first_pending())];
         batch::push(&mut commands.payloads, payload.as_deref());
         commands.sent = commands.sent.max(number);
         if commands.payloads.len() > MESSAGE_BYTES {
@@ -203,7 +203,7 @@ impl Replica {
                 node: self.config.me,
                 incarnation: commands.incarnation,
                 first: commands.first,
-                awaited: commands.awaited().min(commands.first),
+                awaited: commands.first_pending().min(commands.first),
                 payloads: take(&mut commands.payloads).into(),
             };
             commands.is_unannounced = true;

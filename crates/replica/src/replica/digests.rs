@@ -11,7 +11,7 @@ use ringwright_map::VecMap;
 
 use super::Replica;
 use crate::apply::Effect;
-use crate::log::length;
+use crate::log::to_usize;
 use crate::message::{Digests, Signal, SignalKind};
 use crate::output::{CommandExcerpt, Output};
 
@@ -84,8 +84,8 @@ impl RecentDigests {
     }
 
     /// Returns the number of commands for the next message.
-    fn unsent(&self) -> usize {
-        length(self.index - self.sent.min(self.index)).min(SENT)
+    fn unsent_count(&self) -> usize {
+        to_usize(self.index - self.sent.min(self.index)).min(SENT)
     }
 
     /// Forgets all digests, because the state is replaced.
@@ -94,7 +94,7 @@ impl RecentDigests {
     }
 
     fn noted(&self, index: u64) -> Option<&Effect> {
-        let age = length(self.index.checked_sub(index)?);
+        let age = to_usize(self.index.checked_sub(index)?);
         self.commands
             .get(self.commands.len().checked_sub(age.checked_add(1)?)?)
     }
@@ -106,7 +106,7 @@ impl Replica {
         if recent.due.take_if(|at| *at <= now).is_none() || self.applier.is_invalid {
             return;
         }
-        if recent.unsent() < SENT {
+        if recent.unsent_count() < SENT {
             recent.step = Step::Wanted;
         } else {
             // A busy member rarely pauses after the same command as the other members, so a digest of its state would be wasted.
@@ -128,7 +128,7 @@ impl Replica {
 
     fn send_digests(&mut self, now: Duration, state: Option<u64>) {
         let recent = &mut self.digests;
-        let first = recent.commands.len().saturating_sub(recent.unsent());
+        let first = recent.commands.len().saturating_sub(recent.unsent_count());
         let replies = recent.commands.range(first..);
         let digests = Digests {
             version: self.config.version,

@@ -22,7 +22,7 @@ use crate::Config;
 use crate::election::Ballot;
 use crate::following::Following;
 use crate::links::Links;
-use crate::log::{Change, Log, LogCondition, Record, Snapshot, SnapshotFile, Term, length};
+use crate::log::{Change, Log, LogCondition, Record, Snapshot, SnapshotFile, Term, to_usize};
 use crate::message::{Hello, Message, TermMessage};
 use crate::output::{Output, Stop};
 use crate::probes::Damping;
@@ -544,7 +544,7 @@ impl Replica {
             }
         }
         let download = self.fetching.download.as_ref();
-        let limit = download.map_or(0, |it| length(it.file.len) / 2);
+        let limit = download.map_or(0, |it| to_usize(it.file.len) / 2);
         let limit = limit.max(self.config.buffer_bytes);
         self.tail.trim(limit, committed);
     }
@@ -565,7 +565,7 @@ impl Replica {
     }
 
     /// Sends a hello to a node.
-    fn greet(&mut self, to: u32) {
+    fn send_hello(&mut self, to: u32) {
         // Hellos must not pile up for a node that takes nothing.
         if self.links.backlog(to).is_some_and(|it| it < BACKLOG_MAX) {
             let (hello, is_first) = (Box::new(self.hello()), false);
@@ -606,7 +606,7 @@ impl Replica {
         }
         let record = Record(change);
         self.log.replay(record.clone());
-        self.issue(record, bytes, None);
+        self.request_save(record, bytes, None);
     }
 
     /// Replaces the log's snapshot.
@@ -614,11 +614,11 @@ impl Replica {
         let replaces = self.log.file();
         self.damaged = None;
         self.log.rebase(base);
-        self.issue(self.log.to_record(), 0, replaces);
+        self.request_save(self.log.to_record(), 0, replaces);
     }
 
     /// Gives a record to the caller to store, and remembers what may be acknowledged afterwards.
-    fn issue(&mut self, record: Record, bytes: usize, replaces: Option<SnapshotFile>) {
+    fn request_save(&mut self, record: Record, bytes: usize, replaces: Option<SnapshotFile>) {
         let stores = match &self.phase {
             Phase::Following(it) if it.is_matched => Some((it.term, self.log.last().index)),
             _ => None,

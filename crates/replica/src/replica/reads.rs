@@ -100,7 +100,7 @@ impl Replica {
             .filter(|it| it.is_established())?;
         let holder = following.disk_of(node).map(|disk| (node, disk));
         let sequencer = following.sequencing.as_mut()?;
-        sequencer.writers.note(self.now, node, 0);
+        sequencer.writers.record_batches(self.now, node, 0);
         let lease = Lease {
             until: self.now + self.config.lease,
             after: self.tail.end().index,
@@ -204,7 +204,7 @@ impl Replica {
             self.members.contains(&sequencer),
         );
         let probes = &mut following.probes;
-        if probes.judge(now, (self.config.me, sequencer), &self.voters, tolerance) {
+        if probes.judge_sequencer(now, (self.config.me, sequencer), &self.voters, tolerance) {
             self.give_up_sequencer(Some(term));
         } else if probes.is_silent(sequencer, is_in_ring, tolerance) {
             // This member may itself be the sick one. That does no harm: if the sequencer is well, it admits this member again.

@@ -12,7 +12,7 @@ use core::time::Duration;
 
 use super::{Phase, Replica};
 use crate::following::Following;
-use crate::log::{Entry, EntryKind, Position, length};
+use crate::log::{Entry, EntryKind, Position, to_usize};
 use crate::message::{Admission, Hello, Message, Proposal, Request, Roster, TermMessage};
 use crate::sequencer::{Follower, Handover, Sequencer, Writers};
 
@@ -209,7 +209,7 @@ impl Replica {
             // The successor's log must stay complete. Members repeat their requests in the next term.
             _ if sequencer.handover.is_some() => {}
             Request::Commands(batch) => {
-                sequencer.writers.note(now, from, 1);
+                sequencer.writers.record_batches(now, from, 1);
                 self.fetching.commands_at = Some(now);
                 self.append(EntryKind::Commands(batch));
             }
@@ -249,7 +249,7 @@ impl Replica {
             self.tail.resume(after);
         }
         // An admission that this member has ignored makes the sequencer repeat entries.
-        let known = length(self.tail.end().index - after.index);
+        let known = to_usize(self.tail.end().index - after.index);
         for entry in entries.into_iter().skip(known) {
             if matches!(entry.kind, EntryKind::Commands(_)) {
                 self.fetching.commands_at = Some(self.now);
@@ -318,7 +318,7 @@ impl Replica {
         };
         let index = following
             .majority_index
-            .min(sequencer.grants.limit(self.now, stored));
+            .min(sequencer.grants.commit_limit(self.now, stored));
         sequencer.commits_from.take_if(|at| *at <= self.now);
         // As in Raft, an entry of an earlier term is only committed together with an entry of this term. A log without that later entry
         // can't win the next election.
@@ -412,7 +412,7 @@ impl Replica {
             let fit = sequencer.followers.keys().copied().filter(is_fit);
             return fit.max_by_key(|node| following.stored_by(*node));
         }
-        sequencer.writers.only(WRITER_BATCHES).filter(|node| {
+        sequencer.writers.sole_writer(WRITER_BATCHES).filter(|node| {
             is_fit(node)
                 && self.links.base_round_trip(*node) >= WRITER_DISTANCE
                 // If the sequencer is close to a majority, moving it would save the writer almost nothing.

@@ -55,7 +55,7 @@ impl Replica {
     /// Like [`Replica::discover`], but without waiting for the hello of the sequencer, or of any other member.
     pub(super) fn give_up_sequencer(&mut self, quarantined_term: Option<Term>) {
         if let Some(following) = self.phase.following() {
-            self.damping.avoid(self.now, following.sequencer);
+            self.damping.avoid_sequencer(self.now, following.sequencer);
             if self.members.contains(&following.sequencer) {
                 self.damping.on_alarm(self.now);
             }
@@ -286,7 +286,7 @@ impl Replica {
     pub(super) fn on_hello(&mut self, from: u32, mut hello: Hello, is_first: bool) {
         if is_first {
             self.dismiss(from);
-            self.greet(from);
+            self.send_hello(from);
         }
         if self.is_from_clone(from, &hello) {
             // A clone counts as another cluster, so its history gets a different id in this member's table of hellos.
@@ -541,7 +541,7 @@ impl Replica {
         }
         if admission.session != self.session {
             // The sequencer has an outdated hello. Its last entry may be older than what this member has acknowledged since.
-            return self.greet(from);
+            return self.send_hello(from);
         }
         // A sequencer that was given up mustn't break off the vote on its successor by coming back for a moment.
         let is_outdated = match &self.phase {
@@ -585,7 +585,7 @@ impl Replica {
             .unwrap_or_default();
         // This member has entries that it knew as committed, and the new term's log lacks them.
         if !is_in_term && (applied > last || applied.index > last.index) {
-            return self.diverge();
+            return self.drop_diverged_state();
         }
         if !is_in_term && self.log.base.is_some() && (last.index == 0 || self.log.is_empty()) {
             // This first state may be from an attempt at the first start that has failed.
@@ -620,7 +620,7 @@ impl Replica {
         if !was_following {
             let nodes: Vec<u32> = self.links.nodes().collect();
             for node in nodes {
-                self.greet(node);
+                self.send_hello(node);
             }
         }
     }

@@ -15,8 +15,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::candidacy::CandidacyHandle;
 use super::error::ClusterError;
 use super::guard::LeaseGuard;
-use super::leadership::group;
-use super::publisher::Published;
+use super::leadership::registry_name;
+use super::publisher::PublishedChannels;
 use crate::Node;
 use crate::error::Refusal;
 
@@ -131,7 +131,7 @@ impl<T: Serialize> Assigning<T> {
 
     /// Checks and encodes the items, and makes the node a candidate.
     async fn start(self) -> Result<Assignment<T>, ClusterError> {
-        let group = group("assignment", &self.name)?;
+        let group = registry_name("assignment", &self.name)?;
         if self.items.len() > ITEMS_MAX {
             return Err(Refusal::TooManyItems.into());
         }
@@ -186,14 +186,14 @@ pub struct Assignment<T> {
     /// The program's items, by their encoding.
     items: BTreeMap<Vec<u8>, T>,
     /// The channels that show the items' owners.
-    published: Published,
+    published: PublishedChannels,
     /// The last fencing token that [`Assignment::next`] has returned.
     last: u64,
 }
 
 impl<T: Clone> Assignment<T> {
     /// Returns up to `count` of this node's items whose fencing tokens are above `token`.
-    fn after(&self, token: u64, count: usize) -> Vec<(T, LeaseGuard)> {
+    fn items_after_token(&self, token: u64, count: usize) -> Vec<(T, LeaseGuard)> {
         let ownerships = self.published.ownerships.borrow();
         let own = ownerships
             .range(token + 1..)
@@ -213,7 +213,7 @@ impl<T: Clone> Assignment<T> {
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn next(&mut self) -> Result<(T, LeaseGuard), ClusterError> {
         loop {
-            if let Some((item, guard)) = self.after(self.last, 1).pop() {
+            if let Some((item, guard)) = self.items_after_token(self.last, 1).pop() {
                 self.last = guard.token();
                 return Ok((item, guard));
             }
@@ -229,7 +229,7 @@ impl<T: Clone> Assignment<T> {
     /// Returns the items that this node owns now, and isn't about to give away.
     #[must_use]
     pub fn owned(&self) -> Vec<(T, LeaseGuard)> {
-        self.after(0, usize::MAX)
+        self.items_after_token(0, usize::MAX)
     }
 
     /// Returns an item's owner as this node last knew it; `None` if the item has no owner, or this node isn't quorate. Use it to redirect

@@ -58,7 +58,7 @@ impl Ownership {
     }
 
     /// Waits until the lease has ended. This reads the clock itself, because the node's thread may be too slow to report the end in time.
-    pub(super) async fn expired(&self) {
+    pub(super) async fn wait_for_expiry(&self) {
         loop {
             let until = *self.until.borrow();
             if until <= Instant::now() {
@@ -123,7 +123,7 @@ impl LeaseGuard {
         tokio::select! {
             biased;
             _ = phase.wait_for(|phase| holds(*phase)) => {}
-            () = self.ownership.expired() => {}
+            () = self.ownership.wait_for_expiry() => {}
         }
     }
 

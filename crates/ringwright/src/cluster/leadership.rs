@@ -20,7 +20,7 @@ const GRACE: Duration = Duration::from_secs(1);
 const NAME_MAX: usize = 255;
 
 /// Checks the name of a leadership or an assignment, and returns its name in the registry, which has `kind` as a prefix.
-pub(super) fn group(kind: &str, name: &str) -> Result<String, ClusterError> {
+pub(super) fn registry_name(kind: &str, name: &str) -> Result<String, ClusterError> {
     if name.is_empty() || name.len() > NAME_MAX || name.contains(char::is_control) {
         return Err(Refusal::InvalidName(name.into()).into());
     }
@@ -88,7 +88,7 @@ impl Leadership {
         tokio::select! {
             biased;
             _ = ownerships.wait_for(|all| !all.contains_key(&ownership.fence.token)) => {}
-            () = ownership.expired() => {}
+            () = ownership.wait_for_expiry() => {}
         }
     }
 
@@ -200,7 +200,7 @@ impl Node {
     ///
     /// [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`]; [`ClusterError::Ended`] if the node has ended.
     pub async fn lead(&self, name: &str) -> Result<Leadership, ClusterError> {
-        let (group, cluster) = (group("leadership", name)?, self.cluster().await?);
+        let (group, cluster) = (registry_name("leadership", name)?, self.cluster().await?);
         let shards = vec![Shard {
             key: Vec::new(),
             weight: 1,
@@ -223,7 +223,7 @@ impl Node {
     /// As [`Node::lead`].
     pub async fn leader(&self, name: &str) -> Result<Leader, ClusterError> {
         let (group, registry) = (
-            group("leadership", name)?,
+            registry_name("leadership", name)?,
             self.cluster().await?.published.registry.clone(),
         );
         Ok(Leader {

@@ -33,10 +33,10 @@ pub use view::Members;
 
 use crate::directory::{KeyChange, PeerDirectory};
 use crate::error::Refusal;
-use crate::replica::{self, OpenError, Parts, Prepared, RegistryState};
+use crate::replica::{self, OpenError, Parts, PreparedReplica, RegistryState};
 use crate::{BoxFuture, CoordinationRequest, Node, host};
 use candidacy::{Candidacies, CandidacyHandle};
-use publisher::Published;
+use publisher::PublishedChannels;
 
 /// The maximum length of a node's own data, in bytes.
 pub(crate) const DATA_MAX: usize = 1024;
@@ -49,7 +49,7 @@ pub(crate) struct Handle {
     /// The replica that holds the registry. Commands that change peers or hand over a leadership go to it.
     registry: replica::Handle,
     /// The channels through which the event loop publishes the cluster's state.
-    published: Published,
+    published: PublishedChannels,
     /// The program's leaderships and assignments.
     candidacies: Candidacies,
     /// Sends new keys to the peer directory's task, which ends when this sender is dropped. It is `None` on a node whose addresses and key
@@ -61,7 +61,7 @@ pub(crate) struct Handle {
 pub(crate) async fn prepare(
     voters: VecMap<u32, String>,
     directory: Option<PathBuf>,
-) -> Result<Prepared, OpenError> {
+) -> Result<PreparedReplica, OpenError> {
     let state = RegistryState(Arc::new(Registry::new(voters)));
     replica::prepare(Box::new(state), NAME, directory, None).await
 }
@@ -69,7 +69,7 @@ pub(crate) async fn prepare(
 /// Starts the registry's replica and the peer directory on a node. The caller has to start the heartbeats, on the program's runtime.
 pub(crate) fn start(
     node: &Node,
-    prepared: Prepared,
+    prepared: PreparedReplica,
     profile: Profile,
     directory: Option<PeerDirectory>,
 ) -> Handle {

@@ -21,7 +21,7 @@ use crate::{CoordinationRequest, host};
 
 /// The program's ends of the publisher's channels. They close when the cluster ends.
 #[derive(Clone, Debug)]
-pub(super) struct Published {
+pub(super) struct PublishedChannels {
     /// Everything that the node knows about its cluster.
     pub(super) view: watch::Receiver<View>,
     /// The last registry, while the node is quorate.
@@ -32,7 +32,7 @@ pub(super) struct Published {
     pub(super) ownerships: watch::Receiver<Ownerships>,
 }
 
-/// The event loop's ends of the channels in [`Published`].
+/// The event loop's ends of the channels in [`PublishedChannels`].
 pub(crate) struct Publisher {
     /// This node's id.
     me: u32,
@@ -50,13 +50,13 @@ pub(crate) struct Publisher {
     lease: Duration,
     /// When this process's lease ends.
     until: watch::Sender<Instant>,
-    /// See [`Published::view`].
+    /// See [`PublishedChannels::view`].
     view: watch::Sender<View>,
-    /// See [`Published::registry`].
+    /// See [`PublishedChannels::registry`].
     registry: watch::Sender<Option<Arc<Registry>>>,
-    /// See [`Published::members`].
+    /// See [`PublishedChannels::members`].
     members: watch::Sender<Members>,
-    /// See [`Published::ownerships`].
+    /// See [`PublishedChannels::ownerships`].
     ownerships: watch::Sender<Ownerships>,
 }
 
@@ -76,7 +76,7 @@ impl Drop for Publisher {
 }
 
 impl Publisher {
-    pub(super) fn new(node: &crate::Node, key: watch::Receiver<u32>) -> (Self, Published) {
+    pub(super) fn new(node: &crate::Node, key: watch::Receiver<u32>) -> (Self, PublishedChannels) {
         let publisher = Self {
             me: node.me.0,
             clock: node.clock,
@@ -91,7 +91,7 @@ impl Publisher {
             members: watch::Sender::default(),
             ownerships: watch::Sender::default(),
         };
-        let receivers = Published {
+        let receivers = PublishedChannels {
             view: publisher.view.subscribe(),
             registry: publisher.registry.subscribe(),
             members: publisher.members.subscribe(),

@@ -97,7 +97,7 @@ impl<T: Transport> Driver<T> {
                 .is_none_or(|at| now - at > UNSENT_LOG_PERIOD)
             {
                 warn!("cannot send datagrams: {error}");
-                self.note(|| HostEvent::NotSent(error.to_string()));
+                self.record_host_event(|| HostEvent::NotSent(error.to_string()));
                 self.unsent_logged = Some(now);
             }
         }

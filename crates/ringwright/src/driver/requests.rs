@@ -12,7 +12,7 @@ use tracing::{debug, info};
 
 use super::Driver;
 use crate::request::{Control, Payload, REQUESTS_MAX, SessionRequest};
-use crate::sessions::{Dropped, Member};
+use crate::sessions::{Member, SessionDropped};
 use crate::{Counters, Ended, Refused, Socket, Statistics, Transport};
 
 impl<T: Transport> Driver<T> {
@@ -194,7 +194,7 @@ impl<T: Transport> Driver<T> {
     }
 
     /// Makes the process of a dropped session leave its group.
-    pub(super) fn on_dropped(&mut self, dropped: Dropped) {
+    pub(super) fn on_dropped(&mut self, dropped: SessionDropped) {
         self.take_all_pending();
         if self.sessions.remove(&dropped) {
             let died = dropped.shared.detached.load(Ordering::Relaxed);

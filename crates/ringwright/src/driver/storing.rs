@@ -18,7 +18,7 @@ use crate::store::{STORE_PAUSES, SharedStore};
 use crate::{BoxFuture, Ended, Transport};
 
 /// An attempt to save that is in progress.
-type Writing = BoxFuture<'static, io::Result<()>>;
+type SaveAttempt = BoxFuture<'static, io::Result<()>>;
 
 /// Saves one state at a time, and retries until that succeeds.
 #[derive(Default)]
@@ -26,7 +26,7 @@ pub(super) struct StableSaver {
     /// The state that has to be saved next.
     next: Option<Stable>,
     /// The attempt in progress, with the state that it saves.
-    writing: Option<(Stable, Writing)>,
+    writing: Option<(Stable, SaveAttempt)>,
     /// After a failure: the time of the next attempt, and the pause to use if that attempt fails too.
     retry: Option<(Instant, Duration)>,
     /// The preallocated ring sequence number that the node wants to be told about once it is saved.

@@ -58,7 +58,7 @@ impl Chain {
         let Some((&kind, after)) = rest.split_first() else {
             return Found::End;
         };
-        if zeros(rest) {
+        if is_all_zero(rest) {
             return Found::Torn;
         }
         let mut body = after;
@@ -75,7 +75,7 @@ impl Chain {
             return Found::Torn;
         };
         if stored != check(&rest[..header]) || len > BODY_MAX {
-            return if stored == 0 && zeros(body) {
+            return if stored == 0 && is_all_zero(body) {
                 Found::Torn
             } else {
                 Found::Damaged("damaged length")
@@ -91,7 +91,7 @@ impl Chain {
         let expected = xxh3_64_with_seed(&rest[..header + 1 + len], self.0);
         if expected.to_le_bytes()[..4] != *sum {
             // A record that is followed only by zeros was being written when the power failed.
-            let unwritten = zeros(tail) && (!tail.is_empty() || zeros(sum));
+            let unwritten = is_all_zero(tail) && (!tail.is_empty() || is_all_zero(sum));
             return if unwritten {
                 Found::Torn
             } else {
@@ -108,7 +108,7 @@ impl Chain {
 }
 
 /// Returns true if all bytes are zero, as in pages that were never written because of a power failure.
-fn zeros(bytes: &[u8]) -> bool {
+fn is_all_zero(bytes: &[u8]) -> bool {
     bytes.iter().all(|&byte| byte == 0)
 }
 

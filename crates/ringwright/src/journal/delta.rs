@@ -41,7 +41,7 @@ impl References {
     pub fn decode(&mut self, encoded: &[u8]) -> Option<Bytes> {
         let (&slot, delta) = encoded.split_first()?;
         let reference = self.0.get_mut(usize::from(slot))?;
-        *reference = patched(reference, delta)?;
+        *reference = apply_delta(reference, delta)?;
         Some(reference.clone())
     }
 }
@@ -73,7 +73,7 @@ fn delta(reference: &[u8], datagram: &[u8]) -> Vec<u8> {
 }
 
 /// Applies a delta to `reference`. Returns `None` if the delta is malformed.
-fn patched(reference: &[u8], mut delta: &[u8]) -> Option<Bytes> {
+fn apply_delta(reference: &[u8], mut delta: &[u8]) -> Option<Bytes> {
     let number = |rest: &mut &[u8]| take_varint(rest).and_then(|n| usize::try_from(n).ok());
     let len = number(&mut delta).filter(|&len| len <= LEN_MAX)?;
     let mut datagram = Vec::with_capacity(len);

@@ -73,7 +73,7 @@ impl Journal {
         let mut journal = Self {
             files,
             size,
-            life: wall(),
+            life: wall_clock(),
             number,
             part: None,
             opening_len: 0,
@@ -95,7 +95,7 @@ impl Journal {
         let head = Head {
             life: self.life,
             part: self.number,
-            wall: wall(),
+            wall: wall_clock(),
             at: self.now.as_nanos(),
             before: self.reached(),
         };
@@ -239,7 +239,7 @@ impl Drop for Journal {
 }
 
 /// Returns the host's clock, in nanoseconds since 1970.
-fn wall() -> u64 {
+fn wall_clock() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.map_or(0, |since| u64::try_from(since.as_nanos()).unwrap_or(0))
 }

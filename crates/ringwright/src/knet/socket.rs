@@ -114,7 +114,7 @@ impl Clock {
     fn start() -> io::Result<Self> {
         Ok(Self {
             origin: time::Instant::now(),
-            at_origin: host::simulated().map_or_else(monotonic, |host| Ok(host.since_1970()))?,
+            at_origin: host::simulated().map_or_else(ping_clock, |host| Ok(host.since_1970()))?,
         })
     }
 
@@ -129,21 +129,23 @@ impl Clock {
     }
 }
 
+/// Reads the clock from which the times in pings count. On Linux, this is the monotonic clock.
 #[cfg(target_os = "linux")]
-fn monotonic() -> io::Result<Duration> {
+fn ping_clock() -> io::Result<Duration> {
     use nix::time::{ClockId, clock_gettime};
     Ok(clock_gettime(ClockId::CLOCK_MONOTONIC)?.into())
 }
 
+/// Reads the clock from which the times in pings count. Outside Linux, this is the wall clock.
 #[cfg(not(target_os = "linux"))]
-fn monotonic() -> io::Result<Duration> {
+fn ping_clock() -> io::Result<Duration> {
     use std::time::{SystemTime, UNIX_EPOCH};
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
     since_1970.map_err(io::Error::other)
 }
 
 /// Returns a random seed for the encryption. In a simulation, it is derived from the simulation's seed.
-fn secret() -> io::Result<[u8; 32]> {
+fn random_seed() -> io::Result<[u8; 32]> {
     let mut secret = [0; 32];
     match host::simulated() {
         Some(host) => secret[..8].copy_from_slice(&host.random().to_le_bytes()),
@@ -224,7 +226,7 @@ impl Layer {
     }
 
     /// Passes an error report from a link's socket to the protocol.
-    fn report(&mut self, link: u8, report: Report) {
+    fn on_error_report(&mut self, link: u8, report: Report) {
         match report {
             Report::Refused(to, quoted) => self.input(Input::Refused {
                 link,
@@ -246,7 +248,7 @@ impl Layer {
 
 impl KnetSocket {
     pub(super) fn bind(knet: &Knet) -> io::Result<Self> {
-        let seed = secret()?;
+        let seed = random_seed()?;
         let clock = Clock::start()?;
         let mut slots = Slots::new(knet.links.credentials.as_ref(), &seed);
         if let Some(next) = &knet.links.next {
@@ -311,7 +313,7 @@ impl KnetSocket {
         tokio::select! {
             biased;
             () = self.ports.ready() => {}
-            () = self.alarm.until(deadline) => {}
+            () = self.alarm.sleep_until(deadline) => {}
         }
     }
 
@@ -325,7 +327,7 @@ impl KnetSocket {
                 continue;
             };
             for report in std::iter::from_fn(|| port.report()).take(REPORTS_MAX) {
-                layer.report(link, report);
+                layer.on_error_report(link, report);
             }
             match read_port(layer, link, port) {
                 Ok(all) => drained &= all,
@@ -366,7 +368,7 @@ impl KnetSocket {
         // An earlier call may have been cancelled after it had sent some of the datagrams.
         layer.outgoing.drain(..layer.sent);
         layer.sent = 0;
-        group(&mut layer.outgoing, end_with_token);
+        sort_by_destination(&mut layer.outgoing, end_with_token);
         let mut reports = Vec::new();
         let mut rest = &layer.outgoing[..];
         while let Some(&((link, to, kind), _)) = rest.first() {
@@ -416,7 +418,10 @@ const FRAGMENT_MIN: usize = 400;
 /// With `end_with_token`, the token stays last. If it overtook the messages for other nodes, flow control wouldn't see the queue on a
 /// narrow uplink. The messages for the token's receiver normally go just before the token. They don't when it is that node's turn to be
 /// first in a burst, because a short queue would otherwise drop that node's copies every time.
-fn group<A: Copy + Ord>(outgoing: &mut [((u8, A, PacketType), Bytes)], end_with_token: bool) {
+fn sort_by_destination<A: Copy + Ord>(
+    outgoing: &mut [((u8, A, PacketType), Bytes)],
+    end_with_token: bool,
+) {
     let token = outgoing
         .iter()
         .rposition(|((.., kind), _)| *kind == PacketType::Data);
@@ -569,7 +574,7 @@ mod tests {
         let data = [2, 3, 4, 2, 3, 4, 2].map(|to| (0, to, PacketType::Data));
         let all = data.into_iter().chain([(0, 3, PacketType::Ping)]);
         let mut outgoing: Vec<_> = all.map(|key| (key, Bytes::new())).collect();
-        group(&mut outgoing, true);
+        sort_by_destination(&mut outgoing, true);
         let order: Vec<_> = outgoing.iter().map(|((_, to, _), _)| *to).collect();
         assert_eq!(order, [3, 3, 3, 4, 4, 2, 2, 2]);
     }
@@ -578,7 +583,7 @@ mod tests {
     fn the_first_receiver_of_a_long_message_stays_first() {
         let mut outgoing = [(2, 1), (3, 9), (4, 9), (2, 9)]
             .map(|(to, len)| ((0, to, PacketType::Data), Bytes::from(vec![0; len])));
-        group(&mut outgoing, false);
+        sort_by_destination(&mut outgoing, false);
         assert_eq!(outgoing.map(|((_, to, _), _)| to), [3, 4, 2, 2]);
     }
 
@@ -594,7 +599,7 @@ mod tests {
             (3, 1),
         ]
         .map(|(to, len)| ((0, to, PacketType::Data), Bytes::from(vec![0; len])));
-        group(&mut outgoing, true);
+        sort_by_destination(&mut outgoing, true);
         assert_eq!(outgoing[6].1.len(), 1);
         assert_eq!(outgoing.map(|((_, to, _), _)| to), [3, 3, 3, 2, 2, 2, 3]);
     }

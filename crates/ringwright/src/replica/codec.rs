@@ -144,14 +144,14 @@ pub(super) fn read<T: DeserializeOwned>(from: &mut dyn Read) -> io::Result<T> {
 
 /// A postcard output that adds up the hashes of a value's numbers and strings. A sum is used so that the iteration order of a `HashMap`
 /// doesn't matter.
-struct Sum {
+struct HashSum {
     /// The wrapping sum of the hashes so far.
     sum: u64,
     /// The work done so far, in bytes, to compare with `DIGESTED_MAX`.
     len: usize,
 }
 
-impl ser_flavors::Flavor for Sum {
+impl ser_flavors::Flavor for HashSum {
     type Output = u64;
 
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
@@ -174,7 +174,7 @@ impl ser_flavors::Flavor for Sum {
 
 /// Returns a digest that is the same for equal values, or `None` if the value is too large.
 pub(super) fn digest(value: &impl Serialize) -> Option<u64> {
-    postcard::serialize_with_flavor(value, Sum { sum: 0, len: 0 }).ok()
+    postcard::serialize_with_flavor(value, HashSum { sum: 0, len: 0 }).ok()
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ pub enum OpenError {
     #[error("{shown}: {1}", shown = .0.display())]
     Store(PathBuf, io::Error),
     /// The stored state can't be loaded as this type.
-    #[error("{0}")]
+    #[error("cannot load the stored state: {0}")]
     State(io::Error),
     /// The initial state can't be encoded and decoded again: see [`State`](super::State).
     #[error("the state's type cannot be encoded and decoded again")]
@@ -34,7 +34,7 @@ pub enum OpenError {
     #[error("{shown}: {1}", shown = .0.display())]
     Stopped(PathBuf, Stopped),
     /// The replica would use the cluster's voters, but this node, which is from a corosync.conf, can't join that cluster.
-    #[error("{0}")]
+    #[error("the replica cannot use the cluster's voters: {0}")]
     Cluster(ClusterError),
 }
 

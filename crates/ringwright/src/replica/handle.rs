@@ -30,11 +30,11 @@ use crate::{BoxFuture, CoordinationRequest, Node, Refused};
 const IN_FLIGHT_KIB_MAX: u32 = 4096;
 
 /// A replica whose files are open, but that hasn't been started on a node yet.
-pub(crate) struct Prepared {
+pub(crate) struct PreparedReplica {
     /// The replica's name.
     name: String,
     /// The state, the log and the files.
-    opened: open::Opened,
+    opened: open::OpenedReplica,
     /// The lock that marks the replica as in use.
     claim: open::InUseLock,
 }
@@ -45,10 +45,10 @@ pub(crate) async fn prepare(
     name: &str,
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
-) -> Result<Prepared, OpenError> {
+) -> Result<PreparedReplica, OpenError> {
     group_name(name).ok_or(OpenError::Refused(Refused::GroupName))?;
     let (opened, claim) = open::open(state, name, directory, backup).await?;
-    Ok(Prepared {
+    Ok(PreparedReplica {
         name: name.into(),
         opened,
         claim,
@@ -67,7 +67,7 @@ pub(crate) struct Parts {
     pub(crate) registry: Option<Registry>,
 }
 
-impl Prepared {
+impl PreparedReplica {
     /// Returns the ids of the cluster, of this disk and of the voters' disks, as the log has them.
     pub(crate) fn identity(&self) -> Identity {
         self.opened.log.identity()

@@ -19,7 +19,7 @@ use tracing::{error, info, warn};
 use super::callers::{Caller, Callers, Reply};
 use super::error::ApplyError;
 use super::jobs::{Files, SnapshotThread};
-use super::message::{Done, ForcedVoters, Mailbox, Message, Query};
+use super::message::{ForcedVoters, JobResult, Mailbox, Message, Query};
 use super::open::{self, InUseLock};
 use super::state::RegistryState;
 use super::worker::Work;
@@ -38,7 +38,7 @@ enum Call {
 
 /// The requests that arrived in one turn of the event loop. Requests of the same kind are passed to the sans-IO node in one input.
 #[derive(Default)]
-struct Gathered {
+struct GatheredRequests {
     /// The encoded commands, each with its fence if it has one.
     commands: Vec<(Vec<u8>, Option<Fence>)>,
     /// The callers of these commands, until the commands have been given their numbers.
@@ -76,7 +76,7 @@ pub(crate) struct HostedReplica {
     /// The callers that wait for replies to their commands.
     callers: Callers,
     /// The requests that haven't been passed to the sans-IO node yet.
-    gathered: Gathered,
+    gathered: GatheredRequests,
     /// The waiting calls other than commands, by number.
     calls: VecMap<u64, Call>,
     /// The number of the last call.
@@ -120,7 +120,7 @@ impl HostedReplica {
             worker,
             thread: SnapshotThread::default(),
             callers,
-            gathered: Gathered::default(),
+            gathered: GatheredRequests::default(),
             calls: VecMap::new(),
             last_call: 0,
             waiting: None,
@@ -191,7 +191,7 @@ impl HostedReplica {
     /// [`Self::on_commands_issued`].
     pub(crate) fn pass_requests(&mut self, inputs: &mut VecDeque<Input>) {
         let id = self.mailbox.id;
-        let Gathered {
+        let GatheredRequests {
             commands,
             reads,
             peeks,
@@ -295,7 +295,9 @@ impl HostedReplica {
                 );
             }
             Output::Unrelated(node) => {
-                warn!("{name} ignores node {node}, whose log is from another cluster");
+                warn!(
+                    "{name} ignores node {node}, whose log is from another cluster; check that node's state directory"
+                );
             }
             _ => {}
         }
@@ -337,13 +339,17 @@ impl HostedReplica {
                 .run(&mut state)
                 .map_err(|why| mailbox.send(Message::Stop(why)));
             let registry = Box::new(Arc::unwrap_or_clone(state.0));
-            Some(Done::Loaded(id, loaded.ok()?.is_some(), Some(registry)))
+            Some(JobResult::Loaded(
+                id,
+                loaded.ok()?.is_some(),
+                Some(registry),
+            ))
         };
         self.thread.run(&self.mailbox, Box::new(job));
     }
 
     /// Returns what the replica is waiting for, for the error of a call that has timed out.
-    pub(crate) fn waiting(&mut self, core: &Coordinator) -> Waiting {
+    pub(crate) fn waiting_reason(&mut self, core: &Coordinator) -> Waiting {
         let find = || Waiting {
             disk_error: self.files.error,
             ..core.status(self.mailbox.id).unwrap_or_default().into()
@@ -357,14 +363,14 @@ impl HostedReplica {
             Report::Serves(true) => info!("{} is ready for commands", self.name),
             Report::Serves(false) => info!("{} pauses commands", self.name),
             Report::Unavailable => {
-                let waiting = self.waiting(core);
+                let waiting = self.waiting_reason(core);
                 warn!("{} takes no commands{waiting}", self.name);
             }
             Report::CommandExpired {
                 number,
                 is_withdrawn,
             } => {
-                let waiting = self.waiting(core);
+                let waiting = self.waiting_reason(core);
                 self.callers.expire(number, is_withdrawn, waiting);
             }
             Report::Call(call, outcome) => self.end_call(call, outcome, core),
@@ -388,9 +394,9 @@ impl HostedReplica {
                 );
                 Ok((commands, shut_out))
             }
-            Outcome::Unavailable => Err(ApplyError::Unavailable(self.waiting(core))),
+            Outcome::Unavailable => Err(ApplyError::Unavailable(self.waiting_reason(core))),
             Outcome::Unknown(node) => {
-                let mut waiting = self.waiting(core);
+                let mut waiting = self.waiting_reason(core);
                 waiting.nodes.extend(node);
                 Err(ApplyError::Unknown(waiting))
             }

@@ -1,7 +1,7 @@
 //! Does a replica's disk work on other threads, so that the node's event loop never waits for a disk: writing the log, and making, sending,
 //! receiving and loading snapshots and backups.
 //!
-//! Each job reports its result to the replica as a [`Done`] message.
+//! Each job reports its result to the replica as a [`JobResult`] message.
 
 use std::io::{self, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -17,7 +17,7 @@ use tracing::{error, info};
 
 use super::backup;
 use super::log::LogFile;
-use super::message::{Done, Mailbox, Message};
+use super::message::{JobResult, Mailbox, Message};
 use super::snapshots::{Slot, Snapshots, Writer};
 use super::state::{DynMachine, Job};
 use crate::error::Stopped;
@@ -32,7 +32,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// A closure for another thread.
 type Call = Box<dyn FnOnce() + Send>;
 /// A job for another thread, which may return a result for the replica.
-pub(super) type FileJob = Box<dyn FnOnce() -> Option<Done> + Send>;
+pub(super) type FileJob = Box<dyn FnOnce() -> Option<JobResult> + Send>;
 
 fn panicked() -> Stopped {
     Stopped::Failed("the work on a file or a snapshot has panicked".into())
@@ -47,7 +47,7 @@ fn finish(job: FileJob) -> Option<Message> {
 }
 
 /// Returns a closure that runs a job, and sends its result to a replica.
-fn reporting(mailbox: Mailbox, job: FileJob) -> Call {
+fn job_with_report(mailbox: Mailbox, job: FileJob) -> Call {
     Box::new(move || {
         if let Some(message) = finish(job) {
             mailbox.send(message);
@@ -59,7 +59,7 @@ fn reporting(mailbox: Mailbox, job: FileJob) -> Call {
 fn spawn(mailbox: &Mailbox, job: FileJob) {
     let mailbox = mailbox.clone();
     if host::simulated().is_none() {
-        tokio::task::spawn_blocking(reporting(mailbox, job));
+        tokio::task::spawn_blocking(job_with_report(mailbox, job));
         return;
     }
     host::spawn(async move {
@@ -95,7 +95,7 @@ impl SnapshotThread {
             return spawn(mailbox, job);
         };
         // The thread runs as long as it has a sender.
-        let _ = thread.send(reporting(mailbox.clone(), job));
+        let _ = thread.send(job_with_report(mailbox.clone(), job));
     }
 
     /// Runs a job, and returns its result.
@@ -138,7 +138,12 @@ impl Snapshot {
         // After a restart, the state's own store is ahead of the log until the entries are committed again. A snapshot would then have the
         // wrong index.
         if compaction.as_ref().is_some_and(|it| stored > it.commands) {
-            return Box::new(|| Some(Done::Compacted(Err(io::ErrorKind::WouldBlock.into()), None)));
+            return Box::new(|| {
+                Some(JobResult::Compacted(
+                    Err(io::ErrorKind::WouldBlock.into()),
+                    None,
+                ))
+            });
         }
         let last = last.filter(|_| !state.has_own_store());
         let (save, format, check) = (
@@ -148,7 +153,7 @@ impl Snapshot {
         );
         Box::new(move || {
             if let Some((id, _)) = last.as_ref().filter(|(id, slot)| !slot.holds(*id, 0)) {
-                return Some(Done::Compacted(
+                return Some(JobResult::Compacted(
                     Err(io::Error::other("the last one is damaged")),
                     Some(*id),
                 ));
@@ -181,13 +186,13 @@ impl Snapshot {
                 check(&mut writer.slot.reader(0, id.len))?;
                 Ok(Some((id, writer.slot)))
             };
-            Some(Done::Compacted(make(), None))
+            Some(JobResult::Compacted(make(), None))
         })
     }
 }
 
 /// A snapshot that is about to replace a state.
-pub(super) struct Load {
+pub(super) struct SnapshotLoad {
     /// The id of the snapshot.
     pub(super) id: Id,
     /// The number of commands in it.
@@ -196,8 +201,8 @@ pub(super) struct Load {
     slot: Option<Arc<Slot>>,
 }
 
-impl Load {
-    /// Replaces the state. Returns the number of commands in the state's own store; `None` if the file is damaged.
+impl SnapshotLoad {
+    /// Replaces the state. Returns the number of commands in the state's own store; `None` if the snapshot is damaged or gone.
     pub(super) fn run(self, state: &mut dyn DynMachine) -> Result<Option<u64>, Stopped> {
         let Self { id, commands, slot } = self;
         let loaded = slot.filter(|slot| slot.holds(id, 0)).map(|slot| {
@@ -269,7 +274,7 @@ impl Files {
         }
     }
 
-    fn spawn(&self, job: impl FnOnce() -> Done + Send + 'static) {
+    fn spawn(&self, job: impl FnOnce() -> JobResult + Send + 'static) {
         spawn(&self.mailbox, Box::new(|| Some(job())));
     }
 
@@ -300,9 +305,9 @@ impl Files {
         }
     }
 
-    pub(super) fn load(&self, id: Id, commands: u64) -> Load {
+    pub(super) fn load(&self, id: Id, commands: u64) -> SnapshotLoad {
         let slot = self.snapshots.get(id);
-        Load { id, commands, slot }
+        SnapshotLoad { id, commands, slot }
     }
 
     /// Reads a part of a snapshot that another node is fetching.
@@ -312,12 +317,12 @@ impl Files {
             // The whole snapshot is verified when its last part is read. The other node would only notice damage at the end, and would then
             // ask for the same snapshot again.
             if part.offset + part.len as u64 == id.len {
-                self.spawn(move || Done::Checked(id, whole.holds(id, 0)));
+                self.spawn(move || JobResult::Checked(id, whole.holds(id, 0)));
             }
             self.spawn(move || {
                 let mut bytes = vec![0; part.len];
                 let read = slot.read_at(&mut bytes, part.offset);
-                Done::PartRead(part, read.map(|()| bytes))
+                JobResult::PartRead(part, read.map(|()| bytes))
             });
         }
     }
@@ -338,7 +343,7 @@ impl Files {
                 }
                 Ok(writer)
             };
-            Done::PartWritten(id, write())
+            JobResult::PartWritten(id, write())
         });
     }
 
@@ -361,12 +366,12 @@ impl Files {
     pub(super) fn flush(&mut self, replica: &Replica) -> Option<ReplicaInput> {
         while let Some((number, slot)) = self
             .snapshots
-            .unused(|id| replica.files().any(|it| it == id))
+            .take_unused_slot(|id| replica.files().any(|it| it == id))
         {
             self.spawn(move || {
                 // If this fails, the file is removed again before its slot is reused.
                 let _ = slot.path().map(files::remove);
-                Done::Emptied(number)
+                JobResult::Emptied(number)
             });
         }
         if self.in_memory {
@@ -392,20 +397,20 @@ impl Files {
                 let _ = files::keep_copy(path, &path.with_added_extension("diverged"));
             }
             let written = file.write(&records).map(|()| last);
-            Done::Saved(file, written.map_err(|error| (error, records)))
+            JobResult::Saved(file, written.map_err(|error| (error, records)))
         });
         None
     }
 
     /// Handles the result of a job, and passes the inputs that follow from it to `tell`.
-    pub(super) fn on_done(&mut self, done: Done, tell: &mut dyn FnMut(ReplicaInput)) {
+    pub(super) fn on_done(&mut self, done: JobResult, tell: &mut dyn FnMut(ReplicaInput)) {
         let name = &self.name;
         match done {
-            Done::Saved(file, Ok(last)) => {
+            JobResult::Saved(file, Ok(last)) => {
                 (self.file, self.error) = (Some(file), None);
                 tell(ReplicaInput::Saved(last));
             }
-            Done::Saved(file, Err((error, mut records))) => {
+            JobResult::Saved(file, Err((error, mut records))) => {
                 error!("{name} can't store its log, and tries again: {error}");
                 records.append(&mut self.records);
                 let whole = records.iter().rposition(Record::is_whole_log);
@@ -414,33 +419,35 @@ impl Files {
                 let mailbox = self.mailbox.clone();
                 host::spawn(async move {
                     tokio::time::sleep(RETRY_INTERVAL).await;
-                    mailbox.done(Done::Retry);
+                    mailbox.done(JobResult::Retry);
                 });
             }
-            Done::Retry => self.is_paused = false,
-            Done::Compacted(made, damaged) => {
+            JobResult::Retry => self.is_paused = false,
+            JobResult::Compacted(made, damaged) => {
                 if let Some(id) = damaged {
                     tell(self.on_damaged(id));
                 }
                 tell(self.on_compacted(made));
             }
-            Done::Loaded(id, false, _) => {
+            JobResult::Loaded(id, false, _) => {
                 error!(
                     "{name}: its snapshot is damaged, so it fetches the state from the other nodes"
                 );
                 self.snapshots.forget(id);
                 tell(ReplicaInput::LoadFailed);
             }
-            Done::Loaded(_, true, None) => tell(ReplicaInput::Loaded),
-            Done::Loaded(_, true, Some(registry)) => {
+            JobResult::Loaded(_, true, None) => tell(ReplicaInput::Loaded),
+            JobResult::Loaded(_, true, Some(registry)) => {
                 let registry = registry
                     .downcast()
                     .expect("only the registry returns its state");
                 tell(ReplicaInput::RegistryLoaded(registry));
             }
-            Done::PartRead(part, Ok(bytes)) => tell(ReplicaInput::PartRead(part, bytes.into())),
-            Done::PartRead(part, Err(_)) => tell(self.on_damaged(part.file)),
-            Done::PartWritten(id, written) => {
+            JobResult::PartRead(part, Ok(bytes)) => {
+                tell(ReplicaInput::PartRead(part, bytes.into()));
+            }
+            JobResult::PartRead(part, Err(_)) => tell(self.on_damaged(part.file)),
+            JobResult::PartWritten(id, written) => {
                 tell(ReplicaInput::PartWritten(written.is_ok()));
                 match written {
                     Ok(writer) if writer.len < id.len => self.download = Some(writer),
@@ -451,9 +458,9 @@ impl Files {
                     Err(error) => error!("{name} can't store a snapshot of another node: {error}"),
                 }
             }
-            Done::Emptied(number) => self.snapshots.free(number),
-            Done::Checked(id, false) => tell(self.on_damaged(id)),
-            Done::Checked(_, true) => {}
+            JobResult::Emptied(number) => self.snapshots.free(number),
+            JobResult::Checked(id, false) => tell(self.on_damaged(id)),
+            JobResult::Checked(_, true) => {}
         }
     }
 

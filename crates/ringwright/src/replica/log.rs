@@ -133,7 +133,7 @@ fn batch(records: &[Record], identity: u64) -> Vec<u8> {
 }
 
 /// Returns a valid file length with space for `len` bytes and a commit marker.
-fn padded(len: u64) -> u64 {
+fn padded_len(len: u64) -> u64 {
     (len + COMMIT_MARKER_LEN as u64).next_multiple_of(PAGE) + LENGTH_REMAINDER
 }
 
@@ -291,7 +291,10 @@ impl LogFile {
             let identity = file.metadata()?.identity;
             let mut bytes = batch(records, identity);
             let len = bytes.len() as u64;
-            bytes.resize(usize::try_from(padded(len)).map_err(io::Error::other)?, 0);
+            bytes.resize(
+                usize::try_from(padded_len(len)).map_err(io::Error::other)?,
+                0,
+            );
             file.write_all_at(&bytes, 0)?;
             file.sync_data()?;
             files::publish(&draft, &self.path)?;
@@ -300,7 +303,7 @@ impl LogFile {
         // A draft that was left behind would use up the disk space that the next attempt needs.
         let (file, identity, len) =
             write().inspect_err(|_: &io::Error| drop(files::remove(&draft)))?;
-        (self.file, self.len, self.end) = (Some((file, identity)), len, padded(len));
+        (self.file, self.len, self.end) = (Some((file, identity)), len, padded_len(len));
         Ok(())
     }
 
@@ -313,7 +316,7 @@ impl LogFile {
                 .get_or_insert_with(|| (batch(records, *identity), records.len()));
             let len = self.len + bytes.len() as u64;
             if len + COMMIT_MARKER_LEN as u64 > self.end {
-                let end = padded(len + ZEROS.len() as u64);
+                let end = padded_len(len + ZEROS.len() as u64);
                 file.set_len(end)?;
                 self.end = end;
                 // Errors are ignored, so that a disk that is nearly full still takes the records themselves.

@@ -45,7 +45,7 @@ pub(crate) enum Message {
     /// The state has met a command that this program can't decode.
     UnknownCommand(Box<Applied>),
     /// A job on a file has ended.
-    Done(Box<Done>),
+    Done(Box<JobResult>),
     /// The replica has to stop, for this reason.
     Stop(Stopped),
     /// The program has dropped its last handle.
@@ -53,7 +53,7 @@ pub(crate) enum Message {
 }
 
 /// The result of a job on a replica's files.
-pub(crate) enum Done {
+pub(crate) enum JobResult {
     /// The log was written. This returns the file, and either the number of the last record, or the error with the records that could not
     /// be stored.
     Saved(LogFile, Result<u64, (io::Error, Vec<Record>)>),
@@ -88,7 +88,7 @@ impl Mailbox {
         let _ = self.queue.send((self.id, message).into());
     }
 
-    pub(super) fn done(&self, done: Done) {
+    pub(super) fn done(&self, done: JobResult) {
         self.send(Message::Done(Box::new(done)));
     }
 }

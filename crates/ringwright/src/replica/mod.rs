@@ -39,7 +39,7 @@ pub use crate::error::Waiting;
 use crate::error::list;
 use crate::{BoxFuture, LeaseGuard, Node};
 pub use error::{ApplyError, OpenError};
-pub(crate) use handle::{Handle, Parts, Prepared, prepare};
+pub(crate) use handle::{Handle, Parts, PreparedReplica, prepare};
 pub(crate) use hosted::HostedReplica;
 pub(crate) use message::Message;
 use state::DynMachine;

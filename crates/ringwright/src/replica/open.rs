@@ -70,7 +70,7 @@ impl InUseLock {
 }
 
 /// A replica whose files have been read, before it is started.
-pub(super) struct Opened {
+pub(super) struct OpenedReplica {
     /// The program's state.
     pub(super) state: Box<dyn DynMachine>,
     /// The number of commands that the state has, if the log has no snapshot.
@@ -148,7 +148,7 @@ pub(super) async fn open(
     name: &str,
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
-) -> Result<(Opened, InUseLock), OpenError> {
+) -> Result<(OpenedReplica, InUseLock), OpenError> {
     let (mut place, mut claim) = (None, InUseLock::default());
     if let Some(directory) = directory {
         let path = log_path(&directory, name);
@@ -156,7 +156,7 @@ pub(super) async fn open(
         (place, claim) = (Some((lock, directory, path)), claimed);
     }
     let opened = host::on_disk(move || {
-        let mut opened = Opened {
+        let mut opened = OpenedReplica {
             stored: state.stored_index().map_err(OpenError::State)?,
             state,
             commands: 0,
@@ -182,7 +182,7 @@ pub(super) async fn open(
     Ok((opened.await.map_err(OpenError::State)??, claim))
 }
 
-impl Opened {
+impl OpenedReplica {
     /// Takes the log as it was read, finds its snapshot, and reports any damage.
     fn inspect(
         &mut self,
@@ -206,11 +206,13 @@ impl Opened {
         log.set_found_condition(trust);
         if let Some(why) = lost.or((trust == LogCondition::Damaged).then_some("it is damaged")) {
             let aside = path.with_extension("damaged");
-            // Errors are ignored, because a full disk must not prevent the repair.
-            let _ = files::keep_copy(path, &aside);
+            // An error is only logged, because a full disk must not prevent the repair.
+            let copy = match files::keep_copy(path, &aside) {
+                Ok(()) => format!("kept as {}", aside.display()),
+                Err(error) => format!("no copy could be kept: {error}"),
+            };
             error!(
-                "{shown}: {why}; kept as {}. This replica votes again once the other nodes have repaired it",
-                aside.display()
+                "{shown}: {why}; {copy}. This replica votes again once the other nodes have repaired it"
             );
         } else if trust == LogCondition::Copied {
             warn!(

@@ -257,7 +257,10 @@ impl Snapshots {
 
     /// Forgets the snapshots that aren't needed, and returns a slot that nothing uses any more. The caller has to delete its file, and then
     /// call [`Snapshots::free`].
-    pub(super) fn unused(&mut self, is_needed: impl Fn(Id) -> bool) -> Option<(usize, Arc<Slot>)> {
+    pub(super) fn take_unused_slot(
+        &mut self,
+        is_needed: impl Fn(Id) -> bool,
+    ) -> Option<(usize, Arc<Slot>)> {
         if self.slots.len() < 2 {
             return None;
         }
@@ -284,7 +287,11 @@ mod tests {
         let mut snapshots = Snapshots::default();
         let _first = snapshots.writer().unwrap();
         drop(snapshots.writer());
-        let mut unused = || snapshots.unused(|_| true).map(|(number, _)| number);
+        let mut unused = || {
+            snapshots
+                .take_unused_slot(|_| true)
+                .map(|(number, _)| number)
+        };
         assert_eq!([unused(), unused()], [Some(1), None]);
         let _third = snapshots.writer().unwrap();
         snapshots.free(1);

@@ -9,8 +9,8 @@ use ringwright_replica::{Apply, Failure, State};
 use tokio::sync::mpsc;
 
 use super::callers::Callers;
-use super::jobs::{Load, Snapshot, SnapshotThread};
-use super::message::{Done, Mailbox, Message, Query};
+use super::jobs::{Snapshot, SnapshotLoad, SnapshotThread};
+use super::message::{JobResult, Mailbox, Message, Query};
 use super::state::Applier;
 use crate::error::Stopped;
 use crate::{Node, host};
@@ -25,7 +25,7 @@ pub(super) enum Work {
     /// Begin a snapshot.
     Snapshot(Box<Snapshot>),
     /// Replace the state by a snapshot.
-    Load(Load),
+    Load(SnapshotLoad),
 }
 
 /// Counts the calls into the program's state, once when a call begins and once when it returns. So a number that stays at the same odd
@@ -35,7 +35,7 @@ pub(crate) struct Progress(AtomicU64);
 
 impl Progress {
     /// Runs a call into the state, and counts its beginning and its end.
-    fn during<T>(&self, call: impl FnOnce() -> T) -> T {
+    fn count_call<T>(&self, call: impl FnOnce() -> T) -> T {
         // Only the worker writes the number.
         let count = self.0.load(Ordering::Relaxed);
         self.0.store(count + 1, Ordering::Relaxed);
@@ -45,17 +45,17 @@ impl Progress {
     }
 
     /// Returns the number of the call that is in progress; `None` between calls.
-    pub(crate) fn call(&self) -> Option<u64> {
+    pub(crate) fn current_call(&self) -> Option<u64> {
         Some(self.0.load(Ordering::Relaxed)).filter(|count| count % 2 == 1)
     }
 }
 
 /// Applies commands, and counts each as a call in [`Progress`].
-struct Counted<'a>(&'a mut Applier, &'a Progress);
+struct CountingState<'a>(&'a mut Applier, &'a Progress);
 
-impl State for Counted<'_> {
+impl State for CountingState<'_> {
     fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
-        self.1.during(|| self.0.apply(index, command))
+        self.1.count_call(|| self.0.apply(index, command))
     }
 
     fn digest(&mut self) -> Option<u64> {
@@ -118,7 +118,7 @@ impl Worker {
                 Work::Snapshot(snapshot) => {
                     let Applier { state, stored, .. } = &mut self.applier;
                     let state = state.as_deref_mut().expect("a load returns the state");
-                    let job = self.progress.during(|| snapshot.begin(state, *stored));
+                    let job = self.progress.count_call(|| snapshot.begin(state, *stored));
                     self.thread.run(&self.mailbox, job);
                 }
                 Work::Load(load) => {
@@ -131,7 +131,7 @@ impl Worker {
     }
 
     fn apply(&mut self, batch: Apply) {
-        let mut applied = batch.run(&mut Counted(&mut self.applier, &self.progress));
+        let mut applied = batch.run(&mut CountingState(&mut self.applier, &self.progress));
         let (answers, failure) = (applied.take_answers(), self.applier.failure.take());
         let has_own_store = self
             .applier
@@ -158,7 +158,7 @@ impl Worker {
             .expect("a load returns the state");
         for query in queries {
             match (self.has_panicked, is_linearizable) {
-                (false, _) => self.progress.during(|| query(Ok(state))),
+                (false, _) => self.progress.count_call(|| query(Ok(state))),
                 // The replica allowed this query before it knew of the panic. The query is sent back, and allowed again once the state is
                 // repaired.
                 (true, true) => self.mailbox.send(Message::Read(query)),
@@ -168,7 +168,7 @@ impl Worker {
     }
 
     /// Loads a snapshot into the state, on the snapshot thread.
-    async fn load(&mut self, load: Load) -> Result<(), Stopped> {
+    async fn load(&mut self, load: SnapshotLoad) -> Result<(), Stopped> {
         let (id, mut state) = (
             load.id,
             self.applier.state.take().expect("one load at a time"),
@@ -178,7 +178,8 @@ impl Worker {
         let stored = loaded?;
         (self.applier.state, self.applier.stored) = (Some(state), stored.unwrap_or(0));
         self.has_panicked = false;
-        self.mailbox.done(Done::Loaded(id, stored.is_some(), None));
+        self.mailbox
+            .done(JobResult::Loaded(id, stored.is_some(), None));
         Ok(())
     }
 }

@@ -15,7 +15,7 @@ impl Node {
             NodeEvent::Resource(event) => Some(event),
             _ => None,
         };
-        self.feed.events(pick)
+        self.feed.selected_events(pick)
     }
 
     /// Changes the shared configuration, and waits until every member has stored it. Returns the new version.

@@ -64,7 +64,7 @@ impl<E: Executor> ResourceRunner for Resources<E> {
             tokio::select! {
                 biased;
                 job = self.jobs.next() => job,
-                stored = self.saver.saved(store) => stored,
+                stored = self.saver.next_saved(store) => stored,
             }
         })
     }

@@ -12,13 +12,13 @@ use crate::BoxFuture;
 use crate::store::{STORE_PAUSES, SharedStore};
 
 /// An attempt to save that is in progress.
-type Saving = BoxFuture<'static, io::Result<()>>;
+type SaveAttempt = BoxFuture<'static, io::Result<()>>;
 
 /// Saves one configuration at a time. If several are waiting, only the last is saved.
 #[derive(Default)]
 pub(crate) struct ConfigSaver {
     /// The configuration that is being saved, and that attempt.
-    saving: Option<(StoredCib, Saving)>,
+    saving: Option<(StoredCib, SaveAttempt)>,
     /// The configuration to save next.
     next: Option<StoredCib>,
     /// After a failure: the time of the next attempt, and the pause to use if that attempt fails too.
@@ -33,7 +33,7 @@ impl ConfigSaver {
 
     /// Saves pending configurations, and returns the node's input when one is saved; pending while there is nothing to save. Cancel
     /// safe.
-    pub(crate) async fn saved(&mut self, store: &SharedStore) -> Input {
+    pub(crate) async fn next_saved(&mut self, store: &SharedStore) -> Input {
         loop {
             let Some((_, saving)) = &mut self.saving else {
                 self.begin(store).await;

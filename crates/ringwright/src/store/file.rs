@@ -12,7 +12,7 @@ use ringwright_node::{NodeId, Stable};
 use super::Store;
 #[cfg(feature = "resources")]
 use super::config;
-use super::number::Number;
+use super::number::NumberFile;
 use crate::{files, host};
 
 /// Stores state in corosync's files in a directory (`system.state_dir`, by default `/var/lib/corosync`):
@@ -33,9 +33,9 @@ pub struct FileStore {
     /// The directory with the files.
     directory: PathBuf,
     /// The file `ringid_N`.
-    ring_id: Number<8>,
+    ring_id: NumberFile<8>,
     /// The file `ev_tracking`.
-    tracking: Number<4>,
+    tracking: NumberFile<4>,
     /// The state that the files have, so that only changed values are written.
     saved: Stable,
 }
@@ -58,8 +58,8 @@ impl FileStore {
             config::restrict(&directory);
         }
         Ok(Self {
-            ring_id: Number::new(directory.join(format!("ringid_{me}"))),
-            tracking: Number::new(directory.join("ev_tracking")),
+            ring_id: NumberFile::new(directory.join(format!("ringid_{me}"))),
+            tracking: NumberFile::new(directory.join("ev_tracking")),
             directory,
             saved: Stable::default(),
         })

@@ -11,14 +11,14 @@ use crate::files::{self, File, replace, set_aside};
 
 /// A file of `N` bytes.
 #[derive(Clone, Debug)]
-pub(super) struct Number<const N: usize> {
+pub(super) struct NumberFile<const N: usize> {
     /// The file's path.
     path: PathBuf,
     /// The open file. It stays open, so that it can still be written in place when there is no space or descriptor for a new file.
     file: Option<Arc<File>>,
 }
 
-impl<const N: usize> Number<N> {
+impl<const N: usize> NumberFile<N> {
     pub(super) fn new(path: PathBuf) -> Self {
         Self { path, file: None }
     }

@@ -29,7 +29,7 @@ const TYPES_V6: (u8, u8) = (128, 129);
 #[derive(Debug, Default)]
 pub(crate) struct Echo {
     /// The ICMP socket, which is opened at the first ping.
-    open: Option<Open>,
+    open: Option<OpenSocket>,
     /// True if this process may not ping.
     forbidden: bool,
     /// Probes hosts over TCP if they don't answer pings.
@@ -40,7 +40,7 @@ pub(crate) struct Echo {
 
 /// An open ICMP socket.
 #[derive(Debug)]
-struct Open {
+struct OpenSocket {
     /// The socket. It has tokio's type for UDP sockets, because the calls are the same.
     socket: UdpSocket,
     /// True for a raw socket, which also receives other ICMP packets.
@@ -66,7 +66,7 @@ impl Echo {
             return;
         }
         if self.open.is_none() && !self.forbidden {
-            self.open = Open::new(own).ok();
+            self.open = OpenSocket::new(own).ok();
             self.forbidden = self.open.is_none();
         }
         let Some(open) = &mut self.open else {
@@ -127,7 +127,7 @@ impl Echo {
     }
 }
 
-impl Open {
+impl OpenSocket {
     fn new(own: IpAddr) -> io::Result<Self> {
         let (domain, protocol) = match own {
             IpAddr::V4(_) => (Domain::IPV4, Protocol::ICMPV4),
@@ -154,13 +154,13 @@ fn request(own: IpAddr, cookie: Cookie) -> [u8; 16] {
     let mut request = [0; 16];
     request[0] = kind;
     request[8..].copy_from_slice(&cookie);
-    let checksum = !sum(&request);
+    let checksum = !ones_complement_sum(&request);
     request[2..4].copy_from_slice(&checksum.to_be_bytes());
     request
 }
 
 /// Returns the sum of 16-bit words in ones' complement (RFC 1071).
-fn sum(bytes: &[u8]) -> u16 {
+fn ones_complement_sum(bytes: &[u8]) -> u16 {
     let words = bytes.as_chunks().0.iter();
     words.fold(0, |sum: u16, &word| {
         let (sum, carry) = sum.overflowing_add(u16::from_be_bytes(word));

@@ -141,7 +141,7 @@ impl Port {
     }
 
     pub(crate) fn bind(socket: Socket, address: SocketAddr) -> io::Result<Self> {
-        let offload = offload(&socket, address)?;
+        let offload = enable_offload(&socket, address)?;
         Self::new(socket, address, offload, false)
     }
 
@@ -371,7 +371,7 @@ fn watch<S: AsRawFd>(socket: S, interest: Interest) -> io::Result<AsyncFd<S>> {
 }
 
 /// Enables receive offload where supported, and determines how much the kernel can segment when sending.
-fn offload(socket: &Socket, address: SocketAddr) -> io::Result<UdpSocketState> {
+fn enable_offload(socket: &Socket, address: SocketAddr) -> io::Result<UdpSocketState> {
     // quinn-udp disables fragmentation on the socket that it is given, but the tokens of large rings need fragmentation. So it gets a
     // temporary socket.
     let shown = Socket::new(

@@ -27,7 +27,7 @@ pub(super) struct Burst {
 
 /// A run that the kernel didn't accept at once. The event loop sends it again, and handles the error.
 #[derive(Debug)]
-pub(super) struct Unsent {
+pub(super) struct UnsentRun {
     /// The destination.
     to: SocketAddr,
     /// The datagrams' bytes.
@@ -36,7 +36,7 @@ pub(super) struct Unsent {
     segment: usize,
 }
 
-impl Unsent {
+impl UnsentRun {
     pub(super) fn run(&self) -> Run<'_, SocketAddr> {
         Run {
             to: self.to,
@@ -49,15 +49,15 @@ impl Unsent {
 impl Burst {
     /// Sends without waiting, and returns the runs that weren't sent. After a failure, all later runs for that node are returned too, which
     /// keeps their order.
-    fn send(self, coalescer: &mut Coalescer) -> Vec<Unsent> {
-        let mut unsent: Vec<Unsent> = Vec::new();
+    fn send(self, coalescer: &mut Coalescer) -> Vec<UnsentRun> {
+        let mut unsent: Vec<UnsentRun> = Vec::new();
         let mut rest = &self.datagrams[..];
         while let Some(run) = coalescer.next_run(&mut rest, self.sender.segments_max()) {
             for to in run.addresses(&self.nodes) {
                 let has_failed = unsent.iter().any(|earlier| earlier.to == to);
                 if has_failed || self.sender.send(to, run.contents, run.segment).is_err() {
                     let (contents, segment) = (run.contents.to_vec(), run.segment);
-                    unsent.push(Unsent {
+                    unsent.push(UnsentRun {
                         to,
                         contents,
                         segment,
@@ -76,7 +76,7 @@ impl Burst {
 #[derive(Debug)]
 pub struct SendThread {
     /// The thread's queue. Each burst comes with the channel for its unsent runs.
-    bursts: SyncSender<(Burst, oneshot::Sender<Vec<Unsent>>)>,
+    bursts: SyncSender<(Burst, oneshot::Sender<Vec<UnsentRun>>)>,
     /// The kernel's id of the thread.
     id: Option<u32>,
 }
@@ -117,7 +117,7 @@ impl SendThread {
     }
 
     /// Hands a burst to the thread. Returns `None` if the thread is busy with the bursts of other nodes in this process.
-    pub(super) fn send(&self, burst: Burst) -> Option<oneshot::Receiver<Vec<Unsent>>> {
+    pub(super) fn send(&self, burst: Burst) -> Option<oneshot::Receiver<Vec<UnsentRun>>> {
         let (done, unsent) = oneshot::channel();
         self.bursts.try_send((burst, done)).ok()?;
         Some(unsent)

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::Udp;
 use super::coalesce::Coalescer;
 use super::port::Port;
-use super::send_thread::{Burst, SendThread, Unsent};
+use super::send_thread::{Burst, SendThread, UnsentRun};
 use crate::{BATCH_MAX, Batch, Counters};
 
 /// The number of datagrams from which a call counts as a burst. A token visit only sends this many when the ring is busy.
@@ -57,7 +57,7 @@ impl Unicast {
         self.nodes
             .extend(others.map(|&(node, address)| (node, SocketAddr::new(address, udp.port))));
         let start = (datagrams.len() >= BURST_MIN).then(Instant::now);
-        let shared = start.and_then(|_| self.share(datagrams));
+        let shared = start.and_then(|_| self.share_with_send_thread(datagrams));
         let mut result = Ok(());
         let mut rest = datagrams;
         while let Some(run) = self.coalescer.next_run(&mut rest, self.port.segments_max()) {
@@ -83,7 +83,10 @@ impl Unicast {
     }
 
     /// Hands half of the nodes to the [`SendThread`] if the burst would take long. The node that gets the token stays with this thread.
-    fn share(&mut self, datagrams: &[(Target, Bytes)]) -> Option<oneshot::Receiver<Vec<Unsent>>> {
+    fn share_with_send_thread(
+        &mut self,
+        datagrams: &[(Target, Bytes)],
+    ) -> Option<oneshot::Receiver<Vec<UnsentRun>>> {
         if self.cost * self.packets(datagrams) < SHARED_MIN || self.nodes.len() < 2 {
             return None;
         }

@@ -66,7 +66,7 @@ impl Peers {
             (self.gather_began, self.token_due) = (view.now, view.token_due.unwrap_or(view.now));
             self.candidates.values_mut().for_each(|it| it.since = None);
             // Only the first member notices that the token is lost, and its JOIN reaches the others a little before their own timeouts.
-            let is_token_lost = view.now + view.deadlines().token() / 2 >= self.token_due;
+            let is_token_lost = view.now + view.deadlines().token_timeout() / 2 >= self.token_due;
             // A token that is lost while a ring forms doubles the next timeouts. On an installed ring, the time of the last visit is kept
             // instead, so that the length of a stall can be measured if the silent node returns.
             match before {

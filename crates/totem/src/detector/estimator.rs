@@ -36,7 +36,7 @@ impl<const MEMORY: u32> Estimator<MEMORY> {
     }
 
     /// Records a sample, and starts a new window first if the present window has ended.
-    pub(super) fn note(&mut self, now: Instant, sample: Duration) {
+    pub(super) fn record_sample(&mut self, now: Instant, sample: Duration) {
         if now >= self.since + self.window() {
             (self.previous, self.current, self.since) = (self.get(now), Duration::ZERO, now);
         }
@@ -52,8 +52,8 @@ mod tests {
     fn a_delay_is_remembered_for_one_or_two_windows_whatever_follows() {
         let (mut estimator, second) = (Estimator::<1>::default(), Duration::from_secs(1));
         let at = |seconds| Instant::ZERO + second * seconds;
-        estimator.note(at(100), second);
-        estimator.note(at(131), second / 2);
+        estimator.record_sample(at(100), second);
+        estimator.record_sample(at(131), second / 2);
         assert_eq!(
             [131, 160, 161, 190, 191].map(|seconds| estimator.get(at(seconds)).as_millis()),
             [1000, 1000, 500, 500, 0]
@@ -63,7 +63,7 @@ mod tests {
     #[test]
     fn a_short_delay_is_soon_forgotten() {
         let (mut estimator, delay) = (Estimator::<1>::default(), Duration::from_millis(10));
-        estimator.note(Instant::ZERO, delay);
+        estimator.record_sample(Instant::ZERO, delay);
         assert_eq!(
             [255, 256].map(|times| estimator.get(Instant::ZERO + delay * times)),
             [delay, Duration::ZERO]

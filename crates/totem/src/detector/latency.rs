@@ -33,14 +33,14 @@ pub(crate) struct LatencyEstimate {
 impl LatencyEstimate {
     /// Records a time without a token that no failure has caused.
     pub(super) fn note_silence(&mut self, now: Instant, silence: Duration) {
-        self.silence.note(now, silence);
+        self.silence.record_sample(now, silence);
     }
 
     /// Records the time between two visits of the token. The representative may have held the token for `rest` of that time.
     pub(crate) fn note_rotation(&mut self, now: Instant, length: Duration, rest: Duration) {
-        self.silence.note(now, length);
+        self.silence.record_sample(now, length);
         self.last_rotations = [self.last_rotations[1], length.saturating_sub(rest)];
-        self.rotation.note(now, self.usual_rotation());
+        self.rotation.record_sample(now, self.usual_rotation());
     }
 
     /// Returns the shorter of the last two rotations. A single slow rotation is a pause or a loss, but two in a row show the ring's speed.
@@ -65,11 +65,12 @@ impl LatencyEstimate {
             // The other members have seen this pause as a silence of the token. A pause beyond `token` ends the ring in any mode, so it
             // teaches nothing.
             if lateness <= timing.token {
-                self.silence.note(now, lateness + timing.hold_time());
+                self.silence
+                    .record_sample(now, lateness + timing.hold_time());
             }
         }
         if is_usual {
-            self.lateness.note(now, lateness.min(timing.token));
+            self.lateness.record_sample(now, lateness.min(timing.token));
         }
     }
 
@@ -143,7 +144,7 @@ impl Deadlines<'_> {
     }
 
     /// Returns the time within which a node that is up and connected answers a JOIN.
-    pub(super) fn answer(self) -> Duration {
+    pub(super) fn answer_timeout(self) -> Duration {
         let repeats = self.join_interval() * (AGREED_FACTOR + 1) + self.timing.send_join;
         repeats
             .max(self.latency.delay(self.now) * MARGIN)
@@ -151,7 +152,7 @@ impl Deadlines<'_> {
     }
 
     /// Returns the time without a token after which the token is declared lost, not counting the time for which it may be held.
-    pub(crate) fn token(self) -> Duration {
+    pub(crate) fn token_timeout(self) -> Duration {
         let timeout = self
             .timing
             .token_loss_timeout(self.latency.silence.get(self.now));
@@ -161,7 +162,7 @@ impl Deadlines<'_> {
     }
 
     /// Returns how long a suspected node may take to answer. `configured` is the time for a small ring on a fast network.
-    pub(super) fn suspect(self, configured: Duration) -> Duration {
+    pub(super) fn suspect_timeout(self, configured: Duration) -> Duration {
         let wait = (configured * self.size).max(self.overload() * 3);
         self.doubled(wait.max(self.latency.delay(self.now) * MARGIN))
     }

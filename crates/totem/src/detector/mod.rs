@@ -85,7 +85,7 @@ impl Detector {
         let (usual, unreachable) = (self.latency.delay(now) * 2, timing.detection.unreachable);
         // Answers that are no slower than the ring's ordinary delay, or that wouldn't raise the configured timeout, are no stall.
         let is_stall = |delay| !unreachable.is_zero() && delay > usual.max(unreachable / MARGIN);
-        self.latency.deadlines(now, timing, 1).token()
+        self.latency.deadlines(now, timing, 1).token_timeout()
             > timing.token_loss_timeout(timing.hold_time() + usual)
             || peers
                 .all

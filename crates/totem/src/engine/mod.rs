@@ -102,7 +102,7 @@ impl Engine {
     ) -> Result<Self, ConfigError> {
         config.check()?;
         let stable = Stable {
-            ring_seq: ring::usable(stable.ring_seq),
+            ring_seq: ring::sequence_after_restart(stable.ring_seq),
             ..stable
         };
         let Config {

@@ -72,7 +72,7 @@ impl Votequorum {
     /// registered, and [`CallError::TryAgain`] while another registration is in progress.
     pub fn register_device(&mut self, name: &DeviceName) -> Result<bool, CallError> {
         self.device_may_operate()?;
-        if self.us().has(flag::DEVICE_REGISTERED) {
+        if self.own_record().has(flag::DEVICE_REGISTERED) {
             return if self.device.name == *name {
                 Ok(true)
             } else {
@@ -170,7 +170,7 @@ impl Votequorum {
     }
 
     fn registered_device(&self) -> Result<(), CallError> {
-        self.us()
+        self.own_record()
             .has(flag::DEVICE_REGISTERED)
             .then_some(())
             .ok_or(CallError::NotExist)
@@ -185,9 +185,9 @@ impl Votequorum {
 
     /// Changes this node's flags, and tells the members if that has made a difference.
     fn change_device_flags(&mut self, change: impl FnOnce(&mut super::node::Node)) {
-        let before = self.us().flags;
+        let before = self.own_record().flags;
         change(self.us_mut());
-        if self.us().flags != before {
+        if self.own_record().flags != before {
             self.send_node_info();
         }
     }
@@ -197,7 +197,9 @@ impl Votequorum {
 impl Votequorum {
     /// Gives the device `sync_timeout` to poll for a new ring. Returns true if the synchronisation has to wait for that poll.
     pub(super) fn device_sync_starts(&mut self, now: Instant) -> bool {
-        let working = self.us().has(flag::DEVICE_REGISTERED | flag::DEVICE_ALIVE);
+        let working = self
+            .own_record()
+            .has(flag::DEVICE_REGISTERED | flag::DEVICE_ALIVE);
         if working {
             self.device.deadline = Some(now + self.device.sync_timeout);
         }
@@ -206,7 +208,7 @@ impl Votequorum {
 
     /// Handles a missed poll: the device stays registered but loses its vote.
     pub(super) fn device_timed_out(&mut self) {
-        if self.us().has(flag::DEVICE_ALIVE) {
+        if self.own_record().has(flag::DEVICE_ALIVE) {
             self.us_mut()
                 .set(flag::DEVICE_ALIVE | flag::DEVICE_CAST_VOTE, false);
             self.send_node_info();
@@ -220,7 +222,7 @@ impl Votequorum {
             self.adopt_device_name(name);
             return;
         }
-        if self.us().has(flag::DEVICE_REGISTERED) {
+        if self.own_record().has(flag::DEVICE_REGISTERED) {
             return;
         }
         if self.device.registering.take().is_none() {

@@ -85,7 +85,7 @@ impl Votequorum {
         let tally = self.tally();
         let needed = u32::from(self.quorum);
         let missing = needed.saturating_sub(tally.votes);
-        let expected = self.us().expected;
+        let expected = self.own_record().expected;
         let changes = match self.reason {
             Reason::Undecided => Vec::new(),
             Reason::WaitForAll => [
@@ -115,13 +115,13 @@ impl Votequorum {
             needed,
             expected,
             voters: self.voters().collect(),
-            silent: self.silent().collect(),
+            silent: self.unannounced_members().collect(),
             changes,
         }
     }
 
     /// Returns the members of the ring that have not announced their votes yet.
-    fn silent(&self) -> impl Iterator<Item = NodeId> {
+    fn unannounced_members(&self) -> impl Iterator<Item = NodeId> {
         let speaks = |id| self.nodes.get(id).is_some_and(super::node::Node::is_member);
         self.ring_members
             .iter()

@@ -60,7 +60,7 @@ impl Votequorum {
             expected: if sends(flag::QUORATE) || self.settings.tracking {
                 info.expected
             } else {
-                self.us().expected
+                self.own_record().expected
             },
             flags: info.flags,
         };

@@ -206,7 +206,7 @@ impl Votequorum {
     /// corosync.
     pub fn reconfigure(&mut self, options: &Options) -> &[Notice] {
         let reload = self.reload.take();
-        let before = *self.us();
+        let before = *self.own_record();
         self.notices.clear();
         let is_listed = |id: &NodeId| options.nodes.iter().any(|(listed, _)| listed == id);
         if is_listed(&self.me) {
@@ -230,7 +230,7 @@ impl Votequorum {
                 expected,
                 newer: Some(newer),
             }) = reload
-                && self.us().expected == expected
+                && self.own_record().expected == expected
             {
                 self.us_mut().expected = newer;
                 self.barrier = newer;
@@ -245,7 +245,7 @@ impl Votequorum {
         }
         self.send_node_info();
         self.send_device_info();
-        let (node, us) = (self.me, *self.us());
+        let (node, us) = (self.me, *self.own_record());
         for (changed, value, param) in [
             (us.votes != before.votes, us.votes, PARAM_VOTES),
             (
@@ -264,7 +264,7 @@ impl Votequorum {
     /// A reload was requested on all members. [`Votequorum::reconfigure`] follows once this node has read its file.
     pub fn on_reload(&mut self) {
         self.reload = Some(Reload {
-            expected: self.us().expected,
+            expected: self.own_record().expected,
             newer: None,
         });
     }
@@ -322,7 +322,7 @@ impl Votequorum {
     }
 
     /// Returns this node's own record.
-    fn us(&self) -> &Node {
+    fn own_record(&self) -> &Node {
         &self.nodes[&self.me]
     }
 
@@ -338,7 +338,7 @@ impl Votequorum {
     }
 
     fn node_info(&self) -> NodeInfo {
-        let us = self.us();
+        let us = self.own_record();
         NodeInfo {
             node: self.me,
             votes: us.votes,

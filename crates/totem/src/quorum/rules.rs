@@ -9,7 +9,7 @@ use core::time::Duration;
 use super::conflict::{Notice, Refusal};
 use super::device::Device;
 use super::options::{Options, TwoNode, millis};
-use super::tally::{majority, stored};
+use super::tally::{majority, truncate_threshold};
 use super::tie_breaker::TieBreaker;
 use crate::NodeId;
 
@@ -310,7 +310,7 @@ impl Evaluation<'_> {
     /// Warns if the number of votes needed for quorum doesn't fit into corosync's eight bits.
     fn check_threshold(&mut self, expected: u32) {
         let needed = majority(expected);
-        let threshold = stored(needed);
+        let threshold = truncate_threshold(needed);
         if needed != u32::from(threshold) {
             self.notices.push(Notice::ThresholdWraps {
                 expected,

@@ -62,7 +62,7 @@ impl Votequorum {
             }
         }
         let waits = self.sync.is_some_and(|sync| sync.awaits_device);
-        !(waits && self.us().has(flag::DEVICE_REGISTERED))
+        !(waits && self.own_record().has(flag::DEVICE_REGISTERED))
     }
 
     /// Decides whether the ring is quorate once all members are done, and publishes the result even if it is unchanged.
@@ -95,7 +95,7 @@ impl Votequorum {
     /// Reports the present quorum state to the engine.
     pub(super) fn publish(&mut self) {
         if self.reason == Reason::WaitForAll {
-            let (votes, expected) = (self.tally().votes, self.us().expected);
+            let (votes, expected) = (self.tally().votes, self.own_record().expected);
             self.notice(Notice::Waiting { votes, expected });
         }
         self.output(Output::Verdict {

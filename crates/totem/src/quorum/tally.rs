@@ -27,7 +27,7 @@ pub(super) fn majority(votes: u32) -> u32 {
 }
 
 /// Truncates a threshold to eight bits, as corosync does.
-pub(super) fn stored(threshold: u32) -> u8 {
+pub(super) fn truncate_threshold(threshold: u32) -> u8 {
     threshold.to_le_bytes()[0]
 }
 
@@ -50,7 +50,7 @@ impl Votequorum {
     /// Counts the members, and our device if it votes for us.
     pub(super) fn tally(&self) -> Tally {
         let mut tally = self.member_tally();
-        if self.us().has(flag::DEVICE_CAST_VOTE) {
+        if self.own_record().has(flag::DEVICE_CAST_VOTE) {
             tally.votes = tally.votes.wrapping_add(self.device.votes);
             tally.voters += 1;
         }
@@ -96,12 +96,12 @@ impl Votequorum {
             0
         };
         // The expected votes rise by themselves to the votes that are present.
-        if votes > self.us().expected {
+        if votes > self.own_record().expected {
             self.us_mut().expected = votes;
             self.output(Output::ExpectedVotes(votes));
         }
-        if self.settings.tracking && self.us().expected > self.tracking_barrier {
-            self.tracking_barrier = self.us().expected;
+        if self.settings.tracking && self.own_record().expected > self.tracking_barrier {
+            self.tracking_barrier = self.own_record().expected;
             self.output(Output::StoreTracking(self.tracking_barrier));
         }
         let floor = if self.settings.allow_downscale && allow_decrease && count != 0 {
@@ -110,7 +110,7 @@ impl Votequorum {
             0
         };
         let tally = self.tally();
-        self.quorum = stored(self.threshold(&tally, allow_decrease, count.max(floor)));
+        self.quorum = truncate_threshold(self.threshold(&tally, allow_decrease, count.max(floor)));
         if count != 0 {
             self.set_members_expected(count);
         }
@@ -126,14 +126,14 @@ impl Votequorum {
     /// Decides whether this partition is quorate, and reports a change unless a synchronisation is going to.
     fn decide(&mut self, tally: &Tally) {
         if self.settings.wait_for_all != 0 && self.waiting == Some(true) {
-            if tally.votes != self.us().expected {
+            if tally.votes != self.own_record().expected {
                 self.reason = Reason::WaitForAll;
                 return;
             }
             self.set_waiting(false);
         }
         if u32::from(self.quorum) <= tally.votes {
-            self.extremes = tie_breaker::extremes(self.members().map(|(id, _)| id));
+            self.extremes = tie_breaker::lowest_and_highest(self.members().map(|(id, _)| id));
         }
         self.reason = self.deciding_rule(tally);
         let quorate = self.reason.is_quorate();
@@ -170,7 +170,7 @@ impl Votequorum {
     /// once.
     fn wins_tie(&self, tally: &Tally) -> bool {
         self.settings.tie_breaker.is_on()
-            && tally.votes == self.us().expected / 2
+            && tally.votes == self.own_record().expected / 2
             && self.previous.len() < self.ring_members.len() + usize::from(self.quorum)
             && self.has_tie_breaker()
     }

@@ -28,7 +28,7 @@ impl TieBreaker {
         match text {
             "lowest" => Some(Self::Lowest),
             "highest" => Some(Self::Highest),
-            _ => match ids(text) {
+            _ => match parse_ids(text) {
                 list if list.is_empty() => None,
                 list => Some(Self::List(list)),
             },
@@ -51,7 +51,7 @@ impl TieBreaker {
 }
 
 /// Parses the integers at the start of `text` like C's `strtol`, up to the first that is missing or zero.
-fn ids(mut text: &str) -> Vec<NodeId> {
+fn parse_ids(mut text: &str) -> Vec<NodeId> {
     let mut ids = Vec::new();
     loop {
         text = text.trim_ascii_start();
@@ -72,7 +72,9 @@ fn ids(mut text: &str) -> Vec<NodeId> {
 }
 
 /// Returns the lowest and highest id of a membership, compared as signed numbers as in corosync.
-pub(super) fn extremes(members: impl Iterator<Item = NodeId>) -> Option<(NodeId, NodeId)> {
+pub(super) fn lowest_and_highest(
+    members: impl Iterator<Item = NodeId>,
+) -> Option<(NodeId, NodeId)> {
     let signed = |id: &NodeId| id.0.cast_signed();
     members.fold(None, |found, id| match found {
         None => Some((id, id)),
@@ -129,7 +131,7 @@ mod tests {
     fn ids_compare_as_signed() {
         let ids = [NodeId(5), NodeId(0x8000_0000), NodeId(1)];
         assert_eq!(
-            extremes(ids.into_iter()),
+            lowest_and_highest(ids.into_iter()),
             Some((NodeId(0x8000_0000), NodeId(5)))
         );
     }

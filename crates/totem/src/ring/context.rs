@@ -13,9 +13,9 @@ use super::evidence::Evidence;
 use super::random::Random;
 use super::seq::Seq;
 use super::sequence::preallocation::Preallocation;
-use super::sequence::{Claims, LEAP_MAX, RING_SEQ_MAX, usable};
+use super::sequence::{Claims, LEAP_MAX, RING_SEQ_MAX, sequence_after_restart};
 use super::timers::{Timer, Timers};
-use super::window::{Insert, Stored, Window};
+use super::window::{InsertResult, StoredMessage, Window};
 use super::{Output, RingConfig, Source, Stats, Target};
 use crate::detector::{Deadlines, Detector, Observation, Rules, Verdict, View};
 use crate::event::{Event, GatherReason};
@@ -30,7 +30,7 @@ use crate::{Instant, NodeId, RingId};
 /// The last ring that this node was operational on.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Installed {
+pub(super) struct InstalledRing {
     /// The ring's id.
     pub(super) ring_id: RingId,
     /// The ring's members, ascending; empty before the first ring.
@@ -80,7 +80,7 @@ pub(super) struct Context {
     /// The nodes whose JOINs claim a ring sequence number implausibly far ahead of ours.
     claims: Claims,
     /// The last ring that this node has installed.
-    pub(super) installed: Installed,
+    pub(super) installed: InstalledRing,
     /// Totem's join list and failed list.
     pub(super) lists: Lists,
     /// True if this node declared itself failed and will form a ring of its own next.
@@ -119,8 +119,8 @@ impl Context {
         let (me, mut nodes) = (config.me, config.nodes);
         nodes.sort_unstable();
         // One higher than stored, so that the first ring id after a restart is new.
-        let ring_id = RingId::new(me, usable(stored_seq) + 1);
-        let installed = Installed {
+        let ring_id = RingId::new(me, sequence_after_restart(stored_seq) + 1);
+        let installed = InstalledRing {
             ring_id,
             members: Vec::new(),
             window: Window::default(),
@@ -342,7 +342,7 @@ impl Context {
         encapsulated: u8,
         source: &mut dyn Source,
         max: usize,
-    ) -> Option<Stored> {
+    ) -> Option<StoredMessage> {
         let capacity = source.next_packet_max()?;
         let mcast = Mcast::new(
             self.me,
@@ -358,8 +358,8 @@ impl Context {
         let datagram = self.arena.finish(w);
         self.stats.mcast_tx += 1;
         self.sent = self.sent.wrapping_add(1);
-        self.publish(datagram.clone());
-        Some(stored(&mcast, &datagram))
+        self.send_to_others(datagram.clone());
+        Some(stored_form(&mcast, &datagram))
     }
 
     /// Moves the token, which is the last output, in front of the last `count` messages of this visit, so that the next node can begin
@@ -406,8 +406,8 @@ impl Context {
         if self
             .installed
             .window
-            .insert(Seq(mcast.seq), stored(mcast, datagram))
-            == Insert::OutOfWindow
+            .insert(Seq(mcast.seq), stored_form(mcast, datagram))
+            == InsertResult::OutOfWindow
         {
             self.drop_implausible("message beyond the window");
         }
@@ -489,7 +489,7 @@ impl Context {
     ///
     /// A lone node that has received nothing for `token` couldn't complete such a merge. It sends a hold cancel instead, which disturbs no
     /// ring.
-    pub(super) fn publish(&mut self, mut bytes: Bytes) {
+    pub(super) fn send_to_others(&mut self, mut bytes: Bytes) {
         if !self.ask(|rules, view| rules.may_announce(view)) {
             let call = HoldCancel {
                 header: Header::new(self.me),
@@ -513,7 +513,7 @@ impl Context {
 
     /// Starts the token timeout. `rest` is how long the representative may hold the token on its way.
     pub(super) fn await_token(&mut self, rest: Duration) {
-        let timeout = self.deadlines().token() + rest;
+        let timeout = self.deadlines().token_timeout() + rest;
         self.start(Timer::TokenLoss, timeout.min(self.timing.token));
     }
 
@@ -549,7 +549,7 @@ impl Context {
 
     /// Asserts the invariants that hold between inputs.
     pub(super) fn check(&self) {
-        let Installed {
+        let InstalledRing {
             window,
             delivered,
             members,
@@ -576,12 +576,12 @@ impl Context {
 }
 
 /// Returns the stored form of a message: its datagram and the header fields needed for delivery.
-pub(super) fn stored(mcast: &Mcast, datagram: &Bytes) -> Stored {
+pub(super) fn stored_form(mcast: &Mcast, datagram: &Bytes) -> StoredMessage {
     debug_assert!(
         datagram.len() > HEADER_LEN,
         "an MCAST is longer than its header"
     );
-    Stored {
+    StoredMessage {
         datagram: datagram.clone(),
         from: mcast.header.node,
         encapsulated: mcast.header.encapsulated == crate::wire::ENCAPSULATED,

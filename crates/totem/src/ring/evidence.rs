@@ -15,7 +15,7 @@ pub(super) struct Evidence {
     /// The last token visits, on any ring.
     pub(super) visits: Option<Visits>,
     /// A time, and the last message that this node had delivered by then. Once all members have that message, the time becomes
-    /// [`Visits::spread`].
+    /// [`Visits::all_received_before`].
     unconfirmed_delivery: Option<(Instant, Seq)>,
 }
 

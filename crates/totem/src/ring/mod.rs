@@ -61,7 +61,7 @@ use gather::Gather;
 use operational::Operational;
 use recovery::Recovery;
 pub use sequence::RING_SEQ_MAX;
-pub(crate) use sequence::usable;
+pub(crate) use sequence::sequence_after_restart;
 pub use stats::{Average, Stats};
 use timers::Timer;
 use timing::Timing;
@@ -268,7 +268,7 @@ impl Ring {
     pub fn leave(&mut self) {
         let Context { lists, me, .. } = &self.cx;
         let me = *me;
-        let (proc, failed) = lists.without(me);
+        let (proc, failed) = lists.leave_lists(me);
         self.cx.joins.ring_seq = self.cx.ring_id.seq;
         self.cx.send_join(Target::All, NodeId(0), &proc, &failed);
     }

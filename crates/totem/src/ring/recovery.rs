@@ -11,11 +11,11 @@ use bytes::Bytes;
 
 use super::circulation::{Circulation, FailedToReceive};
 use super::commit::{Hop, aborts_forming_ring};
-use super::context::{Context, stored};
+use super::context::{Context, stored_form};
 use super::gather::{self, Gather};
 use super::operational::{self, Operational};
 use super::seq::Seq;
-use super::window::{Insert, Window};
+use super::window::{InsertResult, Window};
 use super::{Phase, Source};
 use crate::NodeId;
 use crate::event::{Event, GatherReason};
@@ -199,8 +199,11 @@ impl Recovery {
 
     /// Stores a message of the new ring.
     pub(super) fn store(&mut self, cx: &mut Context, mcast: &Mcast, datagram: &Bytes) {
-        match self.window.insert(Seq(mcast.seq), stored(mcast, datagram)) {
-            Insert::New if mcast.header.encapsulated == ENCAPSULATED => {
+        match self
+            .window
+            .insert(Seq(mcast.seq), stored_form(mcast, datagram))
+        {
+            InsertResult::New if mcast.header.encapsulated == ENCAPSULATED => {
                 match Frame::decode(&mcast.payload) {
                     Ok(Frame::Mcast(old)) if old.ring_id == cx.installed.ring_id => {
                         self.retrans.remove(Seq(old.seq));
@@ -211,8 +214,8 @@ impl Recovery {
                     _ => cx.drop_implausible("recovery message without an old message"),
                 }
             }
-            Insert::New | Insert::Duplicate => {}
-            Insert::OutOfWindow => cx.drop_implausible("message beyond the window"),
+            InsertResult::New | InsertResult::Duplicate => {}
+            InsertResult::OutOfWindow => cx.drop_implausible("message beyond the window"),
         }
     }
 

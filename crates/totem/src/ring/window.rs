@@ -16,7 +16,7 @@ pub(super) const WINDOW_MAX: u32 = 16384;
 /// A received message, as its datagram.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Stored {
+pub(super) struct StoredMessage {
     /// The whole frame, ready to be resent.
     pub(super) datagram: Bytes,
     /// The node that first sent the message.
@@ -32,12 +32,12 @@ enum Slot {
     /// Not received; seen missing at this many token visits.
     Missing(u32),
     /// The message has been received.
-    Have(Stored),
+    Have(StoredMessage),
 }
 
 /// The result of storing a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Insert {
+pub(super) enum InsertResult {
     /// The message was stored.
     New,
     /// The message had been received before.
@@ -80,30 +80,30 @@ impl Window {
         self.aru == self.high
     }
 
-    pub(super) fn get(&self, seq: Seq) -> Option<&Stored> {
+    pub(super) fn get(&self, seq: Seq) -> Option<&StoredMessage> {
         match self.slots.get(self.index(seq)?)? {
             Slot::Have(stored) => Some(stored),
             Slot::Missing(_) => None,
         }
     }
 
-    pub(super) fn insert(&mut self, seq: Seq, stored: Stored) -> Insert {
+    pub(super) fn insert(&mut self, seq: Seq, stored: StoredMessage) -> InsertResult {
         if !seq.follows(self.freed) {
-            return Insert::Duplicate;
+            return InsertResult::Duplicate;
         }
         if seq.ahead_of(self.freed) > WINDOW_MAX {
-            return Insert::OutOfWindow;
+            return InsertResult::OutOfWindow;
         }
         let index = self.slot_index(seq);
         if matches!(self.slots[index], Slot::Have(_)) {
-            return Insert::Duplicate;
+            return InsertResult::Duplicate;
         }
         self.slots[index] = Slot::Have(stored);
         self.high = self.high.later(seq);
         while self.get(self.aru.next()).is_some() {
             self.aru = self.aru.next();
         }
-        Insert::New
+        InsertResult::New
     }
 
     /// Frees all messages up to `seq`.
@@ -115,7 +115,7 @@ impl Window {
 
     /// Counts one more token visit for each message up to `last` that is missing. Returns the messages to request: at most `capacity` of those
     /// that have been missing for `visits` visits, leaving out those for which `asked` returns true.
-    pub(super) fn overdue(
+    pub(super) fn count_missing_visits(
         &mut self,
         last: Seq,
         visits: u32,
@@ -138,7 +138,7 @@ impl Window {
     }
 
     /// Returns the messages after `seq` in order, skipping gaps.
-    pub(super) fn after(&self, seq: Seq) -> impl Iterator<Item = (Seq, &Stored)> {
+    pub(super) fn after(&self, seq: Seq) -> impl Iterator<Item = (Seq, &StoredMessage)> {
         let skip = if seq.follows(self.freed) {
             seq.ahead_of(self.freed)
         } else {
@@ -184,8 +184,8 @@ impl Window {
 mod tests {
     use super::*;
 
-    fn message() -> Stored {
-        Stored {
+    fn message() -> StoredMessage {
+        StoredMessage {
             datagram: Bytes::new(),
             from: NodeId(1),
             encapsulated: false,
@@ -196,15 +196,15 @@ mod tests {
     fn aru_stops_before_the_first_gap() {
         let mut w = Window::default();
         for seq in [1, 2, 4] {
-            assert_eq!(w.insert(Seq(seq), message()), Insert::New);
+            assert_eq!(w.insert(Seq(seq), message()), InsertResult::New);
         }
         assert_eq!(
             (w.aru(), w.high(), w.is_complete()),
             (Seq(2), Seq(4), false)
         );
-        assert_eq!(w.insert(Seq(3), message()), Insert::New);
+        assert_eq!(w.insert(Seq(3), message()), InsertResult::New);
         assert_eq!((w.aru(), w.is_complete()), (Seq(4), true));
-        assert_eq!(w.insert(Seq(3), message()), Insert::Duplicate);
+        assert_eq!(w.insert(Seq(3), message()), InsertResult::Duplicate);
     }
 
     #[test]
@@ -212,10 +212,10 @@ mod tests {
         let mut w = Window::default();
         assert_eq!(
             w.insert(Seq(WINDOW_MAX + 1), message()),
-            Insert::OutOfWindow
+            InsertResult::OutOfWindow
         );
-        assert_eq!(w.insert(Seq(WINDOW_MAX), message()), Insert::New);
-        assert_eq!(w.insert(Seq(u32::MAX), message()), Insert::Duplicate);
+        assert_eq!(w.insert(Seq(WINDOW_MAX), message()), InsertResult::New);
+        assert_eq!(w.insert(Seq(u32::MAX), message()), InsertResult::Duplicate);
     }
 
     #[test]
@@ -223,10 +223,13 @@ mod tests {
         let mut w = Window::default();
         w.insert(Seq(2), message());
         for _ in 0..4 {
-            assert!(w.overdue(Seq(2), 5, 30, |_| false).is_empty());
+            assert!(w.count_missing_visits(Seq(2), 5, 30, |_| false).is_empty());
         }
-        assert_eq!(w.overdue(Seq(2), 5, 30, |_| false), [Seq(1)]);
-        assert!(w.overdue(Seq(2), 5, 30, |seq| seq == Seq(1)).is_empty());
+        assert_eq!(w.count_missing_visits(Seq(2), 5, 30, |_| false), [Seq(1)]);
+        assert!(
+            w.count_missing_visits(Seq(2), 5, 30, |seq| seq == Seq(1))
+                .is_empty()
+        );
     }
 
     #[test]
@@ -255,7 +258,7 @@ mod tests {
             ..Window::default()
         };
         for seq in [u32::MAX, 0, 1] {
-            assert_eq!(w.insert(Seq(seq), message()), Insert::New);
+            assert_eq!(w.insert(Seq(seq), message()), InsertResult::New);
         }
         assert_eq!(w.aru(), Seq(1));
     }

@@ -94,7 +94,7 @@ impl Header {
             });
         }
         if r.u16()? != MAGIC {
-            return Err(Malformed::Foreign(foreign(whole)));
+            return Err(Malformed::Foreign(guess_foreign_origin(whole)));
         }
         let version = r.u8()?;
         if version != VERSION {
@@ -126,7 +126,7 @@ impl Header {
 }
 
 /// Guesses the origin of bytes without our magic, as corosync does.
-fn foreign(bytes: &[u8]) -> Foreign {
+fn guess_foreign_origin(bytes: &[u8]) -> Foreign {
     match bytes {
         [0xc0, 0x70, ..] => Foreign::BigEndian,
         [0xff, 0xff, ..] => Foreign::Corosync22,

@@ -88,7 +88,7 @@ fn scaled(text: &str, factor: u32, max: u32) -> Result<u32, String> {
 }
 
 /// Parses the hours for which an idle cluster is observed.
-pub fn hours(text: &str) -> Result<f64, String> {
+pub fn parse_hours(text: &str) -> Result<f64, String> {
     let hours = text.parse().ok().filter(|it| *it > 0.0 && *it <= 10_000.0);
     hours.ok_or_else(|| "must be a number above 0 and up to 10000".into())
 }
@@ -214,10 +214,13 @@ impl Summary {
         [
             table::seconds(times.median()),
             table::seconds(times.max()),
-            self.exclusions_per_hour().map_or_else(none, table::rate),
+            self.exclusions_per_hour()
+                .map_or_else(none, table::format_rate),
             self.idle_exclusions().to_string(),
-            self.per_idle_hour(views).map_or_else(none, table::rate),
-            self.idle_bytes(nodes).map_or_else(none, table::many),
+            self.per_idle_hour(views)
+                .map_or_else(none, table::format_rate),
+            self.idle_bytes(nodes)
+                .map_or_else(none, table::format_count),
         ]
     }
 
@@ -242,7 +245,7 @@ pub fn time_axis() -> Measure {
     Measure {
         name: "time".into(),
         spacing: Spacing::Logarithmic,
-        label: |value| table::short(value, "s"),
+        label: |value| table::axis_label(value, "s"),
         ticks: None,
     }
 }
@@ -267,7 +270,7 @@ pub fn trade_off_chart(
         x: Measure {
             name: "healthy nodes excluded per hour".into(),
             spacing: Spacing::Counts,
-            label: |value| table::short(value, ""),
+            label: |value| table::axis_label(value, ""),
             ticks: None,
         },
     }

@@ -80,7 +80,7 @@ impl Shard {
                 "--shard auto: SLURM_ARRAY_TASK_ID and JOB_COMPLETION_INDEX are both set; use I/N",
             )),
             (Some(id), None) => slurm(id, of, read),
-            (None, Some(index)) => kubernetes(index, of),
+            (None, Some(index)) => part_from_kubernetes(index, of),
             (None, None) => Err(Failure::new(
                 "--shard auto: neither SLURM_ARRAY_TASK_ID nor JOB_COMPLETION_INDEX is set, so this isn't a job array",
             )),
@@ -89,7 +89,7 @@ impl Shard {
 }
 
 /// A Slurm job array, as its environment variables describe it. If some tasks are resubmitted, the variables describe only those.
-struct Array {
+struct SlurmArray {
     /// This task's id.
     id: u64,
     /// The lowest task id.
@@ -107,21 +107,24 @@ fn slurm(
     of: Option<u64>,
     read: impl Fn(&str) -> Result<Option<u64>, Failure>,
 ) -> Result<Part, Failure> {
-    let array = Array {
+    let array = SlurmArray {
         id,
         first: read("SLURM_ARRAY_TASK_MIN")?.unwrap_or(id),
         last: read("SLURM_ARRAY_TASK_MAX")?.unwrap_or(id),
         step: read("SLURM_ARRAY_TASK_STEP")?.unwrap_or(1).max(1),
         count: read("SLURM_ARRAY_TASK_COUNT")?.unwrap_or(1),
     };
-    let part = of.map_or_else(|| array.counted(), |of| array.numbered(of));
+    let part = of.map_or_else(
+        || array.part_of_complete_array(),
+        |of| array.part_by_task_id(of),
+    );
     part.map_err(|why| Failure::new(format!("--shard auto: {why}")))
 }
 
-impl Array {
+impl SlurmArray {
     /// Returns the part for `auto/N`, which is the task's id. If any id of the array is out of range, every task fails, so that none runs
     /// the wrong part.
-    fn numbered(&self, of: u64) -> Result<Part, String> {
+    fn part_by_task_id(&self, of: u64) -> Result<Part, String> {
         let Self { first, last, .. } = self;
         if *first == 0 || *last > of {
             return Err(format!(
@@ -133,7 +136,7 @@ impl Array {
 
     /// Returns the part for `auto`, which needs a complete array. An array that starts in the middle or has a single task probably repeats
     /// part of a larger one, and would run all seeds instead of only its share.
-    fn counted(&self) -> Result<Part, String> {
+    fn part_of_complete_array(&self) -> Result<Part, String> {
         let Self { first, count, .. } = self;
         if *first > 1 || *count == 1 {
             return Err(format!(
@@ -151,7 +154,7 @@ impl Array {
 }
 
 /// Kubernetes counts from 0 and doesn't provide the number of completions.
-fn kubernetes(index: u64, of: Option<u64>) -> Result<Part, Failure> {
+fn part_from_kubernetes(index: u64, of: Option<u64>) -> Result<Part, Failure> {
     let of =
         of.ok_or("an Indexed Job does not say how many completions it has; use auto/N".to_owned());
     let part = of.and_then(|of| Part::new(index.saturating_add(1), of));

@@ -77,7 +77,7 @@ pub fn wrapped(text: &str, width: usize) -> String {
 }
 
 /// Formats three significant digits: `0.00123`, `1.23`, `123`, `12300`.
-pub fn digits(number: f64) -> String {
+pub fn three_digits(number: f64) -> String {
     let whole = number.abs().max(1e-9).log10().floor();
     let places = [0.0, 1.0, 2.0, 3.0, 4.0, 5.0, 6.0]
         .into_iter()
@@ -92,33 +92,33 @@ pub fn seconds(seconds: f64) -> String {
     } else if seconds == 0.0 {
         "0".into()
     } else if seconds < 0.9995 {
-        format!("{} ms", digits(seconds * 1e3))
+        format!("{} ms", three_digits(seconds * 1e3))
     } else {
-        format!("{} s", digits(seconds))
+        format!("{} s", three_digits(seconds))
     }
 }
 
 /// Formats a count such as `1.23 k` or `45.6 M`; below a thousand as it is.
-pub fn many(number: f64) -> String {
+pub fn format_count(number: f64) -> String {
     match number {
         ..1e3 => format!("{number:.0}"),
-        1e3..1e6 => format!("{} k", digits(number / 1e3)),
-        1e6..1e9 => format!("{} M", digits(number / 1e6)),
-        _ => format!("{} G", digits(number / 1e9)),
+        1e3..1e6 => format!("{} k", three_digits(number / 1e3)),
+        1e6..1e9 => format!("{} M", three_digits(number / 1e6)),
+        _ => format!("{} G", three_digits(number / 1e9)),
     }
 }
 
 /// Formats a rate: `0`, `0.042`, `3.5`, `120`.
-pub fn rate(number: f64) -> String {
+pub fn format_rate(number: f64) -> String {
     if number == 0.0 {
         "0".into()
     } else {
-        digits(number)
+        three_digits(number)
     }
 }
 
 /// Formats an axis label: few digits, with a prefix for the unit.
-pub fn short(number: f64, unit: &str) -> String {
+pub fn axis_label(number: f64, unit: &str) -> String {
     const PREFIXES: [(f64, &str); 6] = [
         (1e9, "G"),
         (1e6, "M"),
@@ -151,14 +151,17 @@ mod tests {
 
     #[test]
     fn three_digits_are_shown() {
-        let shown = [0.001_234, 0.0456, 1.0, 12.345, 123.4, 12345.6].map(digits);
+        let shown = [0.001_234, 0.0456, 1.0, 12.345, 123.4, 12345.6].map(three_digits);
         assert_eq!(shown, ["0.00123", "0.0456", "1.00", "12.3", "123", "12346"]);
         let shown = [0.000_27, 0.28, 3.55, 21.14].map(seconds);
         assert_eq!(shown, ["0.270 ms", "280 ms", "3.55 s", "21.1 s"]);
-        assert_eq!([7.0, 1234.0, 5.6e7].map(many), ["7", "1.23 k", "56.0 M"]);
-        let shown = [0.0, 2e-5, 0.5, 200.0, 5000.0].map(|value| short(value, "s"));
+        assert_eq!(
+            [7.0, 1234.0, 5.6e7].map(format_count),
+            ["7", "1.23 k", "56.0 M"]
+        );
+        let shown = [0.0, 2e-5, 0.5, 200.0, 5000.0].map(|value| axis_label(value, "s"));
         assert_eq!(shown, ["0 µs", "20 µs", "500 ms", "200 s", "5000 s"]);
-        let shown = [0.0, 50.0, 1e3, 2e7].map(|value| short(value, ""));
+        let shown = [0.0, 50.0, 1e3, 2e7].map(|value| axis_label(value, ""));
         assert_eq!(shown, ["0", "50", "1 k", "20 M"]);
     }
 }

@@ -14,7 +14,7 @@ use ringwright_term::Failure;
 
 use super::datagram::Datagram;
 use super::frames::Frames;
-use super::knet::{Found, KnetStats, Reader, Signal};
+use super::knet::{DatagramContent, KnetStats, Reader, Signal};
 use super::link::{Arp, Unreachable};
 use super::packet::{Content, Packets};
 
@@ -151,8 +151,8 @@ impl Capture {
                 };
                 let found = self.knet.read(datagram).into_iter();
                 self.waiting.extend(found.map(|found| match found {
-                    Found::Datagram(datagram) => Item::Datagram(datagram),
-                    Found::Signal(signal) => Item::Knet(signal),
+                    DatagramContent::Datagram(datagram) => Item::Datagram(datagram),
+                    DatagramContent::Signal(signal) => Item::Knet(signal),
                 }));
                 self.waiting.pop_front().expect("at least one")
             }

@@ -27,12 +27,12 @@ pub struct Datagram {
     /// The UDP payload, or the message that knet carried.
     pub payload: Bytes,
     /// The packet of knet that carried it, if any; the payload is then the whole message.
-    pub carrier: Option<Carrier>,
+    pub carrier: Option<KnetHeader>,
 }
 
 /// The header information of a knet packet that could be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Carrier {
+pub struct KnetHeader {
     /// The node that sent it.
     pub node: NodeId,
     /// The cipher and hash that it was encrypted with.

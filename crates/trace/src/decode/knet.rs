@@ -20,14 +20,14 @@ use ringwright_term::Failure;
 use ringwright_totem::NodeId;
 use ringwright_totem::wire::{MAGIC, VERSION};
 
-use super::datagram::{Carrier, Datagram};
+use super::datagram::{Datagram, KnetHeader};
 use super::run;
 pub(super) use pings::Direction;
 pub use pings::{Gap, PeerState, Pings};
 
 /// The contents of a captured datagram.
 #[derive(Clone, Debug)]
-pub(super) enum Found {
+pub(super) enum DatagramContent {
     /// A message that knet carried, or a datagram that isn't of knet.
     Datagram(Datagram),
     /// A knet packet that completes no message.
@@ -97,8 +97,9 @@ pub(super) struct Reader {
     opened: u64,
     /// Number of datagrams from a socket since the last one that the key decrypted.
     misses: BTreeMap<SocketAddr, u32>,
-    /// The length of the packets in the last encrypted batch, in bytes.
-    batch: Option<usize>,
+    /// The length in bytes of each packet in the last encrypted batch. A batch is several packets that the kernel passed on as one datagram
+    /// (segmentation offload).
+    batch_packet_len: Option<usize>,
     /// The node that each address belongs to, learnt from its packets.
     nodes: BTreeMap<IpAddr, NodeId>,
     /// For each address, the length in bytes of the HMAC after its unencrypted packets, derived from its pings.
@@ -125,7 +126,7 @@ pub struct KnetStats {
 }
 
 /// Reads a ring's key; the error names the file.
-pub fn key(path: &Path) -> Result<Key, Failure> {
+pub fn read_key(path: &Path) -> Result<Key, Failure> {
     let fail = |why: &dyn std::fmt::Display| Failure::new(format!("{}: {why}", path.display()));
     let file = File::open(path).map_err(|error| fail(&error))?;
     let mut bytes = Vec::with_capacity(KEY_LEN_MAX);
@@ -161,24 +162,24 @@ impl Reader {
     }
 
     /// Returns the contents of a captured datagram; never empty.
-    pub(super) fn read(&mut self, datagram: Datagram) -> Vec<Found> {
+    pub(super) fn read(&mut self, datagram: Datagram) -> Vec<DatagramContent> {
         if is_totem(&datagram.payload) {
             let payloads = run::datagrams(datagram.payload.clone()).into_iter();
             let datagrams = payloads.map(|payload| Datagram {
                 payload,
                 ..datagram.clone()
             });
-            return datagrams.map(Found::Datagram).collect();
+            return datagrams.map(DatagramContent::Datagram).collect();
         }
         let (packets, suite) = self.packets(&datagram);
         if packets.is_empty() {
             return vec![if is_encrypted(&datagram) {
-                Found::Signal(Signal {
+                DatagramContent::Signal(Signal {
                     datagram,
                     kind: Kind::Encrypted,
                 })
             } else {
-                Found::Datagram(datagram)
+                DatagramContent::Datagram(datagram)
             }];
         }
         let packets = packets.iter();
@@ -195,11 +196,11 @@ impl Reader {
             let is_tried = *misses < MISSES_MAX || misses.is_multiple_of(MISSES_STEP);
             let mut packets = Vec::new();
             if is_tried {
-                packets.extend(opened(payload, |bytes| opener.open(bytes)));
+                packets.extend(decrypt_packet(payload, |bytes| opener.open(bytes)));
                 // The search is slow, so it soon ends for hosts that aren't known to have the key.
                 if packets.is_empty() && (self.nodes.contains_key(&from) || *misses < SEARCHES_MAX)
                 {
-                    packets = batch::encrypted(opener, payload, &mut self.batch);
+                    packets = batch::split_encrypted(opener, payload, &mut self.batch_packet_len);
                 }
             }
             if !packets.is_empty() {
@@ -224,10 +225,10 @@ impl Reader {
     }
 
     /// Decodes one plaintext knet packet of a datagram.
-    fn packet(&mut self, datagram: &Datagram, suite: Suite, bytes: &Bytes) -> Found {
+    fn packet(&mut self, datagram: &Datagram, suite: Suite, bytes: &Bytes) -> DatagramContent {
         let signal = |kind, carrier| {
             let datagram = datagram.clone();
-            Found::Signal(Signal {
+            DatagramContent::Signal(Signal {
                 datagram: Datagram {
                     carrier,
                     ..datagram
@@ -243,8 +244,8 @@ impl Reader {
             }
         };
         let node = NodeId(packet.node.into());
-        let carrier = Some(Carrier { node, suite });
-        self.learn(datagram.from.ip(), node);
+        let carrier = Some(KnetHeader { node, suite });
+        self.learn_address(datagram.from.ip(), node);
         let to = datagram.to.ip();
         let receiver = self.nodes.get(&to).copied();
         let receiver = receiver.map_or(Receiver::Unknown(to), Receiver::Node);
@@ -266,7 +267,7 @@ impl Reader {
             }
         };
         match taken {
-            Ok(payload) => Found::Datagram(Datagram {
+            Ok(payload) => DatagramContent::Datagram(Datagram {
                 payload,
                 carrier,
                 ..datagram.clone()
@@ -276,7 +277,7 @@ impl Reader {
     }
 
     /// Records the address of a node, and assigns it the messages sent to that address before.
-    fn learn(&mut self, address: IpAddr, node: NodeId) {
+    fn learn_address(&mut self, address: IpAddr, node: NodeId) {
         if self.nodes.insert(address, node) == Some(node) {
             return;
         }
@@ -335,7 +336,7 @@ fn describe(reason: DropReason) -> String {
 }
 
 /// Returns the packet of an encrypted datagram.
-fn opened(
+fn decrypt_packet(
     payload: &[u8],
     open: impl FnOnce(&mut [u8]) -> Option<std::ops::Range<usize>>,
 ) -> Option<Bytes> {

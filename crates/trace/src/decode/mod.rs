@@ -22,7 +22,7 @@ mod summary;
 
 pub use capture::{Capture, Control, Item};
 pub use datagram::Datagram;
-pub use knet::{Gap, Kind, PeerState, Pings, Signal, key, wrong_key};
+pub use knet::{Gap, Kind, PeerState, Pings, Signal, read_key, wrong_key};
 pub use link::{Arp, Mac, Unreachable};
 pub use record::{Decoder, Record, Type};
 pub use summary::Summary;

@@ -89,7 +89,7 @@ struct Ring {
 
 impl Summary {
     /// Counts a captured frame.
-    pub fn item(&mut self, item: &Item) {
+    pub fn count_item(&mut self, item: &Item) {
         self.frames += 1;
         match item {
             Item::Datagram(_) => {}

@@ -45,13 +45,13 @@ pub(super) fn float(number: u64) -> f64 {
 }
 
 /// Returns the first of the texts, which are sorted by decreasing length, that fits into `width` px; empty if none does.
-fn fitting<'a>(texts: &[&'a str], width: f64) -> &'a str {
-    let fits = |text: &&&str| length(text) + 2.0 * PADDING <= width;
+fn first_fitting<'a>(texts: &[&'a str], width: f64) -> &'a str {
+    let fits = |text: &&&str| label_width(text) + 2.0 * PADDING <= width;
     texts.iter().find(fits).copied().unwrap_or("")
 }
 
 /// Returns the width of a label in px.
-pub(super) fn length(text: &str) -> f64 {
+pub(super) fn label_width(text: &str) -> f64 {
     float(text.chars().count() as u64) * CHARACTER
 }
 
@@ -76,7 +76,7 @@ impl Canvas {
     pub(super) fn label(&mut self, class: &str, span: (Micros, Micros), y: f64, texts: &[&str]) {
         let (from, to) = span;
         let x = self.scale.x(from);
-        let text = fitting(texts, self.scale.x(to) - x);
+        let text = first_fitting(texts, self.scale.x(to) - x);
         let _ = writeln!(
             self.svg,
             r#"<text class="t {class}" data-a="{from}" data-b="{to}" data-texts="{}" x="{:.1}" y="{y:.1}">{}</text>"#,

@@ -7,7 +7,7 @@ use std::fmt::Write;
 use ringwright_sims::Timeline;
 use ringwright_sims::timeline::{Fault, Micros};
 
-use super::canvas::{Canvas, Scale, length};
+use super::canvas::{Canvas, Scale, label_width};
 use crate::escape;
 use crate::story;
 
@@ -64,7 +64,7 @@ fn places(flags: &[(Micros, f64)], scale: Scale) -> Vec<(f64, Option<usize>)> {
 /// Draws the flags, with poles down to `bottom` below them; also returns the height of the flags.
 pub(super) fn draw(timeline: &Timeline, scale: Scale, bottom: f64) -> (String, f64) {
     let flags = flags(timeline);
-    let wide = |text: &str| length(text) + 2.0 * PADDING;
+    let wide = |text: &str| label_width(text) + 2.0 * PADDING;
     let measured: Vec<_> = flags.iter().map(|(at, text)| (*at, wide(text))).collect();
     let places = places(&measured, scale);
     let rows = places

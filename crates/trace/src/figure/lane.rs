@@ -46,7 +46,7 @@ pub(super) fn draw(
     y += VIEW + 1.0;
     holds(canvas, timeline, lane, y);
     y += HOLDS + 1.0;
-    losses(canvas, timeline, lane, y);
+    draw_losses(canvas, timeline, lane, y);
     canvas.close();
     y + LOSSES + 8.0
 }
@@ -56,7 +56,7 @@ fn states(canvas: &mut Canvas, lane: &Lane, y: f64) {
         .spans
         .iter()
         .map(|span| ((span.from, span.to), &span.state));
-    for (period, state) in story::joined(parts) {
+    for (period, state) in story::merge_adjacent(parts) {
         let class = class(state);
         canvas.bar(&format!("state s-{class}"), period, y, STATE);
         let long = story::state(state);
@@ -82,14 +82,14 @@ pub(super) fn class(state: &State) -> &'static str {
 
 fn views(canvas: &mut Canvas, nodes: usize, lane: &Lane, y: f64) {
     let view = |span: &Span| {
-        let shows = story::shows(span);
+        let shows = story::shows_membership(span);
         shows.then(|| (span.members.clone(), span.quorate, span.ring.clone()))
     };
     let parts = lane
         .spans
         .iter()
         .map(|span| ((span.from, span.to), view(span)));
-    for (period, view) in story::joined(parts) {
+    for (period, view) in story::merge_adjacent(parts) {
         let Some((members, quorate, ring)) = view else {
             continue;
         };
@@ -104,7 +104,13 @@ fn views(canvas: &mut Canvas, nodes: usize, lane: &Lane, y: f64) {
         let verdict = if quorate { "quorate" } else { "not quorate" };
         let long = format!("{members} {verdict}, ring {ring}");
         let middle = format!("{members} {verdict}");
-        let texts = [&long, &middle, &members, &story::ranges(&members), &count];
+        let texts = [
+            &long,
+            &middle,
+            &members,
+            &story::abbreviate_ranges(&members),
+            &count,
+        ];
         canvas.label("on-bar", period, y + BASE, &texts.map(String::as_str));
     }
     for ring in &lane.rings {
@@ -122,7 +128,7 @@ fn holds(canvas: &mut Canvas, timeline: &Timeline, lane: &Lane, y: f64) {
 }
 
 /// Returns the category of a loss.
-pub(super) fn family(cause: LossCause) -> &'static str {
+pub(super) fn loss_category(cause: LossCause) -> &'static str {
     match cause {
         LossCause::Cut
         | LossCause::Loss
@@ -136,7 +142,7 @@ pub(super) fn family(cause: LossCause) -> &'static str {
 }
 
 /// Returns the node whose lane shows a loss: the receiver, or the sender if there is no receiver.
-fn place(loss: &Loss) -> u32 {
+fn lane_of_loss(loss: &Loss) -> u32 {
     if loss.receiver == 0 {
         loss.sender
     } else {
@@ -145,12 +151,14 @@ fn place(loss: &Loss) -> u32 {
 }
 
 /// Draws the histogram of lost datagrams, stacked by category. All lanes use the same scale.
-fn losses(canvas: &mut Canvas, timeline: &Timeline, lane: &Lane, y: f64) {
+fn draw_losses(canvas: &mut Canvas, timeline: &Timeline, lane: &Lane, y: f64) {
     let slot = (timeline.until / BARS_MAX).max(100_000);
     let mut sums: BTreeMap<(u32, Micros), BTreeMap<&str, u64>> = BTreeMap::new();
     for loss in &timeline.losses {
-        let sum = sums.entry((place(loss), loss.from / slot)).or_default();
-        *sum.entry(family(loss.cause)).or_default() += u64::from(loss.count);
+        let sum = sums
+            .entry((lane_of_loss(loss), loss.from / slot))
+            .or_default();
+        *sum.entry(loss_category(loss.cause)).or_default() += u64::from(loss.count);
     }
     let total = |sum: &BTreeMap<&str, u64>| sum.values().sum::<u64>();
     let most = sums.values().map(total).max().unwrap_or(1);

@@ -6,8 +6,8 @@ use std::fmt::Write;
 
 use ringwright_sims::Timeline;
 
-use super::canvas::length;
-use super::lane::{class, family};
+use super::canvas::label_width;
+use super::lane::{class, loss_category};
 use crate::story;
 
 /// The distance between two rows, in px.
@@ -42,7 +42,11 @@ pub fn entries(timeline: Option<&Timeline>) -> Vec<(String, &'static str)> {
         ("closed", "no daemon listened"),
         ("refused", "refused: not listed, other key"),
     ] {
-        if wants(&|t| t.losses.iter().any(|loss| family(loss.cause) == name)) {
+        if wants(&|t| {
+            t.losses
+                .iter()
+                .any(|loss| loss_category(loss.cause) == name)
+        }) {
             entries.push((format!("loss-{name}"), words));
         }
     }
@@ -53,7 +57,7 @@ pub fn entries(timeline: Option<&Timeline>) -> Vec<(String, &'static str)> {
 pub(super) fn draw(timeline: &Timeline, width: f64) -> (String, f64) {
     let (mut svg, mut x, mut y) = (String::new(), 0.0, 8.0);
     for (class, words) in entries(Some(timeline)) {
-        let wide = SAMPLE + 6.0 + length(words) + 18.0;
+        let wide = SAMPLE + 6.0 + label_width(words) + 18.0;
         if x + wide > width && x > 0.0 {
             (x, y) = (0.0, y + ROW);
         }

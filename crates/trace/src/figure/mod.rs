@@ -34,7 +34,7 @@ pub fn inline(title: &str, timeline: &Timeline) -> String {
     let (drawn, height) = draw(timeline);
     format!(
         "<svg class=\"figure\" role=\"img\" aria-label=\"{}\" data-until=\"{}\" viewBox=\"0 0 {WIDTH} {height:.0}\">\n{}</svg>\n",
-        escape::text(&sentence(title, timeline)),
+        escape::text(&alt_text(title, timeline)),
         timeline.until,
         drawn
     )
@@ -54,10 +54,14 @@ pub fn standalone(title: &str, timeline: &Timeline) -> String {
     let _ = writeln!(
         svg,
         "<title>{}</title>",
-        escape::text(&sentence(title, timeline))
+        escape::text(&alt_text(title, timeline))
     );
-    let _ = writeln!(svg, "<style>{}</style>", palette::fixed(STYLE));
-    svg.push_str(&palette::fixed(PATTERNS));
+    let _ = writeln!(
+        svg,
+        "<style>{}</style>",
+        palette::inline_light_colours(STYLE)
+    );
+    svg.push_str(&palette::inline_light_colours(PATTERNS));
     let _ = writeln!(svg, r#"<rect class="paper" width="100%" height="100%"/>"#);
     let _ = writeln!(
         svg,
@@ -79,7 +83,7 @@ pub fn standalone(title: &str, timeline: &Timeline) -> String {
 }
 
 /// Describes the picture for readers who can't see it.
-fn sentence(title: &str, timeline: &Timeline) -> String {
+fn alt_text(title: &str, timeline: &Timeline) -> String {
     let views = timeline.outcome().0.into_iter();
     let views = views.map(|(node, view)| format!("node {node}: {}", story::view(&view)));
     let mut text = format!(
@@ -112,7 +116,7 @@ fn draw(timeline: &Timeline) -> (String, f64) {
     let bottom = timeline.lanes.iter().fold(top, draw);
     let mut behind = Canvas::new(scale);
     axis::draw(&mut behind, bottom);
-    strip::zones(&mut behind, timeline, top, bottom);
+    strip::mark_double_holding(&mut behind, timeline, top, bottom);
     let (flags, flags_height) = flags::draw(timeline, scale, bottom);
     let svg = format!(
         "<g class=\"body\" data-bottom=\"{bottom:.1}\" transform=\"translate(0 {flags_height:.1})\">\n{}{}</g>\n{flags}",

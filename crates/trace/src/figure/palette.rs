@@ -46,7 +46,7 @@ pub fn properties(dark: bool) -> String {
 }
 
 /// Replaces the custom properties in a style sheet with the light colours, for programs that don't support them.
-pub fn fixed(css: &str) -> String {
+pub fn inline_light_colours(css: &str) -> String {
     put(css, |(_, light, _)| light)
 }
 

@@ -45,7 +45,7 @@ pub(super) fn draw(canvas: &mut Canvas, timeline: &Timeline, y: f64) -> f64 {
             _ => format!("{sets}: {count} are quorate at once"),
         };
         let class = if count > 1 { "on-alarm" } else { "on-bar" };
-        let texts = [&long, &sets, &story::ranges(&sets)];
+        let texts = [&long, &sets, &story::abbreviate_ranges(&sets)];
         canvas.label(class, period, y + BASE, &texts.map(String::as_str));
     }
     y += BAR + GAP;
@@ -74,7 +74,7 @@ pub(super) fn draw(canvas: &mut Canvas, timeline: &Timeline, y: f64) -> f64 {
 }
 
 /// Marks the times when two nodes hold the floating address, behind all lanes.
-pub(super) fn zones(canvas: &mut Canvas, timeline: &Timeline, from: f64, to: f64) {
+pub(super) fn mark_double_holding(canvas: &mut Canvas, timeline: &Timeline, from: f64, to: f64) {
     for (period, _) in story::holders(timeline)
         .iter()
         .filter(|(_, who)| who.len() > 1)

@@ -301,7 +301,7 @@ fn aligned_table(head: &[&str], rows: &[Vec<String>], left: usize) -> String {
 }
 
 fn final_state(timeline: &Timeline) -> String {
-    let rows: Vec<Vec<String>> = story::ends(timeline)
+    let rows: Vec<Vec<String>> = story::final_states(timeline)
         .into_iter()
         .map(|end| {
             let floating = if end.floating { "holds it" } else { "" };

@@ -52,7 +52,7 @@ pub(super) fn input(input: &Input) -> EntryBody {
             format!("for {}: {}", name(*id), variant(input)),
         ),
     };
-    EntryBody::new("cluster", text).at(detail)
+    EntryBody::new("cluster", text).with_detail(detail)
 }
 
 pub(super) fn output(output: &Output) -> EntryBody {
@@ -84,5 +84,5 @@ pub(super) fn output(output: &Output) -> EntryBody {
             format!("from the cluster: {}", variant(output)),
         ),
     };
-    EntryBody::new("cluster", text).at(detail)
+    EntryBody::new("cluster", text).with_detail(detail)
 }

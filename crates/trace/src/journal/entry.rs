@@ -92,7 +92,7 @@ impl EntryBody {
     }
 
     /// Sets the level of detail from which the entry is shown.
-    pub(super) fn at(self, detail: Detail) -> Self {
+    pub(super) fn with_detail(self, detail: Detail) -> Self {
         Self { detail, ..self }
     }
 

@@ -25,24 +25,25 @@ pub(super) fn output(output: &Output) -> Option<EntryBody> {
                 Frame::decode(bytes).map_or_else(|_| other_name(bytes), |frame| frame_name(&frame));
             let len = bytes.len();
             EntryBody::new("transmit", format!("-> {to}: {kind}, {len} bytes"))
-                .at(Detail::Inputs)
+                .with_detail(Detail::Inputs)
                 .with("type", kind)
                 .with("to", to)
                 .with("bytes", len)
         }
         Output::Store(stable) | Output::Preallocate(stable) => {
             EntryBody::new("store", format!("stores ring sequence {}", stable.ring_seq))
-                .at(Detail::Inputs)
+                .with_detail(Detail::Inputs)
                 .with("ring_seq", stable.ring_seq)
                 .with("expected_votes", stable.expected_votes)
         }
         Output::Resource(output) => resource::output(output),
-        Output::Ping(node) => {
-            EntryBody::new("ping", format!("pings the host of node {node}")).at(Detail::Inputs)
-        }
+        Output::Ping(node) => EntryBody::new("ping", format!("pings the host of node {node}"))
+            .with_detail(Detail::Inputs),
         Output::Drain => EntryBody::new("drain", "discards the datagrams that wait in its socket"),
         Output::Coordination(output) => super::coordination::output(output),
-        Output::Left => EntryBody::new("left", "has sent its leave message").at(Detail::Groups),
+        Output::Left => {
+            EntryBody::new("left", "has sent its leave message").with_detail(Detail::Groups)
+        }
     })
 }
 
@@ -55,7 +56,7 @@ fn group(event: &group::Event) -> EntryBody {
         } => {
             let (from, len) = (process(*from), payload.len());
             EntryBody::new("message", format!("group {group}: {len} bytes of {from}"))
-                .at(Detail::Inputs)
+                .with_detail(Detail::Inputs)
                 .with("group", group.to_string())
                 .with("from", from)
                 .with("bytes", len)
@@ -66,7 +67,7 @@ fn group(event: &group::Event) -> EntryBody {
                 "group",
                 format!("group {group}: members {}", members.join(" ")),
             )
-            .at(Detail::Groups)
+            .with_detail(Detail::Groups)
             .with("group", group.to_string())
             .with("members", members)
         }
@@ -87,7 +88,7 @@ fn event(event: &Event) -> EntryBody {
             .with("members", ids(&c.members))
             .with("joined", ids(&c.joined)),
         Event::Synchronised(ring) => entry("synchronised")
-            .at(Detail::Groups)
+            .with_detail(Detail::Groups)
             .with("ring", ring.to_string()),
         Event::Quorum {
             quorate,
@@ -102,10 +103,12 @@ fn event(event: &Event) -> EntryBody {
             .with("quorate", *quorate)
             .with("members", ids(members))
             .with("ring", ring_id.to_string()),
-        Event::ExpectedVotes(votes) => entry("expected").at(Detail::Groups).with("votes", *votes),
+        Event::ExpectedVotes(votes) => entry("expected")
+            .with_detail(Detail::Groups)
+            .with("votes", *votes),
         Event::QuorumNotice(_) => entry("notice").severity(Severity::Warning),
         Event::ConfigVersion { node, version } => entry("config")
-            .at(Detail::Groups)
+            .with_detail(Detail::Groups)
             .with("node", node.0)
             .with("version", *version),
         Event::Reload { by } => entry("reload").with("by", by.0),
@@ -113,7 +116,7 @@ fn event(event: &Event) -> EntryBody {
         Event::ConfigTooOld { .. } => entry("config").severity(Severity::Bad),
         Event::Killed { by, .. } => entry("killed").severity(Severity::Bad).with("by", by.0),
         Event::Undeliverable { .. } => entry("dropped").severity(Severity::Warning),
-        _ => entry("event").at(Detail::Groups),
+        _ => entry("event").with_detail(Detail::Groups),
     }
 }
 
@@ -137,7 +140,7 @@ fn ring(event: &ring::Event) -> EntryBody {
         E::Unlisted(node) => entry("dropped")
             .severity(Severity::Warning)
             .with("node", node.0),
-        E::RetransmitRequested { .. } => entry("missing").at(Detail::Groups),
+        E::RetransmitRequested { .. } => entry("missing").with_detail(Detail::Groups),
         E::FailedToReceive => entry("failed").severity(Severity::Bad),
         E::Left(node) => entry("goodbye").with("node", node.0),
         E::CannotJoin(node) => entry("apart")
@@ -148,7 +151,7 @@ fn ring(event: &ring::Event) -> EntryBody {
             .with("node", node.0),
         E::Paused => entry("paused").severity(Severity::Bad),
         E::Renumbered(_) => entry("renumbered").severity(Severity::Warning),
-        _ => entry("event").at(Detail::Groups),
+        _ => entry("event").with_detail(Detail::Groups),
     }
 }
 

@@ -13,11 +13,11 @@ use super::{coordination, resource};
 pub(super) fn describe(input: &Input) -> EntryBody {
     match input {
         Input::Datagram(datagram) => received(datagram),
-        Input::Timeout => EntryBody::new("timeout", "a deadline").at(Detail::Inputs),
+        Input::Timeout => EntryBody::new("timeout", "a deadline").with_detail(Detail::Inputs),
         Input::LinkHint(hint) => link_hint(*hint),
         Input::Preallocated(seq) => {
             EntryBody::new("stored", format!("ring sequence {seq} is stored"))
-                .at(Detail::Inputs)
+                .with_detail(Detail::Inputs)
                 .with("ring_seq", *seq)
         }
         Input::ConservativeTimeouts(is_conservative) => {
@@ -26,17 +26,18 @@ pub(super) fn describe(input: &Input) -> EntryBody {
                 "timeouts",
                 format!("{who} client needs conservative timeouts"),
             )
-            .at(Detail::Groups)
+            .with_detail(Detail::Groups)
             .with("conservative", *is_conservative)
         }
         Input::Coordination(input) => coordination::input(input),
         Input::JoinGroup { pid, group } => {
-            of_process("join", format!("process {pid} joins"), *pid, group).at(Detail::Groups)
+            of_process("join", format!("process {pid} joins"), *pid, group)
+                .with_detail(Detail::Groups)
         }
         Input::LeaveGroup { pid, group, died } => {
             let how = if *died { "died in" } else { "leaves" };
             of_process("leave", format!("process {pid} {how}"), *pid, group)
-                .at(Detail::Groups)
+                .with_detail(Detail::Groups)
                 .with("died", *died)
         }
         Input::Multicast {
@@ -59,7 +60,7 @@ pub(super) fn describe(input: &Input) -> EntryBody {
                 _ => Detail::Rings,
             };
             EntryBody::new("call", format!("an operator's call: {call:?}"))
-                .at(detail)
+                .with_detail(detail)
                 .with("call", format!("{call:?}"))
         }
         Input::Reload => EntryBody::new("reload", "asks all members to reload their files"),
@@ -72,7 +73,7 @@ pub(super) fn describe(input: &Input) -> EntryBody {
             EntryBody::new("rekey", format!("announces phase {phase} of a key change"))
                 .with("phase", *phase)
         }
-        Input::Reconfigure(config) => EntryBody::new("config", reconfigured(config)),
+        Input::Reconfigure(config) => EntryBody::new("config", describe_configuration(config)),
         Input::Resource(input) => resource::describe(input),
         Input::Leave => EntryBody::new("leaving", "is asked to leave"),
         Input::StopResources => EntryBody::new("leaving", "is asked to stop its resources"),
@@ -88,7 +89,7 @@ fn received(datagram: &Bytes) -> EntryBody {
     let from = node.map_or_else(|| "unknown".into(), |node| format!("node {node}"));
     let len = datagram.len();
     EntryBody::new("datagram", format!("<- {from}: {kind}, {len} bytes"))
-        .at(Detail::Inputs)
+        .with_detail(Detail::Inputs)
         .with("type", kind)
         .with("from", node.map(|node| node.0))
         .with("bytes", len)
@@ -97,13 +98,13 @@ fn received(datagram: &Bytes) -> EntryBody {
 /// Describes the action of a process in a group.
 fn of_process(kind: &'static str, what: String, pid: u32, group: &GroupName) -> EntryBody {
     EntryBody::new(kind, what + &format!(" group {group}"))
-        .at(Detail::Inputs)
+        .with_detail(Detail::Inputs)
         .with("pid", pid)
         .with("group", group.to_string())
 }
 
 /// Summarises a new configuration in one line.
-pub(super) fn reconfigured(config: &Config) -> String {
+pub(super) fn describe_configuration(config: &Config) -> String {
     let nodes: Vec<_> = config.nodes().iter().map(|node| node.id).collect();
     format!(
         "applies a new configuration: nodes {}, token {} ms",
@@ -117,42 +118,42 @@ fn link_hint(hint: LinkHint) -> EntryBody {
         LinkHint::PortUnreachable(node) | LinkHint::ProcessGone(node) => {
             let text = format!("the host of node {node} refuses datagrams");
             EntryBody::new("refused", text)
-                .at(Detail::Groups)
+                .with_detail(Detail::Groups)
                 .with("node", node.0)
         }
         LinkHint::Restarted(node) => {
             let text = format!("a new process of node {node} answers");
             EntryBody::new("restarted", text)
-                .at(Detail::Groups)
+                .with_detail(Detail::Groups)
                 .with("node", node.0)
         }
         LinkHint::HostUp(node) => {
             let text = format!("the host of node {node} answers a ping");
             EntryBody::new("pong", text)
-                .at(Detail::Inputs)
+                .with_detail(Detail::Inputs)
                 .with("node", node.0)
         }
         LinkHint::ProcessUp(node) => {
             let text = format!("a link to node {node} works again");
             EntryBody::new("linked", text)
-                .at(Detail::Inputs)
+                .with_detail(Detail::Inputs)
                 .with("node", node.0)
         }
         LinkHint::Relayed(node) => {
             let text = format!("node {node} is reached through another member, or is sending");
             EntryBody::new("relayed", text)
-                .at(Detail::Inputs)
+                .with_detail(Detail::Inputs)
                 .with("node", node.0)
         }
         LinkHint::SlowReassembly(node) => {
             let text = format!("a long message of node {node} is arriving slowly");
             EntryBody::new("slow-reassembly", text)
-                .at(Detail::Inputs)
+                .with_detail(Detail::Inputs)
                 .with("node", node.0)
         }
         LinkHint::LinkDown => {
             let text = "this node's own address or carrier is gone";
-            EntryBody::new("unplugged", text).at(Detail::Rings)
+            EntryBody::new("unplugged", text).with_detail(Detail::Rings)
         }
     }
 }

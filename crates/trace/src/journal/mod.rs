@@ -17,10 +17,10 @@ mod story;
 mod timeline;
 
 pub use entry::{Detail, local};
-pub use reader::{PartReader, Torn};
+pub use reader::{PartReader, TornEnd};
 pub use replay::{
     Difference, DifferenceKind, Outcome, Position, ReplayEvent, ReplayStep, node_of, replay,
 };
-pub use show::{Lines, json, outcome, outcome_json};
+pub use show::{Lines, json, outcome_json, print_outcome};
 pub use story::story;
-pub use timeline::{sentence, timeline};
+pub use timeline::{description, timeline};

@@ -32,12 +32,12 @@ pub struct PartReader {
     /// The number of the next record, counting from 1, for error messages.
     number: u64,
     /// The incomplete record at the end, once it has been reached.
-    torn: Option<Torn>,
+    torn: Option<TornEnd>,
 }
 
 /// The end of a part that was cut off by a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Torn {
+pub struct TornEnd {
     /// Offset in the file, in bytes.
     pub offset: usize,
     /// Length in bytes.
@@ -80,7 +80,7 @@ impl PartReader {
 
     /// Returns the torn end, known once [`PartReader::next_record`] has returned `None`.
     #[must_use]
-    pub fn torn(&self) -> Option<Torn> {
+    pub fn torn(&self) -> Option<TornEnd> {
         self.torn
     }
 
@@ -103,7 +103,7 @@ impl PartReader {
             Found::End => Ok(None),
             Found::Torn => {
                 let len = bytes.len() - offset;
-                self.torn = Some(Torn { offset, len });
+                self.torn = Some(TornEnd { offset, len });
                 Ok(None)
             }
             Found::Damaged(why) => Err(damaged(why.to_owned())),

@@ -14,7 +14,7 @@ use ringwright::journal::{
 };
 use ringwright_node::{Input, Instant, Node, Output};
 
-use super::reader::{PartReader, Torn};
+use super::reader::{PartReader, TornEnd};
 
 /// An event of a replay with its time and the node's state.
 #[derive(Debug)]
@@ -61,7 +61,7 @@ pub enum ReplayEvent<'a> {
     /// The node ended, for this reason.
     End(&'a str),
     /// The file's last record is cut off.
-    Torn(Torn),
+    Torn(TornEnd),
     /// The rest of the file cannot be read.
     Damaged(&'a JournalError),
 }
@@ -148,7 +148,7 @@ pub struct Outcome {
     /// Points where they differed.
     pub differences: Vec<Difference>,
     /// Files whose last record is cut off.
-    pub torn: Vec<(PathBuf, Torn)>,
+    pub torn: Vec<(PathBuf, TornEnd)>,
     /// Files that could not be read to the end.
     pub damaged: Vec<JournalError>,
     /// The digest of the last run's outputs.
@@ -363,7 +363,7 @@ impl Replay<'_> {
             }
         }
         if continues {
-            self.differ(source, DifferenceKind::State);
+            self.report_difference(source, DifferenceKind::State);
         }
         if let Some(life) = &mut self.life {
             life.reached = life.head.before;
@@ -386,7 +386,7 @@ impl Replay<'_> {
         self.outcome.inputs += 1;
         self.report(ReplayEvent::Input(input));
         if let Err(rejected) = answer {
-            self.differ(source, DifferenceKind::Refused(rejected.to_string()));
+            self.report_difference(source, DifferenceKind::Refused(rejected.to_string()));
         }
         self.outputs();
     }
@@ -420,13 +420,13 @@ impl Replay<'_> {
             life.agreed = life.position();
             self.outcome.agreed += 1;
         } else {
-            self.differ(source, DifferenceKind::Digest { recorded, replayed });
+            self.report_difference(source, DifferenceKind::Digest { recorded, replayed });
         }
         self.report(ReplayEvent::Checkpoint(checkpoint));
     }
 
     /// Reports a difference, but only the first one until both agree again.
-    fn differ(&mut self, source: &Source<'_>, kind: DifferenceKind) {
+    fn report_difference(&mut self, source: &Source<'_>, kind: DifferenceKind) {
         let Some(life) = self.life.as_mut().filter(|life| !life.has_diverged) else {
             return;
         };

@@ -11,7 +11,7 @@ pub(super) fn describe(input: &Input) -> EntryBody {
     match input {
         Input::Done { attempt, outcome } => {
             EntryBody::new("outcome", format!("action {}: {outcome}", attempt.0))
-                .at(Detail::Groups)
+                .with_detail(Detail::Groups)
                 .with("attempt", attempt.0)
                 .with("code", u8::from(outcome.code))
                 .with("status", outcome.execution.op_status())
@@ -19,16 +19,16 @@ pub(super) fn describe(input: &Input) -> EntryBody {
         Input::Renewed {
             resource, renewal, ..
         } => EntryBody::new("renewal", format!("lease of {resource}: {renewal}"))
-            .at(Detail::Inputs)
+            .with_detail(Detail::Inputs)
             .with("resource", resource.clone()),
         Input::Revoked { attempt } => EntryBody::new(
             "revoked",
             format!("action {}: the host has released it", attempt.0),
         )
-        .at(Detail::Groups)
+        .with_detail(Detail::Groups)
         .with("attempt", attempt.0),
         Input::Stored(_) => {
-            EntryBody::new("stored", "the configuration is on the disk").at(Detail::Inputs)
+            EntryBody::new("stored", "the configuration is on the disk").with_detail(Detail::Inputs)
         }
         Input::Change { id, change } => {
             EntryBody::new("change", format!("is asked to {}", describe_change(change)))
@@ -64,7 +64,7 @@ pub(super) fn output(output: &Output) -> EntryBody {
         Output::Store(base) => {
             let version = base.version();
             EntryBody::new("configuration", format!("stores configuration {version}"))
-                .at(Detail::Inputs)
+                .with_detail(Detail::Inputs)
                 .with("version", version.to_string())
         }
         Output::Act(action) => {
@@ -72,19 +72,19 @@ pub(super) fn output(output: &Output) -> EntryBody {
             let attempt = action.attempt.0;
             let text = format!("action {attempt}: {operation} {resource}");
             EntryBody::new("action", text)
-                .at(Detail::Groups)
+                .with_detail(Detail::Groups)
                 .with("attempt", attempt)
                 .with("resource", resource.clone())
                 .with("operation", operation.to_string())
         }
         Output::Cancel(attempt) => {
             EntryBody::new("cancel", format!("cancels action {}", attempt.0))
-                .at(Detail::Groups)
+                .with_detail(Detail::Groups)
                 .with("attempt", attempt.0)
         }
         Output::Renew { resource, .. } => {
             EntryBody::new("renew", format!("renews the lease of {resource}"))
-                .at(Detail::Inputs)
+                .with_detail(Detail::Inputs)
                 .with("resource", resource.clone())
         }
         Output::Revoke { attempt, node, .. } => EntryBody::new(
@@ -94,7 +94,7 @@ pub(super) fn output(output: &Output) -> EntryBody {
                 attempt.0
             ),
         )
-        .at(Detail::Groups)
+        .with_detail(Detail::Groups)
         .with("attempt", attempt.0)
         .with("node", node.0),
         Output::AwaitNetwork { attempt, action } => EntryBody::new(
@@ -104,13 +104,13 @@ pub(super) fn output(output: &Output) -> EntryBody {
                 attempt.0, action.resource
             ),
         )
-        .at(Detail::Groups)
+        .with_detail(Detail::Groups)
         .with("attempt", attempt.0),
         Output::RevocationNonce(_) => EntryBody::new(
             "revocation-nonce",
             "replaces the nonce that revokes its leases".to_owned(),
         )
-        .at(Detail::Inputs),
+        .with_detail(Detail::Inputs),
         Output::Watchdog(lease) => watchdog(lease.as_ref()),
         Output::Fence { attempt, request } => fence(attempt.0, request),
         Output::Changed { id, result } => match result {
@@ -151,7 +151,7 @@ fn watchdog(lease: Option<&WatchdogLease>) -> EntryBody {
         "watchdog",
         format!("feeds its watchdog until {}", lease.until),
     )
-    .at(Detail::Inputs)
+    .with_detail(Detail::Inputs)
 }
 
 fn severity(event: &Event) -> Severity {

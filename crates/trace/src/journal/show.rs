@@ -64,7 +64,7 @@ pub fn json(entry: &Entry) -> Value {
 }
 
 /// Prints the summary of a replay, after its entries.
-pub fn outcome(out: &mut dyn Write, outcome: &Outcome) -> io::Result<()> {
+pub fn print_outcome(out: &mut dyn Write, outcome: &Outcome) -> io::Result<()> {
     let count =
         |n: u64, what: &str, plural: &str| format!("{n} {}", if n == 1 { what } else { plural });
     writeln!(

@@ -73,7 +73,7 @@ fn describe(step: &ReplayStep<'_>) -> Option<EntryBody> {
                 Detail::Rings
             };
             EntryBody::new("part", text)
-                .at(detail)
+                .with_detail(detail)
                 .with("file", name)
                 .with("part", part)
                 .with("version", *version)
@@ -194,7 +194,7 @@ fn marked(mark: &Checkpoint) -> EntryBody {
         reached.inputs, reached.digest
     );
     EntryBody::new("mark", text)
-        .at(Detail::Groups)
+        .with_detail(Detail::Groups)
         .with("inputs", reached.inputs)
         .with("digest", format!("{:016x}", reached.digest))
         .with("rejected", counters.rejected)

@@ -14,17 +14,17 @@ use ringwright_sims::timeline::Fault;
 use ringwright_sims::{Incarnation, Record, RecordKind, Timeline};
 
 use super::event::list;
-use super::input::reconfigured;
+use super::input::describe_configuration;
 use super::story::host_words;
 
 /// Clock of the host, in nanoseconds since 1970.
-type Wall = u64;
+type WallClock = u64;
 
 /// The combined data of several journals.
 #[derive(Debug)]
-pub struct Recorded {
+pub struct RecordedCluster {
     /// Clock time at the start of the timeline.
-    pub from: Wall,
+    pub from: WallClock,
     /// The complete timeline.
     pub timeline: Timeline,
 }
@@ -32,7 +32,7 @@ pub struct Recorded {
 /// Replays journals and combines their data; returns `None` if they are empty.
 ///
 /// Different host clocks shift the lanes; a clock that was set back is held until it catches up.
-pub fn timeline(files: &[PathBuf]) -> Option<Recorded> {
+pub fn timeline(files: &[PathBuf]) -> Option<RecordedCluster> {
     let mut builder = TimelineBuilder::default();
     replay(files, |step| builder.add(&step));
     builder.finish()
@@ -48,9 +48,9 @@ struct NodeRecords {
     /// True if its latest run has no recorded end yet.
     is_running: bool,
     /// Time of the last record.
-    last: Wall,
+    last: WallClock,
     /// Its events, each with the time and the number of the run.
-    records: Vec<(Wall, u32, RecordKind)>,
+    records: Vec<(WallClock, u32, RecordKind)>,
 }
 
 /// Collects the steps of a replay for a timeline.
@@ -61,9 +61,9 @@ struct TimelineBuilder {
     /// The node whose part is being read, once known.
     current: Option<NodeId>,
     /// Host events that were recorded before the part revealed its node.
-    early: Vec<(Wall, HostEvent)>,
+    early: Vec<(WallClock, HostEvent)>,
     /// The events to show as flags above the lanes: time, node and text.
-    flags: Vec<(Wall, NodeId, String)>,
+    flags: Vec<(WallClock, NodeId, String)>,
 }
 
 impl TimelineBuilder {
@@ -93,7 +93,7 @@ impl TimelineBuilder {
                 self.flag(me, wall, format!("an operator's call: {call:?}"));
             }
             ReplayEvent::Input(Input::Reconfigure(config)) => {
-                self.flag(me, wall, reconfigured(config));
+                self.flag(me, wall, describe_configuration(config));
             }
             ReplayEvent::End(why) => {
                 self.push_record(me, wall, RecordKind::Left);
@@ -109,17 +109,17 @@ impl TimelineBuilder {
         self.nodes.entry(me).or_default()
     }
 
-    fn push_record(&mut self, me: NodeId, wall: Wall, what: RecordKind) {
+    fn push_record(&mut self, me: NodeId, wall: WallClock, what: RecordKind) {
         let node_records = self.records_mut(me);
         node_records.records.push((wall, node_records.runs, what));
     }
 
-    fn flag(&mut self, me: NodeId, wall: Wall, text: String) {
+    fn flag(&mut self, me: NodeId, wall: WallClock, text: String) {
         self.flags.push((wall, me, text));
     }
 
     /// Starts a new run. If the previous one has no recorded end, the node was killed after its last record.
-    fn begin(&mut self, me: NodeId, wall: Wall, store: Store) {
+    fn begin(&mut self, me: NodeId, wall: WallClock, store: Store) {
         if self.records_mut(me).is_running {
             let last = self.records_mut(me).last;
             self.push_record(me, last, RecordKind::Crashed);
@@ -130,7 +130,7 @@ impl TimelineBuilder {
         self.push_record(me, wall, RecordKind::Started(store));
     }
 
-    fn start(&mut self, me: NodeId, wall: Wall, start: &Start) {
+    fn start(&mut self, me: NodeId, wall: WallClock, start: &Start) {
         let entry = start.config.nodes().iter().find(|node| node.id == me);
         let name = entry.map(|node| node.name.clone()).unwrap_or_default();
         self.records_mut(me).name = name;
@@ -139,7 +139,7 @@ impl TimelineBuilder {
     }
 
     /// Continues in the middle of a run, as if the node had just reached its current state.
-    fn resume(&mut self, me: NodeId, wall: Wall, node: Option<&Node>) {
+    fn resume(&mut self, me: NodeId, wall: WallClock, node: Option<&Node>) {
         let Some(node) = node else { return };
         // The node was not killed: a part of its journal is missing.
         if std::mem::take(&mut self.records_mut(me).is_running) {
@@ -156,7 +156,7 @@ impl TimelineBuilder {
         self.flag(me, wall, "resumes from a snapshot".into());
     }
 
-    fn host(&mut self, me: NodeId, wall: Wall, event: &HostEvent) {
+    fn host(&mut self, me: NodeId, wall: WallClock, event: &HostEvent) {
         match event {
             HostEvent::AddressAwaited => self.push_record(me, wall, RecordKind::Waits),
             HostEvent::AddressGone => self.push_record(me, wall, RecordKind::Unbound),
@@ -168,13 +168,13 @@ impl TimelineBuilder {
         self.flag(me, wall, host_words(event));
     }
 
-    fn finish(self) -> Option<Recorded> {
+    fn finish(self) -> Option<RecordedCluster> {
         let all = self
             .nodes
             .values()
             .flat_map(|node_records| &node_records.records);
         let from = all.map(|(wall, ..)| *wall).min()?;
-        let at = |wall: Wall| Instant::from_nanos(wall.saturating_sub(from));
+        let at = |wall: WallClock| Instant::from_nanos(wall.saturating_sub(from));
         let until = self
             .nodes
             .values()
@@ -203,7 +203,7 @@ impl TimelineBuilder {
             .nodes
             .iter()
             .map(|(&node, node_records)| {
-                let record = |(wall, number, what): &(Wall, u32, RecordKind)| Record {
+                let record = |(wall, number, what): &(WallClock, u32, RecordKind)| Record {
                     at: at(*wall),
                     incarnation: Incarnation {
                         node,
@@ -218,7 +218,7 @@ impl TimelineBuilder {
                 )
             })
             .collect();
-        Some(Recorded {
+        Some(RecordedCluster {
             from,
             timeline: Timeline::of_records(&lanes, faults, until),
         })
@@ -257,7 +257,7 @@ fn current_state(node: &Node) -> Vec<Event> {
 }
 
 /// Returns the page's description of a recorded cluster.
-pub fn sentence(recorded: &Recorded) -> String {
+pub fn description(recorded: &RecordedCluster) -> String {
     let lanes = &recorded.timeline.lanes;
     let nodes: Vec<NodeId> = lanes.iter().map(|lane| NodeId(lane.node)).collect();
     let whose = if nodes.len() == 1 { "node" } else { "nodes" };

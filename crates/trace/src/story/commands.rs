@@ -15,7 +15,7 @@ pub(super) fn command(timeline: &Timeline, fault: &Fault) -> String {
     let script = text::parse(&format!("0s {}", fault.command)).unwrap_or_default();
     match script.as_slice() {
         [(_, command)] if fault.no_effect => without_effect(timeline, command),
-        [(_, command)] => words(timeline, command),
+        [(_, command)] => describe_command(timeline, command),
         _ => fault.command.clone(),
     }
 }
@@ -39,16 +39,16 @@ fn without_effect(timeline: &Timeline, command: &ScriptCommand) -> String {
         ScriptCommand::Resume(node) => format!("{} should resume, but was not paused", one(node)),
         _ => format!(
             "{}: no effect, as no daemon runs there",
-            words(timeline, command)
+            describe_command(timeline, command)
         ),
     }
 }
 
 /// Describes a script command in one sentence, with the names of the nodes.
 #[expect(clippy::too_many_lines, reason = "one arm for each command")]
-fn words(timeline: &Timeline, command: &ScriptCommand) -> String {
+fn describe_command(timeline: &Timeline, command: &ScriptCommand) -> String {
     let one = |node: &NodeId| name(timeline, node.0).to_owned();
-    let all = |nodes: &[NodeId]| group(timeline, nodes);
+    let all = |nodes: &[NodeId]| format_nodes(timeline, nodes);
     match command {
         ScriptCommand::Start { node, store } => {
             let fresh = match store {
@@ -64,7 +64,7 @@ fn words(timeline: &Timeline, command: &ScriptCommand) -> String {
             format!("{node}'s daemon will die just {moment} it stores its ring sequence")
         }
         ScriptCommand::When { node, phase, then } => {
-            let then = words(timeline, then);
+            let then = describe_command(timeline, then);
             format!("once {} is in {phase}: {then}", one(node))
         }
         ScriptCommand::Leave(node) => format!("{} is shut down", one(node)),
@@ -127,7 +127,7 @@ fn words(timeline: &Timeline, command: &ScriptCommand) -> String {
 }
 
 /// Returns the names of nodes; for almost all nodes, only the exceptions.
-pub(super) fn group(timeline: &Timeline, nodes: &[NodeId]) -> String {
+pub(super) fn format_nodes(timeline: &Timeline, nodes: &[NodeId]) -> String {
     let others = timeline.lanes.iter();
     let others = others.filter(|lane| !nodes.contains(&NodeId(lane.node)));
     let others: Vec<&str> = others.map(|lane| lane.name.as_str()).collect();

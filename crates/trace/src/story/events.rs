@@ -7,7 +7,7 @@ use ringwright_sims::timeline::{Lane, Micros, Span, State};
 
 use super::commands::command;
 use super::period::alarms;
-use super::words::{set, shows, software};
+use super::words::{set, shows_membership, software};
 
 /// The kind of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -108,8 +108,8 @@ fn transition(lane: &Lane, before: &Span, after: &Span, events: &mut Vec<StoryEv
             set(&after.members)
         ));
     }
-    let was_quorate = shows(before) && before.quorate;
-    if shows(after) && after.quorate != was_quorate {
+    let was_quorate = shows_membership(before) && before.quorate;
+    if shows_membership(after) && after.quorate != was_quorate {
         parts.push(
             if after.quorate {
                 "quorate"

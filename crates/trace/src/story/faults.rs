@@ -5,7 +5,7 @@ use ringwright_sims::Timeline;
 use ringwright_sims::script::{ScriptCommand, text};
 use ringwright_sims::timeline::Fault;
 
-use super::commands::{command, group};
+use super::commands::{command, format_nodes};
 use super::events::is_process_action;
 
 /// Returns the faults of a timeline with descriptions in place of their commands, and without the actions of client processes. Simultaneous
@@ -27,7 +27,7 @@ pub fn faults(timeline: &Timeline) -> Vec<Fault> {
             Some(ScriptCommand::Start { node, .. }) => Some(*node),
             _ => None,
         });
-        let all = |nodes: &[NodeId]| group(timeline, nodes);
+        let all = |nodes: &[NodeId]| format_nodes(timeline, nodes);
         let command = match parsed {
             _ if faults.len() == 1 => command(timeline, first),
             Some(ScriptCommand::Link { from, to, .. }) => {

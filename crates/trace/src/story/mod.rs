@@ -11,6 +11,8 @@ mod words;
 
 pub use events::{Kind, StoryEvent, events};
 pub use faults::faults;
-pub use period::{alarms, holders, joined, list, name, nodes, seconds, verdicts};
-pub use summary::{FinalState, ends, lost};
-pub use words::{STATES, implementation, ranges, set, shows, software, state, view};
+pub use period::{alarms, holders, list, merge_adjacent, name, nodes, seconds, verdicts};
+pub use summary::{FinalState, final_states, lost};
+pub use words::{
+    STATES, abbreviate_ranges, implementation, set, shows_membership, software, state, view,
+};

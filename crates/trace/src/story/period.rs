@@ -17,7 +17,9 @@ pub(super) type Period = (Micros, Micros);
 const SPLIT_MIN: Micros = 100_000;
 
 /// Merges adjacent periods with equal values.
-pub fn joined<T: PartialEq>(parts: impl IntoIterator<Item = (Period, T)>) -> Vec<(Period, T)> {
+pub fn merge_adjacent<T: PartialEq>(
+    parts: impl IntoIterator<Item = (Period, T)>,
+) -> Vec<(Period, T)> {
     let mut all: Vec<(Period, T)> = Vec::new();
     for ((from, to), what) in parts {
         match all.last_mut() {
@@ -68,7 +70,7 @@ impl Verdict {
 pub fn verdicts(timeline: &Timeline) -> Vec<(Period, Verdict)> {
     let parts =
         periods(timeline).map(|period| (period, Verdict::new(&timeline.outcome_at(period.0))));
-    let mut verdicts = joined(parts);
+    let mut verdicts = merge_adjacent(parts);
     for ((from, to), verdict) in &mut verdicts {
         if *to - *from < SPLIT_MIN {
             verdict.quorate.truncate(1);
@@ -87,7 +89,7 @@ pub fn holders(timeline: &Timeline) -> Vec<(Period, Vec<u32>)> {
         let holders = timeline.lanes.iter().filter(holds);
         holders.map(|lane| lane.node).collect()
     };
-    joined(periods(timeline).map(|period| (period, at(period.0))))
+    merge_adjacent(periods(timeline).map(|period| (period, at(period.0))))
 }
 
 /// Returns periods with dangerous situations, and their descriptions.
@@ -112,7 +114,10 @@ pub fn alarms(timeline: &Timeline) -> Vec<(Period, String)> {
             format!("{count} views are quorate at once, {views}"),
         )
     });
-    let mut all: Vec<_> = joined(held).into_iter().chain(joined(split)).collect();
+    let mut all: Vec<_> = merge_adjacent(held)
+        .into_iter()
+        .chain(merge_adjacent(split))
+        .collect();
     all.sort_by_key(|(period, _)| *period);
     all
 }

@@ -32,7 +32,7 @@ pub struct FinalState {
 }
 
 /// Returns the final state of all nodes.
-pub fn ends(timeline: &Timeline) -> Vec<FinalState> {
+pub fn final_states(timeline: &Timeline) -> Vec<FinalState> {
     let lanes = timeline.lanes.iter().filter_map(|lane| {
         let last = lane.spans.last()?;
         Some(FinalState {
@@ -50,7 +50,7 @@ pub fn ends(timeline: &Timeline) -> Vec<FinalState> {
 
 /// Datagrams lost for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lost {
+pub struct LostDatagrams {
     /// Why they were lost.
     pub cause: LossCause,
     /// The number of datagrams.
@@ -63,7 +63,7 @@ pub struct Lost {
 const PATHS_MAX: usize = 4;
 
 /// Returns the losses by cause, highest first.
-pub fn lost(timeline: &Timeline) -> Vec<Lost> {
+pub fn lost(timeline: &Timeline) -> Vec<LostDatagrams> {
     let mut causes: BTreeMap<LossCause, BTreeMap<(u32, u32), u64>> = BTreeMap::new();
     for loss in &timeline.losses {
         let paths = causes.entry(loss.cause).or_default();
@@ -89,13 +89,13 @@ pub fn lost(timeline: &Timeline) -> Vec<Lost> {
         if more > 0 {
             words.push(counted(more, "more path"));
         }
-        Lost {
+        LostDatagrams {
             cause,
             count,
             paths: words.join(", "),
         }
     };
-    let mut lost: Vec<Lost> = causes.into_iter().map(summarize).collect();
+    let mut lost: Vec<LostDatagrams> = causes.into_iter().map(summarize).collect();
     lost.sort_by_key(|lost| (u64::MAX - lost.count, lost.cause));
     lost
 }

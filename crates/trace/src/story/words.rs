@@ -37,7 +37,7 @@ pub fn state(state: &State) -> String {
 }
 
 /// Returns true if the tools on a node show members and quorum.
-pub fn shows(span: &Span) -> bool {
+pub fn shows_membership(span: &Span) -> bool {
     let runs = !matches!(
         span.state,
         State::Off | State::Loading | State::Waiting | State::Dead { .. }
@@ -67,7 +67,7 @@ pub fn set(members: &[u32]) -> String {
 }
 
 /// Shortens three or more consecutive numbers in views: `{1,2,3,5}` becomes `{1-3,5}`.
-pub fn ranges(views: &str) -> String {
+pub fn abbreviate_ranges(views: &str) -> String {
     let mut is_inside = false;
     let parts = views.split_inclusive(['{', '}']).map(|part| {
         let was_inside = std::mem::replace(&mut is_inside, part.ends_with('{'));
@@ -113,7 +113,7 @@ mod tests {
             ("{1} {2,3}", "{1} {2,3}"),
             ("{} {7,8,9}", "{} {7-9}"),
         ] {
-            assert_eq!(ranges(long), short);
+            assert_eq!(abbreviate_ranges(long), short);
         }
     }
 }

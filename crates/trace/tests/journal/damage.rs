@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use ringwright::journal::Damage;
-use ringwright_trace::journal::{PartReader, Torn};
+use ringwright_trace::journal::{PartReader, TornEnd};
 
 use crate::cluster::recorded;
 
 /// Returns the number of readable records, the torn end, and the damage.
-fn read(bytes: Vec<u8>) -> (usize, Option<Torn>, Option<Damage>) {
+fn read(bytes: Vec<u8>) -> (usize, Option<TornEnd>, Option<Damage>) {
     let mut reader = match PartReader::new(Bytes::from(bytes)) {
         Ok(reader) => reader,
         Err(damage) => return (0, None, Some(damage)),
@@ -41,7 +41,7 @@ fn a_truncated_part_is_readable_up_to_its_last_record() {
     assert!(ends.len() > 15, "{} records", ends.len());
     for len in ends[0]..=part.len() {
         let whole = ends.iter().rposition(|&end| end <= len).unwrap();
-        let torn = (len > ends[whole]).then(|| Torn {
+        let torn = (len > ends[whole]).then(|| TornEnd {
             offset: ends[whole],
             len: len - ends[whole],
         });

@@ -59,7 +59,7 @@ pub struct Fault {
 
 impl Fault {
     /// Returns the times at which this fault changes something, in a simulation with this many hosts.
-    pub(super) fn edges(&self, hosts: usize) -> Vec<Duration> {
+    pub(super) fn change_times(&self, hosts: usize) -> Vec<Duration> {
         let Range { start, end } = self.time;
         let parts: Vec<_> = match self.kind {
             FaultKind::Busy => {
@@ -86,14 +86,14 @@ impl Fault {
     }
 
     /// Returns true if this is a [busy](FaultKind::Busy) fault that pauses its process at this time.
-    pub(super) fn starves(&self, at: Duration) -> bool {
+    pub(super) fn is_starving(&self, at: Duration) -> bool {
         let phase = at.saturating_sub(self.time.start).as_nanos() % BUSY_TURN.as_nanos();
         self.kind == FaultKind::Busy && phase < BUSY_WAIT.as_nanos()
     }
 
     /// Returns the periods in which a [resize](FaultKind::Resize) has a host switched off. `place` is the host's index among all `hosts`.
     pub(super) fn restarts(&self, place: usize, hosts: usize) -> Vec<Range<Duration>> {
-        let (start, middle, kept) = (self.time.start, self.middle(), Self::kept(hosts));
+        let (start, middle, kept) = (self.time.start, self.middle(), Self::kept_hosts(hosts));
         let Some(turn) = kept.checked_sub(place).filter(|turn| *turn > 0) else {
             return std::iter::once(start..middle).collect();
         };
@@ -104,7 +104,7 @@ impl Fault {
     }
 
     /// Returns the number of hosts that a resize keeps.
-    pub(super) fn kept(hosts: usize) -> usize {
+    pub(super) fn kept_hosts(hosts: usize) -> usize {
         (hosts - if hosts < 5 { 1 } else { 2 }).max(1)
     }
 }

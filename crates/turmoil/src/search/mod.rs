@@ -169,13 +169,13 @@ impl Search {
                 None => attempt(seed, None),
                 only => return attempt(seed, only),
             },
-            None => self.lowest(|seed| attempt(seed, None)),
+            None => self.lowest_failure(|seed| attempt(seed, None)),
         };
         first.map(|failure| shrink(failure, |seed, only| attempt(seed, Some(only))))
     }
 
     /// Returns the failure of the lowest seed, whatever the number of cores.
-    fn lowest(&self, attempt: impl Fn(u64) -> Option<Failure> + Sync) -> Option<Failure> {
+    fn lowest_failure(&self, attempt: impl Fn(u64) -> Option<Failure> + Sync) -> Option<Failure> {
         let [next, end] = [self.seeds.start, self.seeds.end].map(AtomicU64::new);
         let work = || {
             let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));

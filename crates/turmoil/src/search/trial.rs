@@ -149,8 +149,11 @@ impl Trial {
     ) {
         let software = Rc::new(software);
         if self.kinds.iter().any(|it| SPARE.contains(it)) {
-            let (software, may_boot, spare) =
-                (software.clone(), self.may_boot_spare.clone(), spare(name));
+            let (software, may_boot, spare) = (
+                software.clone(),
+                self.may_boot_spare.clone(),
+                spare_name(name),
+            );
             self.hosts.add(sim, &spare, move || {
                 let program = may_boot.get().then(&*software);
                 async move {
@@ -203,21 +206,24 @@ impl Trial {
         let only = self.only.as_ref();
         self.faults
             .retain(|it| only.is_none_or(|only| only.contains(&it.number)));
-        pass(sim, start)?;
+        run_until(sim, start)?;
         let backups = self.disks();
-        let edges = self.faults.iter().flat_map(|it| it.edges(self.names.len()));
+        let edges = self
+            .faults
+            .iter()
+            .flat_map(|it| it.change_times(self.names.len()));
         let mut edges: Vec<Duration> = edges.collect();
         edges.sort_unstable();
         edges.dedup();
         let mut old_disk = None;
         for at in edges {
-            pass(sim, at)?;
+            run_until(sim, at)?;
             self.replace_machine(sim, at, &mut old_disk);
             self.change_hosts(sim, at);
             self.change_disks(at, &backups);
             self.change_links(sim, at);
         }
-        pass(sim, end.unwrap_or(start) + RECOVERY_PERIOD)?;
+        run_until(sim, end.unwrap_or(start) + RECOVERY_PERIOD)?;
         sim.run()
     }
 
@@ -270,21 +276,21 @@ impl Trial {
     }
 
     /// Returns the faults that are active at this time.
-    fn during(&self, at: Duration) -> impl Iterator<Item = &Fault> {
+    fn active_faults(&self, at: Duration) -> impl Iterator<Item = &Fault> {
         self.faults.iter().filter(move |it| it.time.contains(&at))
     }
 
     /// Returns true if the host `name` has a fault of one of these kinds at this time.
-    fn has(&self, at: Duration, name: &str, kinds: &[FaultKind]) -> bool {
-        self.during(at)
+    fn has_fault(&self, at: Duration, name: &str, kinds: &[FaultKind]) -> bool {
+        self.active_faults(at)
             .any(|it| it.hosts[0] == name && kinds.contains(&it.kind))
     }
 
     /// Returns true if the faults that are active at `at` keep the host with the index `place` switched off.
     fn is_off(&self, at: Duration, place: usize) -> bool {
         let name = &self.names[place];
-        self.has(at, name, OFF)
-            || self.during(at).any(|it| match it.kind {
+        self.has_fault(at, name, OFF)
+            || self.active_faults(at).any(|it| match it.kind {
                 FaultKind::Blackout => true,
                 FaultKind::Resize => it
                     .restarts(place, self.names.len())
@@ -308,7 +314,7 @@ impl Trial {
             return;
         };
         let (name, Range { start, end }) = (&*fault.hosts[0], &fault.time);
-        let (disk, spare) = (self.hosts.disk(name), spare(name));
+        let (disk, spare) = (self.hosts.disk(name), spare_name(name));
         if SPARE.contains(&fault.kind) && [*start, *end].contains(&at) {
             let address = sim.lookup(if at == *start { &spare } else { name });
             for other in self.names.iter().filter(|it| *it != name) {
@@ -353,9 +359,13 @@ impl Trial {
         use FaultKind as K;
         let count = self.names.len();
         let is_small = self
-            .during(at)
+            .active_faults(at)
             .any(|it| it.kind == K::Resize && at < it.middle());
-        let listed = if is_small { Fault::kept(count) } else { count };
+        let listed = if is_small {
+            Fault::kept_hosts(count)
+        } else {
+            count
+        };
         self.roster.0.replace(self.names[..listed].to_vec());
         for (place, name) in self.names.iter().enumerate() {
             match (self.is_off(just_before(at), place), self.is_off(at, place)) {
@@ -365,13 +375,13 @@ impl Trial {
             }
             let system = self.hosts.system(name);
             let is_starved = self
-                .during(at)
-                .any(|it| it.hosts[0] == *name && it.starves(at));
-            system.set_paused(is_starved || self.has(at, name, &[K::Pause, K::Stall]));
+                .active_faults(at)
+                .any(|it| it.hosts[0] == *name && it.is_starving(at));
+            system.set_paused(is_starved || self.has_fault(at, name, &[K::Pause, K::Stall]));
             system.conditions.send_modify(|it| {
-                it.rate = self.has(at, name, &[K::NarrowLink]).then_some(NARROW);
-                it.filters_pings = self.has(at, name, &[K::FilteredPings]);
-                it.is_started_twice = self.has(at, name, &[K::SecondProcess]);
+                it.rate = self.has_fault(at, name, &[K::NarrowLink]).then_some(NARROW);
+                it.filters_pings = self.has_fault(at, name, &[K::FilteredPings]);
+                it.is_started_twice = self.has_fault(at, name, &[K::SecondProcess]);
             });
         }
     }
@@ -382,7 +392,7 @@ impl Trial {
         for name in &self.names {
             let disk = self.hosts.disk(name);
             for fault in self
-                .during(at)
+                .active_faults(at)
                 .filter(|it| it.time.start == at && it.hosts[0] == *name)
             {
                 match fault.kind {
@@ -396,9 +406,9 @@ impl Trial {
                     _ => {}
                 }
             }
-            disk.set_full(self.has(at, name, &[K::FullDisk]));
-            disk.set_failing(self.has(at, name, &[K::FailingDisk]));
-            let is_slow = self.has(at, name, &[K::SlowDisk]);
+            disk.set_full(self.has_fault(at, name, &[K::FullDisk]));
+            disk.set_failing(self.has_fault(at, name, &[K::FailingDisk]));
+            let is_slow = self.has_fault(at, name, &[K::SlowDisk]);
             disk.set_sync_time(if is_slow { SLOW_SYNC } else { self.sync_time });
         }
     }
@@ -407,13 +417,15 @@ impl Trial {
     fn change_links(&self, sim: &Sim<'_>, at: Duration) {
         use FaultKind as K;
         let is_cut = |at, from, to| {
-            self.during(at)
+            self.active_faults(at)
                 .any(|it| it.kind.cuts() && it.drawn.hits(from, to))
         };
         for (here, one) in (1..).zip(&self.names) {
             for (there, other) in (1..here).zip(&self.names) {
                 let link = |at| {
-                    let is_held = [one, other].iter().any(|it| self.has(at, it, &[K::Stall]));
+                    let is_held = [one, other]
+                        .iter()
+                        .any(|it| self.has_fault(at, it, &[K::Stall]));
                     (is_held, is_cut(at, here, there), is_cut(at, there, here))
                 };
                 if link(at) != link(just_before(at)) {
@@ -425,7 +437,7 @@ impl Trial {
 }
 
 /// Returns the name of a host's spare machine.
-fn spare(name: &str) -> String {
+fn spare_name(name: &str) -> String {
     format!("{name}-spare")
 }
 
@@ -450,7 +462,7 @@ fn set_link(sim: &Sim<'_>, one: &str, other: &str, (is_held, there, back): (bool
 }
 
 /// Steps the simulation until the time `until`.
-fn pass(sim: &mut Sim<'_>, until: Duration) -> turmoil::Result {
+fn run_until(sim: &mut Sim<'_>, until: Duration) -> turmoil::Result {
     while sim.elapsed() < until {
         sim.step()?;
     }

@@ -133,7 +133,7 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
         .collect();
     draft.cause_faults();
     draft.starve_all(&spared, length);
-    draft.work(length);
+    draft.add_traffic(length);
     let is_home_safe = spared.contains(&home) && world.scheduling_delay <= LEASE_SAFE_DELAY;
     let healthy = Healthy {
         keeps_resources: is_home_safe || scope == FaultScope::Brief && is_patient,
@@ -142,7 +142,7 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
         } else {
             spared
         },
-        limit: limit(&world, &draft.faults),
+        limit: delivery_limit(&world, &draft.faults),
         changes: draft.changes,
     };
     let description = describe(&world, &draft.faults);
@@ -179,7 +179,7 @@ fn describe(world: &World, faults: &[Fault]) -> String {
 }
 
 /// Returns the longest time for which changes of membership may hold up a message under these faults.
-fn limit(world: &World, faults: &[Fault]) -> Duration {
+fn delivery_limit(world: &World, faults: &[Fault]) -> Duration {
     // A delayed victim may stay a member, and then delays each rotation twice.
     let mut delays = BTreeMap::new();
     for fault in faults.iter().filter(|it| it.kind == FaultKind::Delay) {
@@ -290,7 +290,7 @@ impl ScriptBuilder<'_> {
     }
 
     /// Lets the nodes send a few messages in each round, and some seeds many more.
-    fn work(&mut self, length: Duration) {
+    fn add_traffic(&mut self, length: Duration) {
         let (all, pid) = (self.world.settings.ids(), 1);
         let (bursts, burst_max) = *self.rng.pick(&[(8, 1), (8, 1), (20, 20)]);
         for _ in 0..bursts * ROUNDS {
@@ -311,7 +311,7 @@ impl ScriptBuilder<'_> {
     }
 
     /// Picks one to three of the given kinds of fault that are possible in this environment, or occasionally none.
-    fn swarm(&mut self, kinds: &[&[FaultKind]]) -> Vec<FaultKind> {
+    fn pick_fault_kinds(&mut self, kinds: &[&[FaultKind]]) -> Vec<FaultKind> {
         let mut kinds = kinds.concat();
         kinds.retain(|kind| match kind {
             FaultKind::OneLink => self.world.links > 1,
@@ -334,7 +334,7 @@ impl ScriptBuilder<'_> {
             (&[][..], settings.timing.silence() * 2 / 5)
         };
         let (kinds, victim) = (
-            self.swarm(&[HARMLESS, outages]),
+            self.pick_fault_kinds(&[HARMLESS, outages]),
             *self.rng.pick(&settings.ids()),
         );
         let generator = FaultGenerator {
@@ -368,7 +368,7 @@ impl ScriptBuilder<'_> {
             return all[all.len() - 1..].to_vec();
         }
         let victims: BTreeSet<NodeId> = (0..most.min(4)).map(|_| *self.rng.pick(&all)).collect();
-        let mut kinds = self.swarm(&[HARMLESS, OUTAGES, HARMFUL]);
+        let mut kinds = self.pick_fault_kinds(&[HARMLESS, OUTAGES, HARMFUL]);
         // Unless knet finds a relay in time, one end of a broken path must be excluded, and no node can tell which end is faulty. A healthy
         // node could be hit, so such faults are left out.
         let has_relays = self.world.links > 0 && self.world.rotation() <= RELAY_ROTATION_MAX;

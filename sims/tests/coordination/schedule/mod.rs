@@ -294,7 +294,7 @@ impl Run {
         for (node, host) in &mut clone.hosts {
             clone.judge.on_end(*node);
             host.machine.disk.clone_from(&self.hosts[node].backup);
-            host.machine.disk.doubt(LogCondition::Copied);
+            host.machine.disk.distrust_logs(LogCondition::Copied);
         }
         clone
             .start()
@@ -373,9 +373,9 @@ impl Run {
                 Kind::Cloned => removed_disks.push(std::mem::replace(disk, cloned.clone())),
                 Kind::OldBackup => {
                     disk.clone_from(backup);
-                    disk.doubt(LogCondition::Copied);
+                    disk.distrust_logs(LogCondition::Copied);
                 }
-                Kind::FlippedBit => disk.doubt(LogCondition::Damaged),
+                Kind::FlippedBit => disk.distrust_logs(LogCondition::Damaged),
                 _ => *disk = Disk::default(),
             }
         }
@@ -383,9 +383,9 @@ impl Run {
         if kind == Kind::DroppedHandles && host.is_on {
             for (group, count) in [(LEADER, 1), (SHARDS, 4)] {
                 if begins {
-                    host.machine.tell(ClusterInput::Resign(group.into()));
+                    host.machine.queue_input(ClusterInput::Resign(group.into()));
                 } else {
-                    host.machine.offer(group, count);
+                    host.machine.become_candidate(group, count);
                 }
             }
         }
@@ -414,8 +414,8 @@ impl Run {
         }
         host.machine.boot(&self.peers, seed);
         host.machine.open(LEDGER, &self.peers, seed);
-        host.machine.offer(LEADER, 1);
-        host.machine.offer(SHARDS, 4);
+        host.machine.become_candidate(LEADER, 1);
+        host.machine.become_candidate(SHARDS, 4);
         (host.is_on, host.works_at, host.alive_at) =
             (true, now + self.rng.duration(WORK_PERIOD), now);
     }
@@ -535,13 +535,17 @@ impl Run {
         let is_peer = view.map(|it| it.registry.peers().contains_key(&last));
         let host = self.hosts.get_mut(&node).expect("the node exists");
         match (is_peer, is_wanted) {
-            (Some(true), false) => host.machine.operate(&Command::RemovePeer(last)),
-            (Some(false), true) => host.machine.operate(&Command::AddPeer(last, String::new())),
+            (Some(true), false) => host
+                .machine
+                .issue_operator_command(&Command::RemovePeer(last)),
+            (Some(false), true) => host
+                .machine
+                .issue_operator_command(&Command::AddPeer(last, String::new())),
             _ => {}
         }
         if now >= host.alive_at + HANG_TIMEOUT / HEARTBEATS / 2 {
             host.alive_at = now;
-            host.machine.tell(ClusterInput::Alive(HANG_TIMEOUT));
+            host.machine.queue_input(ClusterInput::Alive(HANG_TIMEOUT));
         }
         if now >= host.opens_at {
             host.machine.open(LATE, &self.peers, seed);

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use ringwright_config::Severity;
 
 use super::Report;
-use super::read::{Server, plain};
+use super::read::{Server, canonical_address};
 
 /// The port on which k3s servers listen by default.
 const PORT: &str = "6443";
@@ -45,7 +45,7 @@ pub(super) fn check(server: &Server, servers: &[Server], floating: Option<&str>,
     let other = find(servers, host);
     if floating != Some(host)
         && is_in_cycle(server, servers)
-        && servers.iter().any(|other| other.is("cluster-init"))
+        && servers.iter().any(|other| other.is_enabled("cluster-init"))
     {
         let text = "`server` leads in a circle, and never to the server with `cluster-init`; write the address of that server";
         report(&server.name, Severity::Error, text.into());
@@ -85,7 +85,9 @@ fn find<'a>(servers: &'a [Server], host: &str) -> Option<&'a Server> {
 /// Returns true if following the `server:` options from this server leads back to it.
 fn is_in_cycle(server: &Server, servers: &[Server]) -> bool {
     let next = |from: &&Server| {
-        let url = from.first("server").filter(|_| !from.is("cluster-init"))?;
+        let url = from
+            .first("server")
+            .filter(|_| !from.is_enabled("cluster-init"))?;
         find(servers, &Target::parse(url).host)
     };
     let joined = successors(next(&server), next);
@@ -140,7 +142,7 @@ impl Target {
         let port = port.filter(|port| !port.is_empty()).map(str::to_owned);
         Self {
             scheme,
-            host: plain(host),
+            host: canonical_address(host),
             port,
         }
     }

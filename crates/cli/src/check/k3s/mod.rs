@@ -20,7 +20,7 @@ use ringwright_config::Severity;
 use ringwright_term::{Outcome, counted};
 
 use super::explain::colour;
-use read::{Server, plain, servers};
+use read::{Server, canonical_address, servers};
 
 /// Minimum number of servers for a datastore that survives the loss of one.
 const SERVERS_MIN: usize = 3;
@@ -45,7 +45,7 @@ type Report<'a> = &'a mut dyn FnMut(&str, Severity, String);
 /// Checks the files of all servers, and prints a line per finding. `floating` is the address in front of the servers.
 pub(crate) fn k3s(files: &[PathBuf], floating: Option<&str>) -> Outcome {
     let servers = servers(files)?;
-    let found = check(&servers, floating.map(plain).as_deref());
+    let found = check(&servers, floating.map(canonical_address).as_deref());
     let mut out = anstream::stdout().lock();
     show(&mut out, &found, servers.len())?;
     let has_errors = found
@@ -88,7 +88,7 @@ fn check(servers: &[Server], floating: Option<&str>) -> Vec<Finding> {
     for server in servers {
         own_address(server, floating, &mut owners, &mut report);
         own_name(server, &mut owners, &mut report);
-        certificate(server, floating, &mut report);
+        check_certificate(server, floating, &mut report);
         join::check(server, servers, floating, &mut report);
     }
     check_cluster(servers, &mut report);
@@ -148,7 +148,7 @@ fn own_address<'a>(
 fn own_name<'a>(server: &'a Server, owners: &mut BTreeMap<String, &'a str>, report: Report) {
     let Some(own) = server
         .first("node-name")
-        .filter(|_| !server.is("with-node-id"))
+        .filter(|_| !server.is_enabled("with-node-id"))
     else {
         return;
     };
@@ -159,7 +159,7 @@ fn own_name<'a>(server: &'a Server, owners: &mut BTreeMap<String, &'a str>, repo
 }
 
 /// Checks that clients accept the server's certificate at the floating address.
-fn certificate(server: &Server, floating: Option<&str>, report: Report) {
+fn check_certificate(server: &Server, floating: Option<&str>, report: Report) {
     match floating {
         Some(floating) if !server.has("tls-san", floating) => {
             let text = format!(
@@ -186,7 +186,9 @@ fn check_cluster(servers: &[Server], report: Report) {
         let text = "two servers: the datastore stops when either is lost; add a third, or use one";
         report(&last.name, Severity::Error, text.into());
     }
-    let mut founders = servers.iter().filter(|server| server.is("cluster-init"));
+    let mut founders = servers
+        .iter()
+        .filter(|server| server.is_enabled("cluster-init"));
     let has_founder = founders.next().is_some();
     for server in founders {
         let text =
@@ -195,7 +197,7 @@ fn check_cluster(servers: &[Server], report: Report) {
     }
     let mut alone = servers.iter().filter(|server| {
         !(server.has_more
-            || server.is("cluster-init")
+            || server.is_enabled("cluster-init")
             || has(server, "server")
             || has(server, "datastore-endpoint"))
     });

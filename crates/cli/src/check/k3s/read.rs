@@ -26,11 +26,11 @@ pub(super) struct Server {
 }
 
 /// Returns the given paths, with each directory replaced by the relevant files in it.
-fn found(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
+fn expand_directories(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
     let mut files = Vec::new();
     for path in given {
         if path.is_dir() {
-            files.extend(directory(path)?);
+            files.extend(files_in_directory(path)?);
         } else {
             files.push(path.clone());
         }
@@ -40,7 +40,7 @@ fn found(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
 
 /// Returns the files to read in a directory. If it has a `config.yaml`, it belongs to one server, and that server's files are returned.
 /// Otherwise returns all `*.yaml` and `*.service` in it, and the servers' files one level below.
-fn directory(path: &Path) -> Result<Vec<PathBuf>, Failure> {
+fn files_in_directory(path: &Path) -> Result<Vec<PathBuf>, Failure> {
     let name = path.display().to_string();
     let own = |directory: &Path| {
         let files = FILE_NAMES.map(|name| directory.join(name)).into_iter();
@@ -86,7 +86,7 @@ fn drop_ins(path: &Path) -> Result<Vec<File>, Failure> {
 /// Reads the servers' files. `config.yaml` and `k3s.service` in the same directory are one server's.
 pub(super) fn servers(given: &[PathBuf]) -> Result<Vec<Server>, Failure> {
     let mut servers: Vec<(Option<PathBuf>, Server)> = Vec::new();
-    for file in ringwright_term::read(&found(given)?)? {
+    for file in ringwright_term::read(&expand_directories(given)?)? {
         let path = Path::new(&file.name);
         let is_own = FILE_NAMES.iter().any(|own| path.ends_with(own));
         let directory = path.parent().filter(|_| is_own).map(Path::to_owned);
@@ -144,8 +144,8 @@ impl Server {
                 .filter(|key| !key.contains(char::is_whitespace) && *key != "apiVersion")?;
             let values = match value {
                 Yaml::Hash(_) => return None,
-                Yaml::Array(values) => values.iter().filter_map(word).collect(),
-                value => Vec::from_iter(word(value)),
+                Yaml::Array(values) => values.iter().filter_map(scalar_text).collect(),
+                value => Vec::from_iter(scalar_text(value)),
             };
             // `key+` appends to the value of another file.
             for value in values {
@@ -226,7 +226,7 @@ impl Server {
                 continue;
             };
             let key = name.to_lowercase().replace('_', "-");
-            if !self.values.contains_key(full(&key)) {
+            if !self.values.contains_key(long_option_name(&key)) {
                 self.add(&key, value);
             }
         }
@@ -234,7 +234,7 @@ impl Server {
 
     /// Adds a value, or a comma-separated list of values, to an option.
     fn add(&mut self, key: &str, value: &str) {
-        let key = full(key);
+        let key = long_option_name(key);
         if value.is_empty() {
             return;
         }
@@ -247,7 +247,7 @@ impl Server {
             .split(',')
             .map(str::trim)
             .filter(|part| !part.is_empty());
-        values.extend(parts.map(plain));
+        values.extend(parts.map(canonical_address));
     }
 
     /// Adds the options of the unit or of a drop-in file, which take precedence over those of `config.yaml`.
@@ -274,7 +274,7 @@ impl Server {
     }
 
     /// Returns true if a boolean option is on.
-    pub(super) fn is(&self, key: &str) -> bool {
+    pub(super) fn is_enabled(&self, key: &str) -> bool {
         self.first(key)
             .is_some_and(|value| value.eq_ignore_ascii_case("true") || value == "1")
     }
@@ -286,7 +286,7 @@ pub(super) fn is_secret(key: &str) -> bool {
 }
 
 /// Returns the long name of an option.
-fn full(key: &str) -> &str {
+fn long_option_name(key: &str) -> &str {
     match key {
         "t" => "token",
         "s" | "url" => "server",
@@ -296,13 +296,13 @@ fn full(key: &str) -> &str {
 }
 
 /// Returns the canonical form of an address; other text is unchanged.
-pub(super) fn plain(text: &str) -> String {
+pub(super) fn canonical_address(text: &str) -> String {
     text.parse::<IpAddr>()
         .map_or_else(|_| text.to_owned(), |address| address.to_string())
 }
 
 /// Returns a YAML scalar as text; `None` for anything else.
-fn word(value: &Yaml) -> Option<String> {
+fn scalar_text(value: &Yaml) -> Option<String> {
     match value {
         Yaml::String(text) | Yaml::Real(text) => Some(text.clone()),
         Yaml::Integer(number) => Some(number.to_string()),

@@ -32,7 +32,7 @@ const SHARED: [(&str, Option<&str>, Severity); 17] = [
 /// Reports the servers that differ from the majority. Without a majority, reports all of them.
 pub(super) fn check(servers: &[Server], report: Report) {
     for (key, default, severity) in SHARED {
-        let effective = |server| value(server, key).or(default.map(str::to_owned));
+        let effective = |server| canonical_value(server, key).or(default.map(str::to_owned));
         let values: Vec<(&str, String)> = servers
             .iter()
             .filter_map(|server| Some((server.name.as_str(), effective(server)?)))
@@ -46,7 +46,7 @@ pub(super) fn check(servers: &[Server], report: Report) {
         }
         if let Some((common, _)) = counts.iter().find(|(_, count)| **count * 2 > values.len()) {
             for (name, value) in values.iter().filter(|(_, value)| value != common) {
-                report(name, severity, differs(key, value, common));
+                report(name, severity, describe_outlier(key, value, common));
             }
         } else {
             let names: Vec<&str> = values.iter().map(|(name, _)| *name).collect();
@@ -63,7 +63,7 @@ pub(super) fn check(servers: &[Server], report: Report) {
 }
 
 /// Describes a value that most servers don't have.
-fn differs(key: &str, value: &str, common: &str) -> String {
+fn describe_outlier(key: &str, value: &str, common: &str) -> String {
     if is_secret(key) {
         return format!("`{key}` differs from that of the other servers; copy theirs");
     }
@@ -76,7 +76,7 @@ fn shown(value: &str) -> &str {
 }
 
 /// Returns the value in a canonical form.
-fn value(server: &Server, key: &str) -> Option<String> {
+fn canonical_value(server: &Server, key: &str) -> Option<String> {
     if is_secret(key) {
         // `K10…::server:password` is the same token as `password`.
         let token = server.first(key)?;

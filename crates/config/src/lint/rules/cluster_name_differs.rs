@@ -15,6 +15,6 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn check(cluster: &ClusterConfigs, found: &mut Findings) {
-    let names = compare::configured(cluster, "totem.cluster_name");
+    let names = compare::values_by_file(cluster, "totem.cluster_name");
     compare::report_difference(cluster, found, "`cluster_name`", names);
 }

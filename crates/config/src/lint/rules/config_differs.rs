@@ -44,7 +44,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
             cluster,
             found,
             &format!("`{path}`"),
-            compare::configured(cluster, path),
+            compare::values_by_file(cluster, path),
         );
     }
 }

@@ -22,7 +22,7 @@ pub(super) const RULE: Rule = Rule {
 
 fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
-        let shared = |node| Some((node, shared(cluster, node)?));
+        let shared = |node| Some((node, links_sharing_network(cluster, node)?));
         let nodes: Vec<_> = config.nodes.iter().filter_map(shared).collect();
         let Some((first, (one, two, same))) = nodes.first() else {
             continue;
@@ -52,7 +52,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
 }
 
 /// Returns the first two links of a node that share a network, and whether they have the same address.
-fn shared(cluster: &ClusterConfigs, node: &Node) -> Option<(u32, u32, bool)> {
+fn links_sharing_network(cluster: &ClusterConfigs, node: &Node) -> Option<(u32, u32, bool)> {
     let links = node.ring_addrs.iter().filter_map(|(&link, text)| {
         let address = cluster.addresses(text).first().copied()?;
         Some((link, address))

@@ -25,7 +25,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
             short_timeouts(file, config, found);
         }
         if version >= CorosyncVersion::ENCRYPTION_REQUIRED {
-            transport(file, config, found);
+            check_transport(file, config, found);
             check_disabled_encryption(file, config, found);
             for span in sections(&cluster.files()[file].document) {
                 found.add_at(file, span, "only keys are allowed here, not sections");
@@ -57,7 +57,7 @@ fn short_timeouts(file: usize, config: &Config, found: &mut Findings) {
 }
 
 /// Reports the use of udp, udpu and SCTP, which have been removed.
-fn transport(file: usize, config: &Config, found: &mut Findings) {
+fn check_transport(file: usize, config: &Config, found: &mut Findings) {
     if let Some(transport @ (Transport::Udpu | Transport::Udp)) = config.known_transport() {
         let message = format!("`transport: {transport}` is no longer supported");
         found

@@ -22,7 +22,7 @@ const WORDS: &[&str] = &["fencing", "fence", "stonith"];
 fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         // Without `two_node`, only one partition can be quorate, so the file gives no reason to ask about fencing.
-        if config.has_two_node() && !mentions(&cluster.files()[file].document) {
+        if config.has_two_node() && !mentions_fencing(&cluster.files()[file].document) {
             let message = "with `two_node`, only fencing keeps both sides of a split from acting";
             found
                 .add_at(file, config.span_of("quorum.two_node"), message)
@@ -32,7 +32,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
 }
 
 /// Returns true if a comment in the file mentions fencing.
-fn mentions(document: &Document) -> bool {
+fn mentions_fencing(document: &Document) -> bool {
     let comments = document
         .lines()
         .iter()

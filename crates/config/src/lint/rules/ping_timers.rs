@@ -28,7 +28,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
             let number = link.number;
             let period = link.ping_interval.as_millis().next_multiple_of(TICK_MS);
             let timeout = link.ping_timeout.as_millis();
-            let (place, is_set) = place(config, link);
+            let (place, is_set) = timer_key_span(config, link);
             if period >= timeout {
                 let message = format!(
                     "link {number} goes down between two pings: they are sent every {period} ms, and the timeout is {timeout} ms"
@@ -50,7 +50,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
 
 /// Returns the location of the key that determines a link's ping timers. The flag is true if that key is in the link's own section, and
 /// false if the timers are derived from `token`.
-fn place(config: &Config, link: &Link) -> (Span, bool) {
+fn timer_key_span(config: &Config, link: &Link) -> (Span, bool) {
     let keys = ["knet_ping_timeout", "knet_ping_interval", "knet_pong_count"];
     let paths = keys.map(|key| format!("totem.interface.{}.{key}", link.number));
     let own = paths.iter().find_map(|path| config.cmap.get(path));

@@ -28,7 +28,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
             cluster,
             found,
             &format!("`{key}`"),
-            compare::configured(cluster, path),
+            compare::values_by_file(cluster, path),
         );
     }
     let votes = compare::values_by_node(cluster, |config, node| {

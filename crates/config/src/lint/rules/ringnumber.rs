@@ -24,7 +24,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
         return;
     }
     for (file, config) in cluster.configs() {
-        let numbers = numbers(&cluster.files()[file].document);
+        let numbers = ringnumber_keys(&cluster.files()[file].document);
         let Some((last, earlier)) = numbers.split_last() else {
             continue;
         };
@@ -39,7 +39,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
             format!(
                 "corosync 3 does not know `ringnumber`: this section is for link 0, not for link {}; {}",
                 last.ring,
-                ports(config)
+                describe_ports(config)
             )
         } else {
             let sections = match numbers.len() {
@@ -48,7 +48,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
             };
             format!(
                 "corosync 3 does not know `ringnumber`: {sections} are for link 0, and the last one wins; {}",
-                ports(config)
+                describe_ports(config)
             )
         };
         let help = if !unlinked.is_empty() {
@@ -78,7 +78,7 @@ struct RingNumber {
 }
 
 /// Returns the `ringnumber` keys of all `interface` sections that have no `linknumber`.
-fn numbers(document: &Document) -> Vec<RingNumber> {
+fn ringnumber_keys(document: &Document) -> Vec<RingNumber> {
     let lines = document.lines().iter().enumerate();
     let numbers = lines.filter_map(|(line, it)| {
         let LineKind::Pair { key, value } = it.kind else {
@@ -112,7 +112,7 @@ fn has_link(config: &Config, link: u32) -> bool {
 }
 
 /// Describes the ports on which the links currently listen.
-fn ports(config: &Config) -> String {
+fn describe_ports(config: &Config) -> String {
     let links = config.nodes.iter().flat_map(|node| node.ring_addrs.keys());
     let links: std::collections::BTreeSet<u32> = links.copied().collect();
     let ports: Vec<_> = links
@@ -124,7 +124,7 @@ fn ports(config: &Config) -> String {
 
 /// Replaces the key with `linknumber`, and removes sections of links that do not exist.
 fn edits(file: &Parsed, _: &Finding) -> Vec<Edit> {
-    let numbers = numbers(&file.document).into_iter();
+    let numbers = ringnumber_keys(&file.document).into_iter();
     let edits = numbers.filter_map(|number| {
         if has_link(&file.config, number.ring) {
             let (range, text) = (number.key.range(), "linknumber".into());

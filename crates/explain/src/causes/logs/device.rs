@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::links::ping;
+use super::links::ping_command;
 use super::process::is_last_running;
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::{Case, Outage, TOGETHER, losses};
@@ -47,14 +47,14 @@ fn logged_vote(host: &HostEvidence) -> Option<(bool, Place)> {
 }
 
 /// Returns whether the device votes for a host, preferring the tool's output to the log.
-fn vote(host: &HostEvidence) -> Option<(bool, Place)> {
+fn device_votes_for(host: &HostEvidence) -> Option<(bool, Place)> {
     shown_vote(host).or_else(|| logged_vote(host))
 }
 
 /// Returns the first host that has the device's vote if `has_vote` is true, or else the first that lacks it.
 fn with_vote(case: &Case, has_vote: bool) -> Option<(&HostEvidence, Place)> {
     case.hosts.iter().find_map(|host| {
-        let (_, place) = vote(host).filter(|(vote, _)| *vote == has_vote)?;
+        let (_, place) = device_votes_for(host).filter(|(vote, _)| *vote == has_vote)?;
         Some((host, place))
     })
 }
@@ -79,13 +79,14 @@ fn last_error(host: &HostEvidence) -> Option<&Entry> {
 }
 
 /// Returns the outage, unless the missing nodes were stopped cleanly.
-fn split(case: &Case) -> Option<&Outage> {
+fn unplanned_outage(case: &Case) -> Option<&Outage> {
     case.outage.as_ref().filter(|outage| !outage.orderly)
 }
 
 /// Two halves of the cluster lost each other, and the device gave quorum to one of them, as it should.
-pub(crate) fn voted(case: &Case) -> Option<Answer> {
-    let outage = split(case).filter(|outage| outage.is_mutual && !is_last_running(case, outage))?;
+pub(crate) fn device_chose_side(case: &Case) -> Option<Answer> {
+    let outage = unplanned_outage(case)
+        .filter(|outage| outage.is_mutual && !is_last_running(case, outage))?;
     let (winner, place) = with_vote(case, true)?;
     let rest: BTreeSet<u32> = &(&case.nodes - &outage.outside) - &outage.absent;
     let (won, lost) = if outage.outside.contains(&winner.id?) {
@@ -95,7 +96,7 @@ pub(crate) fn voted(case: &Case) -> Option<Answer> {
     };
     let (one, other) = (case.list(won.clone()), case.list(lost.clone()));
     let mut losers = lost.iter().filter_map(|node| case.host(*node));
-    let loser = losers.find(|host| vote(host).is_some_and(|(has_vote, _)| !has_vote));
+    let loser = losers.find(|host| device_votes_for(host).is_some_and(|(has_vote, _)| !has_vote));
     let error = loser.and_then(last_error);
     let is_cut_off = error.is_some_and(|error| error.event == LogEvent::DeviceUnreachable);
     Some(Answer {
@@ -107,7 +108,7 @@ pub(crate) fn voted(case: &Case) -> Option<Answer> {
             (Some(_), _) => format!("{one} lost {other}; the quorum device voted for the first."),
             (None, _) => format!("{one} lost {other} (off or cut off), and has the device's vote."),
         },
-        check: format!("{}  # on {}", ping(case, *lost.first()?), case.host_name(winner)),
+        check: format!("{}  # on {}", ping_command(case, *lost.first()?), case.host_name(winner)),
         remedy: match loser {
             Some(_) if is_cut_off => {
                 format!("Repair the network of {other}: the device's server is lost there, too.")
@@ -122,7 +123,7 @@ pub(crate) fn voted(case: &Case) -> Option<Answer> {
 }
 
 /// corosync-qdevice logs why it can't work.
-pub(crate) fn fails(case: &Case) -> Option<Answer> {
+pub(crate) fn device_fails(case: &Case) -> Option<Answer> {
     let (host, entry, error) = case.hosts.iter().find_map(|host| {
         let entry = last_error(host)?;
         match entry.event {
@@ -149,19 +150,19 @@ pub(crate) fn fails(case: &Case) -> Option<Answer> {
 /// The quorum device gives no vote.
 pub(crate) fn no_vote(case: &Case) -> Option<Answer> {
     // The losing side of a split has no vote, by design.
-    let is_outvoted = split(case).is_some() && with_vote(case, true).is_some();
-    if is_outvoted || fails(case).is_some() {
+    let is_outvoted = unplanned_outage(case).is_some() && with_vote(case, true).is_some();
+    if is_outvoted || device_fails(case).is_some() {
         return None;
     }
     let mut errors = case.hosts.iter();
     match errors.find_map(|host| Some((host, last_error(host)?))) {
-        Some((host, entry)) => Some(unreachable(case, host, entry)),
-        None => unexplained(case),
+        Some((host, entry)) => Some(server_unreachable(case, host, entry)),
+        None => vote_missing(case),
     }
 }
 
 /// The device's daemon doesn't reach its server.
-fn unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Answer {
+fn server_unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Answer {
     let name = case.host_name(host);
     let why = format!(
         "{name} doesn't reach the device's server ({}).",
@@ -169,7 +170,7 @@ fn unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Answer {
     );
     let is_within = |seconds: f64| {
         let errors = host.entries(|event| *event == LogEvent::DeviceUnreachable);
-        let lost = split(case).and_then(|outage| outage.at);
+        let lost = unplanned_outage(case).and_then(|outage| outage.at);
         let before = errors.filter_map(|error| Some(lost?.since(error.at?)));
         before
             .filter(|before| (-RETRY_MAX..=seconds).contains(before))
@@ -188,10 +189,10 @@ fn unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Answer {
     }
     let is_stopped = match host.last_quorum() {
         Some((_, quorum)) => !quorum.quorate,
-        None => vote(host).is_some_and(|(has_vote, _)| !has_vote),
+        None => device_votes_for(host).is_some_and(|(has_vote, _)| !has_vote),
     };
     Answer {
-        confidence: if vote(host).is_some_and(|(has_vote, _)| !has_vote) {
+        confidence: if device_votes_for(host).is_some_and(|(has_vote, _)| !has_vote) {
             Confidence::Certain
         } else {
             Confidence::Likely
@@ -210,7 +211,7 @@ fn unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Answer {
 }
 
 /// The vote is missing, and the files lack the log of the device's daemon.
-fn unexplained(case: &Case) -> Option<Answer> {
+fn vote_missing(case: &Case) -> Option<Answer> {
     let (host, place) = with_vote(case, false)?;
     let name = case.host_name(host);
     let quorum = host.last_quorum().map(|(_, quorum)| quorum);

@@ -37,7 +37,7 @@ fn networks(host: &HostEvidence) -> BTreeMap<u8, (Vec<u8>, Place)> {
 }
 
 /// Returns two links that have each other's networks on these hosts.
-fn exchanged(one: &HostEvidence, other: &HostEvidence) -> Option<(u8, u8, Place)> {
+fn swapped_pair(one: &HostEvidence, other: &HostEvidence) -> Option<(u8, u8, Place)> {
     let (one, other) = (networks(one), networks(other));
     let network = |of: &BTreeMap<u8, (Vec<u8>, Place)>, link: u8| {
         of.get(&link).map(|(network, _)| network.clone())
@@ -54,7 +54,7 @@ fn exchanged(one: &HostEvidence, other: &HostEvidence) -> Option<(u8, u8, Place)
 }
 
 /// A node has the addresses of two links in the wrong order, and reaches nobody.
-pub(crate) fn links(case: &Case) -> Option<Answer> {
+pub(crate) fn swapped_links(case: &Case) -> Option<Answer> {
     if case.outage.is_none() && never_there(case).is_none() {
         return None;
     }
@@ -63,8 +63,10 @@ pub(crate) fn links(case: &Case) -> Option<Answer> {
         let others: Vec<&HostEvidence> = hosts()
             .filter(|other| !std::ptr::eq(*other, host))
             .collect();
-        let found = exchanged(host, others.first()?)?;
-        let is_odd = others.iter().all(|other| exchanged(host, other).is_some());
+        let found = swapped_pair(host, others.first()?)?;
+        let is_odd = others
+            .iter()
+            .all(|other| swapped_pair(host, other).is_some());
         is_odd.then_some((host, others, found))
     })?;
     let name = case.host_name(host);
@@ -88,7 +90,10 @@ pub(crate) fn links(case: &Case) -> Option<Answer> {
 
 /// Returns the rejected senders that use the port of one link but an address in the network of another link. The key is the link of the
 /// port, followed by the link of the network.
-fn crossing<'a>(case: &Case, host: &'a HostEvidence) -> BTreeMap<(u8, u8), (&'a str, Place)> {
+fn mismatched_senders<'a>(
+    case: &Case,
+    host: &'a HostEvidence,
+) -> BTreeMap<(u8, u8), (&'a str, Place)> {
     let networks = networks(host);
     let (mut ports, mut found) = (BTreeMap::new(), BTreeMap::new());
     for entry in &host.log {
@@ -112,9 +117,9 @@ fn crossing<'a>(case: &Case, host: &'a HostEvidence) -> BTreeMap<(u8, u8), (&'a 
 }
 
 /// A host rejects packets because their sender has swapped the networks of two links.
-pub(crate) fn rejected(case: &Case) -> Option<Answer> {
+pub(crate) fn rejected_for_swapped_links(case: &Case) -> Option<Answer> {
     let (host, (link, another), (sender, place)) = case.hosts.iter().find_map(|host| {
-        let all = crossing(case, host);
+        let all = mismatched_senders(case, host);
         let mut both = all
             .iter()
             .filter(|((one, other), _)| all.contains_key(&(*other, *one)));

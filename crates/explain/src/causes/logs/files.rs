@@ -16,7 +16,7 @@ use crate::logs::input::Place;
 const CONF: &str = "/etc/corosync/corosync.conf";
 
 /// A node exited because another has a newer `config_version`.
-pub(crate) fn outdated(case: &Case) -> Option<Answer> {
+pub(crate) fn outdated_config_version(case: &Case) -> Option<Answer> {
     let found = case.hosts.iter().find_map(|host| {
         let mut last = None;
         for entry in &host.log {
@@ -121,7 +121,7 @@ fn is_member(host: &HostEvidence, other: &HostEvidence) -> bool {
 }
 
 /// Returns true if the files lead to different votes.
-fn differ(files: &[Config]) -> bool {
+fn votes_differ(files: &[Config]) -> bool {
     files
         .iter()
         .any(|file| file.nodes != files[0].nodes || file.quorum != files[0].quorum)
@@ -145,7 +145,7 @@ pub(crate) fn other_votes(case: &Case) -> Option<Answer> {
             expected(many)
         ),
         check: format!("grep -A9 'quorum {{' {CONF}  # on all nodes"),
-        remedy: if case.files.len() > 1 && !differ(&case.files) {
+        remedy: if case.files.len() > 1 && !votes_differ(&case.files) {
             "`corosync-cfgtool -R` on one node: the files agree.".to_owned()
         } else {
             "Copy one corosync.conf to all nodes, then `corosync-cfgtool -R`.".to_owned()
@@ -157,7 +157,7 @@ pub(crate) fn other_votes(case: &Case) -> Option<Answer> {
 }
 
 /// Returns the last reload of the configuration shortly before the incident.
-fn reload(case: &Case) -> Option<Place> {
+fn recent_reload(case: &Case) -> Option<Place> {
     let entries = case
         .hosts
         .iter()
@@ -167,7 +167,7 @@ fn reload(case: &Case) -> Option<Place> {
 }
 
 /// Returns the ids of the nodes that a file lists.
-fn listed(file: &Config) -> BTreeSet<u32> {
+fn listed_nodes(file: &Config) -> BTreeSet<u32> {
     file.nodes
         .iter()
         .filter_map(|node| Some(node.id?.0))
@@ -188,7 +188,7 @@ fn difference(files: &[Config]) -> Option<Difference> {
     let lists: Vec<(u64, BTreeSet<u32>)> = files
         .iter()
         .filter(|file| !file.nodes.is_empty())
-        .map(|file| (file.totem.config_version, listed(file)))
+        .map(|file| (file.totem.config_version, listed_nodes(file)))
         .collect();
     let all: BTreeSet<u32> = lists.iter().flat_map(|(_, list)| list).copied().collect();
     let is_everywhere = |node: &u32| lists.iter().all(|(_, list)| list.contains(node));
@@ -212,7 +212,7 @@ fn difference(files: &[Config]) -> Option<Difference> {
 }
 
 /// Returns true if the nodelists of these files differ, and [`removed`] or [`unlisted`] explains how.
-pub(crate) fn explains(files: &[Config]) -> bool {
+pub(crate) fn explains_nodelist_difference(files: &[Config]) -> bool {
     let has_ids = |file: &Config| file.nodes.iter().all(|node| node.id.is_some());
     files.iter().all(has_ids) && difference(files).is_some()
 }
@@ -291,7 +291,7 @@ pub(crate) fn removed(case: &Case) -> Option<Answer> {
         .outage
         .as_ref()
         .filter(|outage| !outage.orderly && !case.lacks_nodelist())?;
-    let reload = case.cite(reload(case)?);
+    let reload = case.cite(recent_reload(case)?);
     let votes = different_votes(case);
     let name = case.list(outage.outside.iter().copied());
     let refused = case
@@ -352,7 +352,7 @@ pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
         return (difference.is_removal != Some(true)).then(|| missing_in_file(case, &difference));
     }
     // If several files were given, they agree at this point, which rules this cause out. After a reload, `removed` applies instead.
-    if reload(case).is_some()
+    if recent_reload(case).is_some()
         || case.lacks_nodelist()
         || case.files.len() > 1
         || both_quorate(case).is_some()
@@ -372,7 +372,7 @@ pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
     if let Some((few, many, place)) = different_votes(case) {
         let is_whole = few
             .last_quorum()
-            .is_some_and(|(_, quorum)| quorum.all().is_some());
+            .is_some_and(|(_, quorum)| quorum.complete_members().is_some());
         // `cfgtool -s` names all listed nodes.
         let is_listed = many.id.is_some_and(|id| {
             let mut links = few.links.iter().flat_map(|(_, links)| links.works.keys());
@@ -397,13 +397,15 @@ pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
         .hosts
         .iter()
         .filter(starts)
-        .filter(|host| named(host).len() > 1)
+        .filter(|host| nodes_listed_by(host).len() > 1)
         .collect();
     let (host, other) = started.iter().find_map(|host| {
-        let is_missing =
-            |other: &&&HostEvidence| host.id.is_some_and(|id| !named(other).contains(&id));
+        let is_missing = |other: &&&HostEvidence| {
+            host.id
+                .is_some_and(|id| !nodes_listed_by(other).contains(&id))
+        };
         let other = started.iter().find(is_missing)?;
-        (named(host).len() > 2).then_some((host, other))
+        (nodes_listed_by(host).len() > 2).then_some((host, other))
     })?;
     let name = case.host_name(host);
     let why = "At its start corosync names every node that it lists.".to_owned();
@@ -458,7 +460,7 @@ pub(crate) fn reload_refused(case: &Case) -> Option<Answer> {
 }
 
 /// Returns the nodes that a host lists: at its start, knet names each of them.
-fn named(host: &HostEvidence) -> BTreeSet<u32> {
+fn nodes_listed_by(host: &HostEvidence) -> BTreeSet<u32> {
     let all = host
         .log
         .iter()

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::clues::is_unsteady;
 use super::links::{AT_ONCE, are_at_once};
-use super::view::{stops, time};
+use super::view::{clean_stops, time};
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
@@ -85,7 +85,7 @@ pub(crate) fn link_was_down(case: &Case) -> Option<Answer> {
         .hosts
         .iter()
         .flat_map(|host| flaps(host).into_iter().map(move |it| (host, it)));
-    let stops = stops(case);
+    let stops = clean_stops(case);
     // Links also go down when a node is stopped, which is no fault.
     let all = all.filter(|(_, it)| stops.iter().all(|(_, at)| (time(it.down) - at).abs() > 3.0));
     let all: Vec<_> = all

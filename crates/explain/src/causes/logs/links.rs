@@ -19,7 +19,7 @@ pub(crate) const AT_ONCE: f64 = 1.0;
 const PORT_DEFAULT: u16 = 5405;
 
 /// Returns the address of a node, or its host name, or a placeholder.
-pub(crate) fn target(case: &Case, node: Option<u32>) -> String {
+pub(crate) fn address_or_placeholder(case: &Case, node: Option<u32>) -> String {
     node.and_then(|node| address(case, node))
         .unwrap_or_else(|| "ADDRESS".to_owned())
 }
@@ -31,7 +31,7 @@ fn address(case: &Case, node: u32) -> Option<String> {
 }
 
 /// Returns a command that tests the path to a node. If neither its address nor its host name is known, the command lists the links.
-pub(crate) fn ping(case: &Case, node: u32) -> String {
+pub(crate) fn ping_command(case: &Case, node: u32) -> String {
     address(case, node).map_or_else(
         || "corosync-cfgtool -n".to_owned(),
         |address| format!("ping -c 3 {address}"),
@@ -86,10 +86,10 @@ pub(crate) fn name_ports(case: &Case, answers: &mut [Answer]) {
 }
 
 /// Maps (reporting node, peer, link number) to whether the link works, and the line that shows it.
-pub(crate) type Works = BTreeMap<(u32, u32, u8), (bool, Place)>;
+pub(crate) type LinkStates = BTreeMap<(u32, u32, u8), (bool, Place)>;
 
 /// Returns the last known state of all links. A tool's output is taken to be newer than a log.
-pub(crate) fn links(case: &Case) -> Works {
+pub(crate) fn links(case: &Case) -> LinkStates {
     let mut works = BTreeMap::new();
     for host in &case.hosts {
         let Some(id) = host.id else { continue };

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::clues::is_unsteady;
-use super::links::{Works, links, ping, port};
+use super::links::{LinkStates, links, ping_command, port};
 use super::path::no_link_between;
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::{Case, losses};
@@ -67,7 +67,7 @@ pub(crate) fn partition(case: &Case) -> Option<Answer> {
             let is_linked = host
                 .links
                 .last()
-                .is_some_and(|(_, links)| links.down() == &case.nodes - side);
+                .is_some_and(|(_, links)| links.unreachable_nodes() == &case.nodes - side);
             is_linked
                 || host.members().as_ref() == Some(side)
                 || losses(host)
@@ -100,7 +100,7 @@ pub(crate) fn partition(case: &Case) -> Option<Answer> {
     Some(Answer {
         confidence: Confidence::Likely,
         cause: what,
-        check: format!("{}  # on {}", ping(case, *there.first()?), case.name(*here.first()?)),
+        check: format!("{}  # on {}", ping_command(case, *there.first()?), case.name(*here.first()?)),
         remedy: remedy.to_owned(),
         why: format!("{why} ({}).", case.cite(outage.place)),
         more: "Only a side with more than half of the votes keeps its quorum. Don't force it on the other one.".to_owned(),
@@ -185,7 +185,7 @@ pub(crate) fn one_link(case: &Case) -> Option<Answer> {
 }
 
 /// Returns true if another link is known: with a single link, the ring would not survive its failure.
-fn has_other_link(case: &Case, works: &Works, link: u8) -> bool {
+fn has_other_link(case: &Case, works: &LinkStates, link: u8) -> bool {
     link > 0 || works.keys().any(|(.., other)| *other != link) || case.has_links()
 }
 
@@ -339,7 +339,7 @@ pub(crate) fn never_heard(case: &Case) -> Option<Answer> {
         })
     })?;
     let name = case.name(node);
-    let ping = ping(case, node);
+    let ping = ping_command(case, node);
     Some(Answer {
         confidence: Confidence::Likely,
         cause: format!("{name} has never been heard: it is off, or has no network."),

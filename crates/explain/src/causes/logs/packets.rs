@@ -36,7 +36,7 @@ enum Difference {
 }
 
 /// The packets that a host drops.
-struct Dropped<'a> {
+struct DroppedPackets<'a> {
     /// The host that drops them.
     host: &'a HostEvidence,
     /// Their senders' addresses, each with the length of its shortest packet.
@@ -46,12 +46,12 @@ struct Dropped<'a> {
 }
 
 /// Returns the hosts that still drop packets. `read` gives a packet's sender and length, as far as the log has them.
-fn dropped<'a>(
+fn hosts_dropping_packets<'a>(
     case: &'a Case,
     read: impl Fn(&'a LogEvent) -> Option<(Option<&'a str>, Option<u32>)>,
-) -> Vec<Dropped<'a>> {
+) -> Vec<DroppedPackets<'a>> {
     let of_host = |host: &'a HostEvidence| {
-        let mut found = Dropped {
+        let mut found = DroppedPackets {
             host,
             senders: BTreeMap::new(),
             first: host.log.first()?.place,
@@ -103,9 +103,9 @@ fn count_nodes<'a>(case: &Case, addresses: impl Iterator<Item = &'a str> + Clone
 
 /// Returns the name of the node that differs from the others, and whether its own log shows that. Such a node drops the packets of several
 /// nodes, while the others only drop packets from it.
-fn outlier(case: &Case, all: &[Dropped<'_>]) -> (Option<String>, bool) {
+fn outlier(case: &Case, all: &[DroppedPackets<'_>]) -> (Option<String>, bool) {
     let drops_several =
-        |dropped: &&Dropped<'_>| count_nodes(case, dropped.senders.keys().copied()) > 1;
+        |dropped: &&DroppedPackets<'_>| count_nodes(case, dropped.senders.keys().copied()) > 1;
     if let Some(outlier) = all.iter().find(drops_several) {
         return (Some(case.host_name(outlier.host)), true);
     }
@@ -157,8 +157,8 @@ pub(crate) fn other_version(case: &Case) -> Option<Answer> {
 }
 
 /// A node and the others can't read each other's packets.
-pub(crate) fn unreadable(case: &Case) -> Option<Answer> {
-    let all = dropped(case, |event| match event {
+pub(crate) fn unreadable_packets(case: &Case) -> Option<Answer> {
+    let all = hosts_dropping_packets(case, |event| match event {
         LogEvent::Unreadable { sender, len, .. } => Some((sender.as_deref(), *len)),
         LogEvent::OtherTransport(sender) => Some((Some(sender), None)),
         LogEvent::OtherDigest => Some((None, None)),
@@ -169,7 +169,7 @@ pub(crate) fn unreadable(case: &Case) -> Option<Answer> {
     let has_senders = all.iter().any(|it| !it.senders.is_empty());
     let (outlier, is_in_log) = outlier(case, &all);
     // A host that reads nobody's packets may differ itself.
-    let reads_others = |dropped: &Dropped<'_>| {
+    let reads_others = |dropped: &DroppedPackets<'_>| {
         dropped
             .host
             .members()
@@ -219,13 +219,13 @@ pub(crate) fn unreadable(case: &Case) -> Option<Answer> {
 }
 
 /// Returns true if a log says explicitly that a packet is of another transport.
-fn names_transport(all: &[Dropped<'_>]) -> bool {
+fn names_transport(all: &[DroppedPackets<'_>]) -> bool {
     let is_it = |event: &LogEvent| matches!(event, LogEvent::OtherTransport(_));
     all.iter().any(|dropped| dropped.host.has_event(is_it))
 }
 
 /// Infers from the dropped packets which setting differs.
-fn difference(case: &Case, all: &[Dropped<'_>]) -> Difference {
+fn difference(case: &Case, all: &[DroppedPackets<'_>]) -> Difference {
     // Only packets from both sides show whether their digests have one length.
     let is_sender = |host: &HostEvidence| {
         let mut senders = all.iter().flat_map(|dropped| dropped.senders.keys());
@@ -293,7 +293,7 @@ fn cause(difference: Difference, outlier: Option<&str>, is_in_log: bool) -> Stri
 
 /// Nodes have a wrong address or id for another node.
 pub(crate) fn other_sender(case: &Case) -> Option<Answer> {
-    let all = dropped(case, |event| match event {
+    let all = hosts_dropping_packets(case, |event| match event {
         LogEvent::OtherSender { address, .. } => Some((Some(address), None)),
         _ => None,
     });
@@ -339,7 +339,7 @@ cause: what,
 }
 
 /// The files are equal and have names instead of addresses, so a host resolves one wrongly.
-fn wrongly_resolved(case: &Case, all: &[Dropped<'_>], why: &str) -> Option<Answer> {
+fn wrongly_resolved(case: &Case, all: &[DroppedPackets<'_>], why: &str) -> Option<Answer> {
     let lists = case.files.iter().map(|file| &file.nodes);
     let is_equal = case.files.len() > 1 && lists.clone().all(|nodes| *nodes == case.files[0].nodes);
     let is_name = |address: &String| address.parse::<IpAddr>().is_err();

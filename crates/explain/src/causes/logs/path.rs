@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::clues::is_unsteady;
-use super::links::{Works, links, ping};
+use super::links::{LinkStates, links, ping_command};
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
@@ -60,7 +60,7 @@ pub(crate) fn no_path(case: &Case) -> Option<Answer> {
             format!("{one} and {other} have no path to each other; the others hear both."),
             format!("corosync-cfgtool -n  # on {one} and {other}: which is not `connected`"),
         ),
-        (None, [other]) => unheard(case, *other),
+        (None, [other]) => describe_unheard_node(case, *other),
         (None, _) => {
             let name = case.host_name(host);
             (
@@ -134,7 +134,7 @@ fn broken_link(case: &Case) -> Option<(String, String)> {
 }
 
 /// Returns true if a node other than `by` has no working link to `node` either. The fault is then not just in the path between the two.
-fn is_lost_elsewhere(works: &Works, by: u32, node: u32) -> bool {
+fn is_lost_elsewhere(works: &LinkStates, by: u32, node: u32) -> bool {
     let mut others: BTreeMap<u32, bool> = BTreeMap::new();
     for ((other, ..), (works, _)) in works
         .iter()
@@ -207,7 +207,7 @@ fn lasting_silence(host: &HostEvidence) -> Option<&Entry> {
 }
 
 /// Returns the cause and the check for a `node` that is outside the ring, naming the node that doesn't hear it if the logs show that.
-fn unheard(case: &Case, node: u32) -> (String, String) {
+fn describe_unheard_node(case: &Case, node: u32) -> (String, String) {
     let name = case.name(node);
     // The token goes from each node to the one with the next id. The first node to miss it has not heard the one before it.
     let mut after = case.nodes.range(node + 1..);
@@ -249,8 +249,8 @@ pub(crate) fn no_link_between(case: &Case) -> Option<Answer> {
         return None;
     }
     let in_logs = || unlinked_member(case).or_else(|| half_linked(case));
-    let (a, b, place, confidence) = apart(case).or_else(in_logs)?;
-    let ping = ping(case, b);
+    let (a, b, place, confidence) = disconnected_pair(case).or_else(in_logs)?;
+    let ping = ping_command(case, b);
     let (a, b) = (case.name(a), case.name(b));
     Some(Answer {
         confidence,
@@ -267,7 +267,7 @@ pub(crate) fn no_link_between(case: &Case) -> Option<Answer> {
 }
 
 /// Finds two nodes that show each other's links as down, and both reach a third one.
-fn apart(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
+fn disconnected_pair(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
     let works = links(case);
     let ids: BTreeSet<u32> = case.hosts.iter().filter_map(|host| host.id).collect();
     let of = |by: u32| works.iter().filter(move |((from, ..), _)| *from == by);

@@ -20,7 +20,7 @@ const BY_SIGNAL: &str = "its process was";
 const REASON_MAX: f64 = 10.0;
 
 /// Returns the last message about whether the daemon runs.
-fn last_of_process(host: &HostEvidence) -> Option<&Entry> {
+fn last_lifecycle_entry(host: &HostEvidence) -> Option<&Entry> {
     let is_about = |event: &LogEvent| {
         matches!(
             event,
@@ -72,12 +72,12 @@ pub(crate) fn died(case: &Case) -> Option<Answer> {
 }
 
 /// A node that was stopped properly: its id, its name, and where a log says so.
-type Stop = (Option<u32>, String, Place);
+type CleanStop = (Option<u32>, String, Place);
 
 /// Returns the hosts whose logs end with a stop request.
-fn stopped_hosts(case: &Case) -> Vec<Stop> {
+fn stopped_hosts(case: &Case) -> Vec<CleanStop> {
     let stopped = case.hosts.iter().filter_map(|host| {
-        let last = last_of_process(host)?;
+        let last = last_lifecycle_entry(host)?;
         let is_about = |event: &LogEvent| matches!(event, LogEvent::Stopped | LogEvent::Starts);
         let asked = host
             .entries(is_about)
@@ -91,9 +91,9 @@ fn stopped_hosts(case: &Case) -> Vec<Stop> {
 
 /// Returns the hosts whose logs show a normal exit of corosync but no stop request. An exit because of an outdated file looks the same, but
 /// is preceded by a message, so it is left out.
-fn ended_hosts(case: &Case) -> Vec<Stop> {
+fn ended_hosts(case: &Case) -> Vec<CleanStop> {
     let ended = case.hosts.iter().filter_map(|host| {
-        let last = last_of_process(host).filter(|last| last.event == LogEvent::Ended(None))?;
+        let last = last_lifecycle_entry(host).filter(|last| last.event == LogEvent::Ended(None))?;
         let is_outdated = host.has_event(|event| matches!(event, LogEvent::OldFile { .. }));
         (!is_outdated).then(|| (host.id, case.host_name(host), last.place))
     });
@@ -101,7 +101,7 @@ fn ended_hosts(case: &Case) -> Vec<Stop> {
 }
 
 /// Returns the nodes without a log that left the ring cleanly, according to the others, and have not returned.
-fn departed(case: &Case) -> Vec<Stop> {
+fn cleanly_departed(case: &Case) -> Vec<CleanStop> {
     let mut gone: BTreeMap<u32, Place> = BTreeMap::new();
     for host in &case.hosts {
         for loss in losses(host).iter().filter(|loss| loss.orderly) {
@@ -182,10 +182,10 @@ pub(crate) fn stopped(case: &Case) -> Option<Answer> {
     // A stopped host whose id is unknown may be one of the departed nodes, and would be listed twice.
     let has_ids = stopped.iter().all(|(id, ..)| id.is_some());
     if has_ids && (is_in_log || is_orderly) {
-        stopped.extend(departed(case));
+        stopped.extend(cleanly_departed(case));
     }
     let (_, _, place) = *stopped.first()?;
-    let is_unrelated = |(id, ..): &Stop| id.is_some_and(|id| is_unrelated(case, id));
+    let is_unrelated = |(id, ..): &CleanStop| id.is_some_and(|id| is_unrelated(case, id));
     let is_other = stopped.iter().all(is_unrelated);
     let names: BTreeSet<&str> = stopped.iter().map(|(_, name, _)| name.as_str()).collect();
     let names = names.into_iter().collect::<Vec<_>>().join(", ");
@@ -284,7 +284,7 @@ const REFUSALS: [(&str, &str, &str); 5] = [
 /// corosync refuses to start.
 pub(crate) fn does_not_start(case: &Case) -> Option<Answer> {
     let refused = case.hosts.iter().filter_map(|host| {
-        let last = last_of_process(host)?;
+        let last = last_lifecycle_entry(host)?;
         if !matches!(last.event, LogEvent::Ended(Some(_))) {
             return None;
         }
@@ -333,7 +333,7 @@ pub(crate) fn does_not_start(case: &Case) -> Option<Answer> {
     };
     let quoted = text.split('\'').nth(1).filter(is_name);
     let place = case.cite(entry.place);
-    let (reason, more) = shortened(
+    let (reason, more) = shorten_to_fit(
         text.trim_end_matches('.'),
         known.map(|(words, ..)| *words),
         place.len(),
@@ -352,7 +352,7 @@ pub(crate) fn does_not_start(case: &Case) -> Option<Answer> {
 
 /// Fits a message into the line of an answer, beside a citation of `place` columns. Returns the text for that line and the details. If the
 /// message is too long, the line gets only the part that contains `words`, and the details get all of it.
-fn shortened<'a>(text: &'a str, words: Option<&str>, place: usize) -> (&'a str, String) {
+fn shorten_to_fit<'a>(text: &'a str, words: Option<&str>, place: usize) -> (&'a str, String) {
     let is_long = text.len() + place + " ().".len() > TEXT_MAX;
     let part = words.and_then(|words| text.split(": ").find(|part| part.contains(words)));
     match part.filter(|_| is_long) {
@@ -367,7 +367,7 @@ pub(crate) fn exited(case: &Case) -> Option<Answer> {
         return None;
     }
     let (host, entry, status) = case.hosts.iter().find_map(|host| {
-        let last = last_of_process(host)?;
+        let last = last_lifecycle_entry(host)?;
         match last.event {
             LogEvent::Ended(Some(status)) => Some((host, last, status)),
             _ => None,

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::files::removed;
-use super::links::ping;
+use super::links::ping_command;
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
@@ -67,7 +67,7 @@ pub(crate) fn missing_votes(case: &Case) -> Option<Answer> {
         quorum.quorate
             && quorum.device.is_none()
             && (1..quorum.expected).contains(&quorum.total)
-            && quorum.all().is_some()
+            && quorum.complete_members().is_some()
     })?;
     Some(Answer {
         confidence: Confidence::Likely,
@@ -125,7 +125,7 @@ pub(crate) fn idle_two_node(case: &Case) -> Option<Answer> {
 }
 
 /// A host that has no quorum because of `wait_for_all`.
-struct Waiting<'a> {
+struct WaitingHost<'a> {
     /// The host.
     host: &'a HostEvidence,
     /// The line that shows that it waits.
@@ -137,7 +137,7 @@ struct Waiting<'a> {
 }
 
 /// Returns the host's state if it is still waiting for all nodes, according to its tools or else its log.
-fn waiting<'a>(case: &Case, host: &'a HostEvidence) -> Option<Waiting<'a>> {
+fn waiting_for_all<'a>(case: &Case, host: &'a HostEvidence) -> Option<WaitingHost<'a>> {
     let blocked = host.last_quorum().filter(|(_, quorum)| {
         !quorum.quorate
             && quorum.has("WaitForAll")
@@ -161,7 +161,7 @@ fn waiting<'a>(case: &Case, host: &'a HostEvidence) -> Option<Waiting<'a>> {
             _ => return None,
         }
     };
-    host.no_daemon.is_none().then_some(Waiting {
+    host.no_daemon.is_none().then_some(WaitingHost {
         host,
         place,
         votes,
@@ -170,7 +170,7 @@ fn waiting<'a>(case: &Case, host: &'a HostEvidence) -> Option<Waiting<'a>> {
 }
 
 /// After a cold start, two groups of nodes both run and wait for each other. `present` holds the members of the first host's ring.
-fn wait_apart(case: &Case, all: &[Waiting<'_>], present: &BTreeSet<u32>) -> Option<Answer> {
+fn wait_apart(case: &Case, all: &[WaitingHost<'_>], present: &BTreeSet<u32>) -> Option<Answer> {
     let one = all.first().filter(|_| !present.is_empty())?;
     let (other, members) = all.iter().find_map(|other| {
         let members = other
@@ -180,12 +180,12 @@ fn wait_apart(case: &Case, all: &[Waiting<'_>], present: &BTreeSet<u32>) -> Opti
         Some((other, members))
     })?;
     let (a, b) = (case.host_name(one.host), case.host_name(other.host));
-    let shown = |waiting: &Waiting<'_>| waiting.host.last_quorum().is_some();
+    let shown = |waiting: &WaitingHost<'_>| waiting.host.last_quorum().is_some();
     Some(Answer {
         // The log of a killed process looks the same, so only the tools' output proves that both still run.
         confidence: if shown(one) && shown(other) { Confidence::Certain } else { Confidence::Likely },
         cause: format!("{a} and {b} both run, but can't reach each other."),
-        check: format!("{}; nft list ruleset  # on {a}, then the reverse", ping(case, *members.first()?)),
+        check: format!("{}; nft list ruleset  # on {a}, then the reverse", ping_command(case, *members.first()?)),
         remedy: "Open 5405/udp in both directions, or repair the network between.".to_owned(),
         why: format!("Each waits ({}, {}).", case.cite(one.place), case.cite(other.place)),
         more: "After a cold start, there is no quorum until all nodes have met. Don't cancel the wait: both sides could have quorum then."
@@ -198,10 +198,10 @@ pub(crate) fn waits_for_all(case: &Case) -> Option<Answer> {
     let mut all: Vec<_> = case
         .hosts
         .iter()
-        .filter_map(|host| waiting(case, host))
+        .filter_map(|host| waiting_for_all(case, host))
         .collect();
     all.sort_by_key(|waiting| waiting.host.last_quorum().is_none());
-    let Waiting {
+    let WaitingHost {
         host,
         place,
         votes,
@@ -242,14 +242,14 @@ pub(crate) fn too_few_votes(case: &Case) -> Option<Answer> {
     {
         return None;
     }
-    let members = quorum.all().into_iter().flatten();
+    let members = quorum.complete_members().into_iter().flatten();
     let present: BTreeSet<u32> = members.map(|(node, _)| *node).collect();
     let missing = if present.is_empty() {
         Vec::new()
     } else {
         case.others(&present)
     };
-    if let Some(split) = split(case, &present, &missing, *place) {
+    if let Some(split) = split_without_majority(case, &present, &missing, *place) {
         return Some(split);
     }
     let who = case.list(missing);
@@ -302,12 +302,17 @@ fn all_apart(case: &Case, sides: &BTreeSet<Vec<u32>>, place: Place) -> Answer {
 pub(crate) fn sides(case: &Case) -> BTreeSet<Vec<u32>> {
     let shown = case.hosts.iter().filter_map(HostEvidence::last_quorum);
     shown
-        .filter_map(|(_, quorum)| Some(quorum.all()?.keys().copied().collect()))
+        .filter_map(|(_, quorum)| Some(quorum.complete_members()?.keys().copied().collect()))
         .collect()
 }
 
 /// Nodes run on both sides, and neither has enough votes.
-fn split(case: &Case, present: &BTreeSet<u32>, missing: &[u32], place: Place) -> Option<Answer> {
+fn split_without_majority(
+    case: &Case,
+    present: &BTreeSet<u32>,
+    missing: &[u32],
+    place: Place,
+) -> Option<Answer> {
     let here = case
         .hosts
         .iter()
@@ -340,7 +345,7 @@ fn split(case: &Case, present: &BTreeSet<u32>, missing: &[u32], place: Place) ->
         )
     } else {
         (
-            format!("{}; corosync-cfgtool -s", ping(case, first)),
+            format!("{}; corosync-cfgtool -s", ping_command(case, first)),
             "Repair the network between them. Remove no node from the files.",
         )
     };

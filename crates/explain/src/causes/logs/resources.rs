@@ -11,7 +11,7 @@ use crate::logs::input::Place;
 use crate::logs::tools::Resources;
 
 /// Looks at the last status output of each host, and returns the first for which `is` holds.
-fn shown(case: &Case, is: impl Fn(&Resources) -> bool) -> Option<(Place, &Resources)> {
+fn find_in_status(case: &Case, is: impl Fn(&Resources) -> bool) -> Option<(Place, &Resources)> {
     let mut last = case.hosts.iter().filter_map(|host| host.resources.last());
     let (place, resources) = last.find(|(_, resources)| is(resources))?;
     Some((*place, resources))
@@ -23,13 +23,13 @@ fn list(names: &BTreeSet<String>) -> String {
 }
 
 /// Returns the singular text `one` if there is exactly one name, and otherwise the plural text `several`.
-fn form<'a>(names: &BTreeSet<String>, one: &'a str, several: &'a str) -> &'a str {
+fn singular_or_plural<'a>(names: &BTreeSet<String>, one: &'a str, several: &'a str) -> &'a str {
     if names.len() == 1 { one } else { several }
 }
 
 /// Pacemaker starts nothing without a fence device.
 pub(crate) fn no_fence_device(case: &Case) -> Option<Answer> {
-    let (place, _) = shown(case, |it| {
+    let (place, _) = find_in_status(case, |it| {
         it.lacks_device && !(it.stopped.is_empty() && it.unclean.is_empty())
     })?;
     Some(Answer {
@@ -46,7 +46,7 @@ pub(crate) fn no_fence_device(case: &Case) -> Option<Answer> {
 
 /// Pacemaker's daemons have not found each other yet: all nodes look lost.
 pub(crate) fn no_coordinator(case: &Case) -> Option<Answer> {
-    let (place, _) = shown(case, |it| it.lacks_coordinator)?;
+    let (place, _) = find_in_status(case, |it| it.lacks_coordinator)?;
     Some(Answer {
         confidence: Confidence::Certain,
         cause: "Pacemaker has only just started, or its nodes do not find each other.".to_owned(),
@@ -71,14 +71,14 @@ pub(crate) fn unfenced(case: &Case) -> Option<Answer> {
     let is_lost = |it: &Resources| {
         !it.unclean.is_empty() && !it.lacks_device && !it.lacks_coordinator && !it.online.is_empty()
     };
-    let (place, resources) = shown(case, is_lost)?;
+    let (place, resources) = find_in_status(case, is_lost)?;
     let names = list(&resources.unclean);
     let one = resources.unclean.first()?;
     Some(Answer {
         confidence: Confidence::Certain,
         cause: format!(
             "{names} {}",
-            form(
+            singular_or_plural(
                 &resources.unclean,
                 "was lost and is not fenced, so what it ran waits.",
                 "were lost and are not fenced, so what they ran waits."
@@ -93,7 +93,7 @@ pub(crate) fn unfenced(case: &Case) -> Option<Answer> {
 
 /// An agent fails.
 pub(crate) fn agent_fails(case: &Case) -> Option<Answer> {
-    let (place, resources) = shown(case, |it| !it.failures.is_empty())?;
+    let (place, resources) = find_in_status(case, |it| !it.failures.is_empty())?;
     let is_down = |resource: &str| resources.stopped.contains(resource);
     let first = resources.failures.iter().find(|it| is_down(&it.resource));
     let first = first.or(resources.failures.first())?;
@@ -120,7 +120,7 @@ pub(crate) fn agent_fails(case: &Case) -> Option<Answer> {
 
 /// Pacemaker is in maintenance mode.
 pub(crate) fn maintenance(case: &Case) -> Option<Answer> {
-    let (place, _) = shown(case, |it| it.is_idle)?;
+    let (place, _) = find_in_status(case, |it| it.is_idle)?;
     Some(Answer {
         confidence: Confidence::Certain,
         cause: "Maintenance mode is on: Pacemaker leaves everything as it is.".to_owned(),
@@ -133,7 +133,7 @@ pub(crate) fn maintenance(case: &Case) -> Option<Answer> {
 
 /// Nodes are offline, and nothing else is known.
 pub(crate) fn offline(case: &Case) -> Option<Answer> {
-    let (place, resources) = shown(case, |it| !it.offline.is_empty())?;
+    let (place, resources) = find_in_status(case, |it| !it.offline.is_empty())?;
     if case.outage.is_some() || resources.offline == resources.unclean {
         return None;
     }
@@ -143,7 +143,7 @@ pub(crate) fn offline(case: &Case) -> Option<Answer> {
         confidence: Confidence::Likely,
         cause: format!(
             "{names} {}",
-            form(
+            singular_or_plural(
                 &resources.offline,
                 "is off or cut off, or its corosync doesn't run.",
                 "are off or cut off, or their corosync doesn't run."

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::links::ping;
+use super::links::ping_command;
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
@@ -41,7 +41,7 @@ pub(crate) fn two_node(case: &Case) -> Option<Answer> {
     let quorate: Vec<_> = shown.iter().filter(|(_, quorum)| quorum.quorate).collect();
     let apart = quorate.iter().enumerate().find_map(|(index, one)| {
         let is_apart = |other: &&&&(Place, Quorum)| {
-            let members = one.1.all().zip(other.1.all());
+            let members = one.1.complete_members().zip(other.1.complete_members());
             members.is_some_and(|(one, other)| other.keys().all(|node| !one.contains_key(node)))
         };
         quorate[index + 1..]
@@ -186,7 +186,7 @@ pub(crate) fn too_few_expected(case: &Case) -> Option<Answer> {
         let linked = host
             .links
             .last()
-            .map(|(_, links)| links.down().len() + side.members.len());
+            .map(|(_, links)| links.unreachable_nodes().len() + side.members.len());
         let listed = linked.or_else(|| case.files.iter().map(|file| file.nodes.len()).min());
         let (listed, confidence) = match listed {
             Some(listed) => (listed, Confidence::Certain),
@@ -259,7 +259,7 @@ impl Side {
 /// Returns what a running host shows last, if it has quorum.
 pub(crate) fn quorate_side(host: &HostEvidence) -> Option<Side> {
     if let Some((place, quorum)) = host.last_quorum() {
-        let members = quorum.all()?.keys().copied().collect();
+        let members = quorum.complete_members()?.keys().copied().collect();
         let votes = Some((quorum.total, quorum.expected));
         return quorum.quorate.then_some(Side {
             members,
@@ -344,7 +344,7 @@ pub(crate) fn both_quorate(case: &Case) -> Option<Answer> {
         cause: format!("Split brain: {one} {run} without {other}, and both sides have quorum."),
         check: format!(
             "{}; corosync-quorumtool -s  # on both sides",
-            ping(case, *large.members.first()?)
+            ping_command(case, *large.members.first()?)
         ),
         remedy: if is_even {
             "Stop the services of one side now, then repair the network between.".to_owned()

@@ -59,7 +59,7 @@ pub(crate) fn in_two_rings(case: &Case) -> Option<Answer> {
 }
 
 /// A node drops out and is back at once, again and again, while knet's heartbeats are always answered.
-pub(crate) fn replaced(case: &Case) -> Option<Answer> {
+pub(crate) fn repeatedly_replaced(case: &Case) -> Option<Answer> {
     if in_two_rings(case).is_some() {
         return None;
     }

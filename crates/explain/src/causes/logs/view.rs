@@ -37,7 +37,7 @@ impl<'a> HostLog<'a> {
     }
 
     /// Returns the retransmit requests, each with the sequence numbers that it lists.
-    pub(super) fn requests(&self) -> Vec<(&'a Entry, &'a BTreeSet<u32>)> {
+    pub(super) fn retransmit_requests(&self) -> Vec<(&'a Entry, &'a BTreeSet<u32>)> {
         let lists = self.entries.iter().filter_map(|entry| match &entry.event {
             LogEvent::Retransmits(numbers) => Some((*entry, numbers)),
             _ => None,
@@ -90,7 +90,7 @@ impl<'a> IncidentView<'a> {
                 .collect(),
         });
         let logs: Vec<_> = logs.collect();
-        let stops = stops(case);
+        let stops = clean_stops(case);
         let is_stop = |down: &LinkOutage<'_>| {
             stops
                 .iter()
@@ -98,7 +98,7 @@ impl<'a> IncidentView<'a> {
         };
         let downs = logs
             .iter()
-            .flat_map(downs)
+            .flat_map(link_outages)
             .filter(|it| !is_stop(it))
             .collect();
         Self { case, logs, downs }
@@ -152,7 +152,7 @@ impl<'a> IncidentView<'a> {
     }
 
     /// Returns the earliest time, in seconds, at which another node noticed that `node` was missing.
-    pub(super) fn alarm(&self, node: u32) -> Option<f64> {
+    pub(super) fn absence_noticed_at(&self, node: u32) -> Option<f64> {
         let of_log = |log: &HostLog<'_>| {
             let loss = log
                 .losses
@@ -226,7 +226,7 @@ fn last_healthy(case: &Case) -> f64 {
 }
 
 /// Returns each clean stop of a node: its id and the time in seconds.
-pub(super) fn stops(case: &Case) -> Vec<(u32, f64)> {
+pub(super) fn clean_stops(case: &Case) -> Vec<(u32, f64)> {
     let mut stops = Vec::new();
     for host in &case.hosts {
         let own = host.entries(|it| *it == LogEvent::Stopped);
@@ -239,7 +239,7 @@ pub(super) fn stops(case: &Case) -> Vec<(u32, f64)> {
 }
 
 /// Returns the links that went down in a log, unless another link to that node still worked.
-fn downs<'a>(log: &HostLog<'a>) -> Vec<LinkOutage<'a>> {
+fn link_outages<'a>(log: &HostLog<'a>) -> Vec<LinkOutage<'a>> {
     let says_so = log.host.has_event(|it| matches!(it, LogEvent::NoLinks(_)))
         || log
             .host

@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::clues::{self, Clue};
-use super::links::target;
+use super::links::address_or_placeholder;
 use super::network::never_heard;
 use super::process::{is_last_running, not_running};
 use super::quorum::sides;
@@ -185,7 +185,7 @@ fn detail(view: &IncidentView<'_>, it: &Hypothesis) -> String {
 }
 
 /// Replaces the placeholders in one of a cause's texts.
-fn fill(view: &IncidentView<'_>, it: &Hypothesis, text: &str) -> String {
+fn fill_placeholders(view: &IncidentView<'_>, it: &Hypothesis, text: &str) -> String {
     let case = view.case;
     let both = match &clues::paused_together(view)[..] {
         all if all.len() > 1 && all.len() == case.nodes.len() => "All nodes".into(),
@@ -212,7 +212,7 @@ fn fill(view: &IncidentView<'_>, it: &Hypothesis, text: &str) -> String {
     );
     let text = text.replace(
         "ADDRESS",
-        &target(case, Some(it.node).filter(|it| case.nodes.contains(it))),
+        &address_or_placeholder(case, Some(it.node).filter(|it| case.nodes.contains(it))),
     );
     let text = text.replace("BOTH", &both).replace("NODE", &name);
     text.strip_prefix("some")
@@ -244,12 +244,12 @@ fn answer(view: &IncidentView<'_>, it: &Hypothesis, confidence: Confidence) -> A
     }) && (clues::CAME_BACK.find)(view, it.node).is_some();
     Answer {
         confidence,
-        cause: fill(view, it, suspect.cause),
-        check: fill(view, it, suspect.check),
+        cause: fill_placeholders(view, it, suspect.cause),
+        check: fill_placeholders(view, it, suspect.check),
         remedy: if is_false_positive && suspect.detail != Detail::Nothing {
             "Raise `detect_unreachable`, or set `failure_detection: patient`.".into()
         } else {
-            fill(view, it, suspect.remedy)
+            fill_placeholders(view, it, suspect.remedy)
         },
         why: it
             .found
@@ -266,7 +266,7 @@ fn answer(view: &IncidentView<'_>, it: &Hypothesis, confidence: Confidence) -> A
 }
 
 /// Returns the best explanation of the problem in the ring. Unless that is certain, the second best follows as its rival.
-pub(crate) fn ring(case: &Case) -> Vec<Answer> {
+pub(crate) fn best_ring_answer(case: &Case) -> Vec<Answer> {
     let view = IncidentView::new(case);
     let all = if has_trouble(&view) {
         hypotheses(&view)
@@ -310,9 +310,9 @@ fn answer_from_note(case: &Case, note: &Note, confidence: Confidence, why: &str)
     let known = note.known?;
     Some(Answer {
         confidence,
-        cause: case.about(note, known.meaning),
-        check: case.about(note, known.check),
-        remedy: case.about(note, known.remedy),
+        cause: case.fill_placeholders(note, known.meaning),
+        check: case.fill_placeholders(note, known.check),
+        remedy: case.fill_placeholders(note, known.remedy),
         why: format!("{why} ({}).", case.cite(note.place)),
         more: String::new(),
     })
@@ -320,7 +320,7 @@ fn answer_from_note(case: &Case, note: &Note, confidence: Confidence, why: &str)
 
 /// Returns answers for the lines with this role that other programs logged when the ring's problem began. If the ring shows no problem,
 /// lines at any time count.
-fn surroundings(case: &Case, role: Role) -> Vec<Answer> {
+fn answers_from_other_programs(case: &Case, role: Role) -> Vec<Answer> {
     if case.notes.timed.iter().all(|it| it.role() != Some(role)) {
         return Vec::new();
     }
@@ -359,14 +359,19 @@ fn surroundings(case: &Case, role: Role) -> Vec<Answer> {
         let is_first = answers
             .iter()
             .all(|it: &Answer| it.confidence != Confidence::Certain);
-        answers.extend(judge(&view, all.first(), note, is_first && onset.is_some()));
+        answers.extend(rate_foreign_line(
+            &view,
+            all.first(),
+            note,
+            is_first && onset.is_some(),
+        ));
     }
     answers
 }
 
 /// Rates another program's line by whether it comes from the node that the `best` hypothesis suspects. `is_first` is true if no earlier
 /// line was rated as certain.
-fn judge(
+fn rate_foreign_line(
     view: &IncidentView<'_>,
     best: Option<&Hypothesis>,
     note: &Note,
@@ -374,7 +379,7 @@ fn judge(
 ) -> Option<Answer> {
     let case = view.case;
     let writer = case
-        .writer(note)
+        .host_that_logged(note)
         .and_then(|host| view.logs.iter().find(|it| std::ptr::eq(it.host, host)))
         .map(|it| it.id);
     let is_suspected = best.is_some_and(|it| Some(it.node) == writer);
@@ -403,13 +408,13 @@ fn judge(
 }
 
 /// Another program reports a fault that is known to disturb a ring.
-pub(crate) fn faults(case: &Case) -> Vec<Answer> {
-    surroundings(case, Role::Fault)
+pub(crate) fn reported_faults(case: &Case) -> Vec<Answer> {
+    answers_from_other_programs(case, Role::Fault)
 }
 
 /// Another program reports something that may disturb a ring.
-pub(crate) fn suspicions(case: &Case) -> Vec<Answer> {
-    surroundings(case, Role::Suspect)
+pub(crate) fn reported_suspicions(case: &Case) -> Vec<Answer> {
+    answers_from_other_programs(case, Role::Suspect)
 }
 
 /// A host was reset. That ends an incident, and is the answer if nothing shows how it began.

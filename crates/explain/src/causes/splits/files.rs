@@ -5,7 +5,7 @@
 
 use ringwright_sims::Implementation;
 
-use super::Split;
+use super::SplitCause;
 use crate::cause::{Advice, Cause};
 use crate::evidence::fact::{FactKind, UnreadableReason};
 use crate::evidence::judge::{Assessment, Case};
@@ -15,7 +15,7 @@ use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 use crate::simulate::remedy::Remedy;
 use crate::simulate::{Question, conf};
 
-pub(crate) const SPLIT: Split = Split {
+pub(crate) const SPLIT: SplitCause = SplitCause {
     cause: &CAUSE,
     judge: Some(judge),
     faults: FAULTS,
@@ -81,20 +81,20 @@ fn judge(case: &Case<'_>) -> Assessment {
     let unsupported = |kind: &FactKind| matches!(kind, FactKind::Unsupported { .. });
     let unsupported = case.because_all(unsupported, "");
     assessment.silent.extend(unsupported);
-    for fact in case.seen(|kind| matches!(kind, FactKind::NeverSpeaks { .. })) {
+    for fact in case.facts_matching(|kind| matches!(kind, FactKind::NeverSpeaks { .. })) {
         if let FactKind::NeverSpeaks { node } = fact.kind
             && case.outside.iter().any(|(outside, _)| *outside == node)
             && !case.is_absent(node)
         {
             let conclusion = "its machine is up: its nodelist may lack the other nodes";
-            assessment.supported.push(case.because(fact, conclusion));
+            assessment.supported.push(case.to_reason(fact, conclusion));
         }
     }
-    for fact in case.seen(|kind| matches!(kind, FactKind::FilesAgree { .. })) {
+    for fact in case.facts_matching(|kind| matches!(kind, FactKind::FilesAgree { .. })) {
         if case.facts.nodes.len() <= count_files(case) {
             assessment
                 .ruled_out
-                .push(case.because(fact, "if these are the files that the daemons loaded"));
+                .push(case.to_reason(fact, "if these are the files that the daemons loaded"));
         }
     }
     if assessment.supported.is_empty()
@@ -178,7 +178,7 @@ fn several(question: &Question) -> bool {
 /// Starts all nodes within two seconds, in any order.
 fn start(builder: &mut ScheduleBuilder) {
     for node in builder.nodes.clone() {
-        let at = builder.time(0.0, 2.0);
+        let at = builder.draw_time(0.0, 2.0);
         builder.start(at, &[node]);
     }
     builder.run_until_settled();

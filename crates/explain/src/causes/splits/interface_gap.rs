@@ -5,7 +5,7 @@
 
 use ringwright_sims::Implementation;
 
-use super::Split;
+use super::SplitCause;
 use crate::cause::{Advice, Cause};
 use crate::evidence::fact::FactKind;
 use crate::evidence::judge::{Assessment, Case};
@@ -14,7 +14,7 @@ use crate::simulate::builder::{RING_FORMED, ScheduleBuilder};
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 use crate::simulate::remedy::for_late_network;
 
-pub(crate) const SPLIT: Split = Split {
+pub(crate) const SPLIT: SplitCause = SplitCause {
     cause: &CAUSE,
     judge: Some(judge),
     faults: FAULTS,
@@ -69,7 +69,7 @@ fn judge(case: &Case<'_>) -> Assessment {
     let silent = |node| {
         let matching =
             |kind: &FactKind| matches!(kind, FactKind::Silent { node: n, .. } if *n == node);
-        case.seen(matching).next()
+        case.facts_matching(matching).next()
     };
     let gone = |kind: &FactKind| match kind {
         FactKind::Loopback { .. } | FactKind::AddressGone => true,
@@ -81,18 +81,20 @@ fn judge(case: &Case<'_>) -> Assessment {
         _ => false,
     };
     assessment.supported = case.because_all(gone, "");
-    for fact in case.seen(|kind| matches!(kind, FactKind::SendFailed { .. })) {
+    for fact in case.facts_matching(|kind| matches!(kind, FactKind::SendFailed { .. })) {
         let conclusion = "as when its interface or its route is gone";
-        assessment.supported.push(case.because(fact, conclusion));
+        assessment.supported.push(case.to_reason(fact, conclusion));
     }
     for &(node, _) in &case.outside {
-        let answers = case.seen(|kind| *kind == FactKind::Answers { node }).next();
+        let answers = case
+            .facts_matching(|kind| *kind == FactKind::Answers { node })
+            .next();
         if let Some(fact) = answers {
             let conclusion = "so its interface is up";
-            assessment.ruled_out.push(case.because(fact, conclusion));
+            assessment.ruled_out.push(case.to_reason(fact, conclusion));
         } else if let (Some(fact), None) = (case.speaks_outside(node), silent(node)) {
             let conclusion = "a daemon without its interface sends nothing until it is back";
-            assessment.ruled_out.push(case.because(fact, conclusion));
+            assessment.ruled_out.push(case.to_reason(fact, conclusion));
         } else {
             let name = case.facts.name(node);
             let text = format!(
@@ -134,19 +136,19 @@ const FAULTS: &[Fault] = &[
 /// Takes the victim's interface down and removes its addresses at `from` seconds, and restores them `length` seconds later.
 fn gap(builder: &mut ScheduleBuilder, from: f64, length: f64) {
     let victim = builder.victim;
-    builder.put(from, format_args!("down {victim}"));
-    builder.put(from, format_args!("flush {victim}"));
-    builder.put(from + length, format_args!("up {victim}"));
+    builder.add_command(from, format_args!("down {victim}"));
+    builder.add_command(from, format_args!("flush {victim}"));
+    builder.add_command(from + length, format_args!("up {victim}"));
 }
 
 fn alone(builder: &mut ScheduleBuilder) {
-    let (gone, length) = (builder.time(3.0, 4.0), builder.time(0.1, 3.0));
+    let (gone, length) = (builder.draw_time(3.0, 4.0), builder.draw_time(0.1, 3.0));
     builder.start(0.0, &[builder.victim]);
     gap(builder, gone, length);
     let mut at = gone + length + 2.0;
     for node in builder.others() {
         builder.start(at, &[node]);
-        at += builder.time(0.0, 2.0);
+        at += builder.draw_time(0.0, 2.0);
     }
     builder.run_until_settled();
 }
@@ -154,8 +156,8 @@ fn alone(builder: &mut ScheduleBuilder) {
 fn member(builder: &mut ScheduleBuilder) {
     let longest = (3.0 * builder.token).max(4.0);
     let (gone, length) = (
-        builder.time(RING_FORMED, RING_FORMED + 1.0),
-        builder.time(0.1, longest),
+        builder.draw_time(RING_FORMED, RING_FORMED + 1.0),
+        builder.draw_time(0.1, longest),
     );
     builder.start_all();
     gap(builder, gone, length);

@@ -4,7 +4,7 @@
 
 use ringwright_sims::Implementation;
 
-use super::Split;
+use super::SplitCause;
 use crate::cause::{Advice, Cause};
 use crate::evidence::fact::FactKind;
 use crate::evidence::judge::{Assessment, Case};
@@ -13,7 +13,7 @@ use crate::simulate::builder::ScheduleBuilder;
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 use crate::simulate::remedy::for_late_network;
 
-pub(crate) const SPLIT: Split = Split {
+pub(crate) const SPLIT: SplitCause = SplitCause {
     cause: &CAUSE,
     judge: Some(judge),
     faults: FAULTS,
@@ -66,7 +66,7 @@ fn judge(case: &Case<'_>) -> Assessment {
         if let Some(fact) = case.speaks(node) {
             assessment
                 .ruled_out
-                .push(case.because(fact, "so its daemon is running"));
+                .push(case.to_reason(fact, "so its daemon is running"));
             continue;
         }
         let absent = |kind: &FactKind| match kind {
@@ -118,20 +118,20 @@ const FAULTS: &[Fault] = &[
 
 fn late_address(builder: &mut ScheduleBuilder) {
     let victim = builder.victim;
-    let late = builder.time(0.0, 1.0);
-    builder.put(0.0, format_args!("flush {victim}"));
+    let late = builder.draw_time(0.0, 1.0);
+    builder.add_command(0.0, format_args!("flush {victim}"));
     builder.start(0.0, &builder.others());
     builder.start(0.5, &[victim]);
-    builder.put(0.5 + late, format_args!("up {victim}"));
+    builder.add_command(0.5 + late, format_args!("up {victim}"));
     builder.run_until_settled();
 }
 
 fn late_link(builder: &mut ScheduleBuilder) {
     let victim = builder.victim;
-    let late = builder.time(1.0, 5.0);
-    builder.put(0.0, format_args!("down {victim}"));
+    let late = builder.draw_time(1.0, 5.0);
+    builder.add_command(0.0, format_args!("down {victim}"));
     builder.start(0.0, &builder.others());
     builder.start(0.5, &[victim]);
-    builder.put(0.5 + late, format_args!("up {victim}"));
+    builder.add_command(0.5 + late, format_args!("up {victim}"));
     builder.run_until_settled();
 }

@@ -4,7 +4,7 @@
 
 use ringwright_sims::Implementation;
 
-use super::Split;
+use super::SplitCause;
 use crate::cause::{Advice, Cause};
 use crate::evidence::fact::FactKind;
 use crate::evidence::judge::{Assessment, Case};
@@ -13,7 +13,7 @@ use crate::simulate::builder::{RING_FORMED, ScheduleBuilder, list};
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 use crate::simulate::remedy::Remedy;
 
-pub(crate) const SPLIT: Split = Split {
+pub(crate) const SPLIT: SplitCause = SplitCause {
     cause: &CAUSE,
     judge: Some(judge),
     faults: FAULTS,
@@ -86,6 +86,6 @@ fn loss(builder: &mut ScheduleBuilder) {
     let loss = builder.rng.range(50, 300);
     let all = list(&builder.nodes);
     builder.start_all();
-    builder.put(RING_FORMED, format_args!("link {all} > {all} loss={loss}"));
+    builder.add_command(RING_FORMED, format_args!("link {all} > {all} loss={loss}"));
     builder.run_until(RING_FORMED + 40.0);
 }

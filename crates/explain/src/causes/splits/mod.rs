@@ -19,7 +19,7 @@ use crate::evidence::judge::Judge;
 use crate::simulate::Fault;
 
 /// A cause, and how each source finds it.
-pub(crate) struct Split {
+pub(crate) struct SplitCause {
     /// The cause's description.
     pub(super) cause: &'static Cause,
     /// Assesses the facts from a capture or a journal; `None` if they can't say anything about this cause.

@@ -4,14 +4,14 @@
 
 use ringwright_sims::Implementation;
 
-use super::Split;
+use super::SplitCause;
 use crate::cause::{Advice, Cause};
 use crate::simulate::Question;
 use crate::simulate::builder::{RING_FORMED, ScheduleBuilder, list};
 use crate::simulate::fault::{Circumstance, Fault, Victim, on_knet};
 use crate::simulate::remedy::Remedy;
 
-pub(crate) const SPLIT: Split = Split {
+pub(crate) const SPLIT: SplitCause = SplitCause {
     cause: &CAUSE,
     judge: None,
     faults: FAULTS,
@@ -60,9 +60,9 @@ fn several_links(question: &Question) -> bool {
 }
 
 fn one_cable(builder: &mut ScheduleBuilder) {
-    let at = builder.time(RING_FORMED, RING_FORMED + 1.0);
+    let at = builder.draw_time(RING_FORMED, RING_FORMED + 1.0);
     let directions = format!("{} <> {}", builder.victim, list(&builder.others()));
     builder.start_all();
-    builder.put(at, format_args!("link {directions} cut only=0"));
+    builder.add_command(at, format_args!("link {directions} cut only=0"));
     builder.run_until_settled();
 }

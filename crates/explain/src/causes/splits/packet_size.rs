@@ -5,13 +5,13 @@
 
 use ringwright_sims::Implementation;
 
-use super::Split;
+use super::SplitCause;
 use crate::cause::{Advice, Cause};
 use crate::simulate::builder::{RING_FORMED, ScheduleBuilder, list};
 use crate::simulate::fault::{Circumstance, Fault, Victim, on_knet};
 use crate::simulate::remedy::Remedy;
 
-pub(crate) const SPLIT: Split = Split {
+pub(crate) const SPLIT: SplitCause = SplitCause {
     cause: &CAUSE,
     judge: None,
     faults: FAULTS,
@@ -60,17 +60,17 @@ const FAULTS: &[Fault] = &[Fault {
 /// Limits the packet length as a tunnel would, which takes 20 to 300 bytes of each packet and adds delay. One long message is enough: it
 /// never arrives, and the requests for it keep the token busy.
 fn long_packets(builder: &mut ScheduleBuilder) {
-    let at = builder.time(RING_FORMED, RING_FORMED + 1.0);
+    let at = builder.draw_time(RING_FORMED, RING_FORMED + 1.0);
     let longest = builder.rng.range(1172, 1452);
     let (victim, next) = (builder.victim, builder.next());
     let directions = format!("{victim} <> {}", list(&builder.others()));
     builder.start_all();
-    builder.put(RING_FORMED - 1.0, format_args!("join {next}:1 programs"));
-    builder.put(
+    builder.add_command(RING_FORMED - 1.0, format_args!("join {next}:1 programs"));
+    builder.add_command(
         at,
         format_args!("link {directions} delay=2ms len={longest}"),
     );
-    let later = builder.time(0.1, 1.0);
-    builder.put(at + later, format_args!("send {next}:1 programs 1400"));
+    let later = builder.draw_time(0.1, 1.0);
+    builder.add_command(at + later, format_args!("send {next}:1 programs 1400"));
     builder.run_until_settled();
 }

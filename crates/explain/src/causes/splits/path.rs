@@ -5,7 +5,7 @@
 use ringwright_node::NodeId;
 use ringwright_sims::Implementation;
 
-use super::Split;
+use super::SplitCause;
 use crate::cause::{Advice, Cause};
 use crate::evidence::fact::{FactKind, ReturnState};
 use crate::evidence::judge::{Assessment, Case};
@@ -14,7 +14,7 @@ use crate::simulate::fault::{Circumstance, Fault, Victim, always, on_knet};
 use crate::simulate::remedy::Remedy;
 use crate::simulate::{Question, Symptom};
 
-pub(crate) const SPLIT: Split = Split {
+pub(crate) const SPLIT: SplitCause = SplitCause {
     cause: &CAUSE,
     judge: Some(judge),
     faults: FAULTS,
@@ -67,11 +67,11 @@ fn signs(_: Implementation, is_knet: bool) -> &'static [&'static str] {
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment::default();
     let hears = |by, peer| {
-        case.seen(move |kind| *kind == FactKind::Hears { by, peer })
+        case.facts_matching(move |kind| *kind == FactKind::Hears { by, peer })
             .next()
     };
     let does_not_hear = |by: NodeId, peer: NodeId| {
-        case.seen(move |kind| matches!(kind, FactKind::DoesNotHear { by: b, peer: w, .. } if *b == by && *w == peer)).next()
+        case.facts_matching(move |kind| matches!(kind, FactKind::DoesNotHear { by: b, peer: w, .. } if *b == by && *w == peer)).next()
     };
     for &(node, members) in &case.outside {
         for &member in members {
@@ -93,14 +93,14 @@ fn judge(case: &Case<'_>) -> Assessment {
                 };
                 if case.is_explained(receiver) || case.is_explained(sender) {
                     let conclusion = "which the address or the port explains: see B and E";
-                    assessment.silent.push(case.because(fact, conclusion));
+                    assessment.silent.push(case.to_reason(fact, conclusion));
                 } else {
-                    assessment.supported.push(case.because(fact, &conclusion));
+                    assessment.supported.push(case.to_reason(fact, &conclusion));
                 }
             }
         }
     }
-    case.links(&mut assessment);
+    case.add_link_reasons(&mut assessment);
     judge_cut(case, &mut assessment);
     let refused = case.because_all(
         |kind| matches!(kind, FactKind::Refused { host, last: true, .. } if case.is_outside(*host)),
@@ -117,7 +117,7 @@ fn judge(case: &Case<'_>) -> Assessment {
 /// was gone.
 fn judge_cut(case: &Case<'_>, assessment: &mut Assessment) {
     for &(node, _) in &case.outside {
-        let Some((ReturnState::OwnRing, fact)) = case.returns(node) else {
+        let Some((ReturnState::OwnRing, fact)) = case.return_after_silence(node) else {
             continue;
         };
         let away = |kind: &FactKind| match kind {
@@ -125,14 +125,14 @@ fn judge_cut(case: &Case<'_>, assessment: &mut Assessment) {
             FactKind::Loopback { .. } => true,
             _ => false,
         };
-        let away = case.seen(away).next().is_some() || case.is_absent(node);
+        let away = case.facts_matching(away).next().is_some() || case.is_absent(node);
         if away || case.is_explained(node) {
             let conclusion = "which its interface, address or port explains: see A, B and E";
-            assessment.silent.push(case.because(fact, conclusion));
+            assessment.silent.push(case.to_reason(fact, conclusion));
         } else {
             let conclusion =
                 "no datagram passed between it and the other nodes, as with a cut cable";
-            assessment.supported.push(case.because(fact, conclusion));
+            assessment.supported.push(case.to_reason(fact, conclusion));
         }
     }
 }
@@ -238,9 +238,9 @@ fn more_than_three(question: &Question) -> bool {
 
 /// Starts all nodes, and permanently cuts the given directions once they are in one ring.
 fn cut_later(builder: &mut ScheduleBuilder, directions: &str) {
-    let at = builder.time(RING_FORMED, RING_FORMED + 1.0);
+    let at = builder.draw_time(RING_FORMED, RING_FORMED + 1.0);
     builder.start_all();
-    builder.put(at, format_args!("cut {directions}"));
+    builder.add_command(at, format_args!("cut {directions}"));
     builder.run_until_settled();
 }
 
@@ -251,7 +251,7 @@ fn cut(builder: &mut ScheduleBuilder) {
 
 fn cut_at_start(builder: &mut ScheduleBuilder) {
     let directions = format!("{} <> {}", builder.victim, list(&builder.others()));
-    builder.put(0.0, format_args!("cut {directions}"));
+    builder.add_command(0.0, format_args!("cut {directions}"));
     builder.start_all();
     builder.run_until_settled();
 }
@@ -306,13 +306,13 @@ fn several_on_knet(question: &Question) -> bool {
 
 /// Cuts the network of the first link for a while. Some runs end during the failure, others after it.
 fn flap(builder: &mut ScheduleBuilder, directions: &str) {
-    let at = builder.time(RING_FORMED, RING_FORMED + 1.0);
+    let at = builder.draw_time(RING_FORMED, RING_FORMED + 1.0);
     let observed_for = 4.4 * builder.token + 5.0;
-    let length = builder.time(1.0, 2.0 * observed_for);
+    let length = builder.draw_time(1.0, 2.0 * observed_for);
     builder.start_all();
-    builder.put(at, format_args!("link {directions} cut only=0"));
+    builder.add_command(at, format_args!("link {directions} cut only=0"));
     if length < observed_for {
-        builder.put(at + length, format_args!("link {directions} only=0"));
+        builder.add_command(at + length, format_args!("link {directions} only=0"));
     }
     builder.run_until(at + observed_for);
 }

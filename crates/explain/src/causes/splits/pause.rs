@@ -5,14 +5,14 @@
 use ringwright_node::NodeId;
 use ringwright_sims::Implementation;
 
-use super::Split;
+use super::SplitCause;
 use crate::cause::{Advice, Cause};
 use crate::evidence::fact::{Fact, FactKind, ReturnState};
 use crate::evidence::judge::{Assessment, Case};
 use crate::simulate::builder::{RING_FORMED, ScheduleBuilder};
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 
-pub(crate) const SPLIT: Split = Split {
+pub(crate) const SPLIT: SplitCause = SplitCause {
     cause: &CAUSE,
     judge: Some(judge),
     faults: FAULTS,
@@ -49,13 +49,13 @@ fn judge(case: &Case<'_>) -> Assessment {
         supported: case.because_all(|kind| *kind == FactKind::Paused, ""),
         ..Assessment::default()
     };
-    assessment.supported.extend(case.ignored());
+    assessment.supported.extend(case.pause_on_capturing_host());
     for &(node, _) in &case.outside {
         if let Some(silence) = case.silence(node) {
             judge_silence(case, node, silence, &mut assessment);
         } else if let Some(fact) = case.speaks_outside(node) {
             let conclusion = "so it is not paused";
-            assessment.ruled_out.push(case.because(fact, conclusion));
+            assessment.ruled_out.push(case.to_reason(fact, conclusion));
         }
     }
     case.if_all_inside(&mut assessment, "so it is not paused");
@@ -68,31 +68,31 @@ fn judge(case: &Case<'_>) -> Assessment {
 /// Determines whether a node that returned after this silence was paused.
 fn judge_silence(case: &Case<'_>, node: NodeId, silence: &Fact, assessment: &mut Assessment) {
     let asks = case
-        .seen(|kind| *kind == FactKind::RepeatsArp { node })
+        .facts_matching(|kind| *kind == FactKind::RepeatsArp { node })
         .next();
-    match (case.returns(node), asks) {
+    match (case.return_after_silence(node), asks) {
         (Some((ReturnState::OwnRing, fact)), _) => {
             let conclusion = "so it was running, and heard no other node";
-            assessment.ruled_out.push(case.because(fact, conclusion));
+            assessment.ruled_out.push(case.to_reason(fact, conclusion));
         }
         (Some((ReturnState::Restarted, fact)), _) => {
             let conclusion = "a paused daemon is not restarted";
-            assessment.ruled_out.push(case.because(fact, conclusion));
+            assessment.ruled_out.push(case.to_reason(fact, conclusion));
         }
         (_, Some(asks)) => {
             let conclusion = "a paused process still knows them";
-            assessment.silent.push(case.because(asks, conclusion));
+            assessment.silent.push(case.to_reason(asks, conclusion));
         }
         (Some((ReturnState::SameRing, fact)), None) if !case.is_absent(node) => {
-            assessment.supported.push(case.because(silence, ""));
+            assessment.supported.push(case.to_reason(silence, ""));
             let conclusion = "a running node that hears no other forms its own ring";
-            assessment.supported.push(case.because(fact, conclusion));
+            assessment.supported.push(case.to_reason(fact, conclusion));
             let answers = case.because_all(|kind| *kind == FactKind::Answers { node }, "");
             assessment.supported.extend(answers);
         }
         _ => {
             let conclusion = "and nothing shows whether it was running meanwhile";
-            assessment.silent.push(case.because(silence, conclusion));
+            assessment.silent.push(case.to_reason(silence, conclusion));
         }
     }
 }
@@ -109,10 +109,13 @@ const FAULTS: &[Fault] = &[Fault {
 }];
 
 fn pause(builder: &mut ScheduleBuilder) {
-    let (victim, at) = (builder.victim, builder.time(RING_FORMED, RING_FORMED + 1.0));
-    let length = builder.time(0.2, 4.0 * builder.token);
+    let (victim, at) = (
+        builder.victim,
+        builder.draw_time(RING_FORMED, RING_FORMED + 1.0),
+    );
+    let length = builder.draw_time(0.2, 4.0 * builder.token);
     builder.start_all();
-    builder.put(at, format_args!("pause {victim}"));
-    builder.put(at + length, format_args!("resume {victim}"));
+    builder.add_command(at, format_args!("pause {victim}"));
+    builder.add_command(at + length, format_args!("resume {victim}"));
     builder.run_until_settled();
 }

@@ -4,7 +4,7 @@
 
 use ringwright_sims::Implementation;
 
-use super::Split;
+use super::SplitCause;
 use crate::cause::{Advice, Cause};
 use crate::evidence::fact::{CapturePoint, FactKind};
 use crate::evidence::judge::{Assessment, Case};
@@ -13,7 +13,7 @@ use crate::simulate::builder::{RING_FORMED, ScheduleBuilder, list};
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 use crate::simulate::remedy::Remedy;
 
-pub(crate) const SPLIT: Split = Split {
+pub(crate) const SPLIT: SplitCause = SplitCause {
     cause: &CAUSE,
     judge: Some(judge),
     faults: FAULTS,
@@ -60,12 +60,12 @@ fn judge(case: &Case<'_>) -> Assessment {
         ),
         ..Assessment::default()
     };
-    for fact in case.seen(|kind| matches!(kind, FactKind::OneOwnerEach { .. })) {
+    for fact in case.facts_matching(|kind| matches!(kind, FactKind::OneOwnerEach { .. })) {
         match case.facts.capture_point {
             CapturePoint::OnPath => assessment
                 .ruled_out
-                .push(case.because(fact, "as seen where all traffic passes")),
-            _ => assessment.silent.push(case.because(
+                .push(case.to_reason(fact, "as seen where all traffic passes")),
+            _ => assessment.silent.push(case.to_reason(
                 fact,
                 "but only from this host's view: check the neighbour tables of the other hosts, too",
             )),
@@ -114,18 +114,21 @@ const FAULTS: &[Fault] = &[
 
 fn at_start(builder: &mut ScheduleBuilder) {
     let victim = builder.victim;
-    builder.put(0.0, format_args!("twin {victim} on"));
+    builder.add_command(0.0, format_args!("twin {victim} on"));
     for node in builder.nodes.clone() {
-        let at = builder.time(0.0, 1.0);
+        let at = builder.draw_time(0.0, 1.0);
         builder.start(at, &[node]);
     }
     builder.run_until_settled();
 }
 
 fn later(builder: &mut ScheduleBuilder) {
-    let (victim, at) = (builder.victim, builder.time(RING_FORMED, RING_FORMED + 1.0));
+    let (victim, at) = (
+        builder.victim,
+        builder.draw_time(RING_FORMED, RING_FORMED + 1.0),
+    );
     builder.start_all();
-    builder.put(at, format_args!("twin {victim} on"));
-    builder.put(at, format_args!("forget {}", list(&builder.nodes)));
+    builder.add_command(at, format_args!("twin {victim} on"));
+    builder.add_command(at, format_args!("forget {}", list(&builder.nodes)));
     builder.run_until_settled();
 }

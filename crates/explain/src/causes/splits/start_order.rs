@@ -4,7 +4,7 @@
 
 use ringwright_sims::Implementation;
 
-use super::Split;
+use super::SplitCause;
 use crate::cause::{Advice, Cause};
 use crate::evidence::fact::{CapturePoint, FactKind};
 use crate::evidence::judge::{Assessment, Case};
@@ -12,7 +12,7 @@ use crate::evidence::verdict::Reason;
 use crate::simulate::builder::{RING_FORMED, ScheduleBuilder};
 use crate::simulate::fault::{Circumstance, Fault, Victim, always};
 
-pub(crate) const SPLIT: Split = Split {
+pub(crate) const SPLIT: SplitCause = SplitCause {
     cause: &CAUSE,
     judge: Some(judge),
     faults: FAULTS,
@@ -43,7 +43,7 @@ fn signs(_: Implementation, _: bool) -> &'static [&'static str] {
 fn judge(case: &Case<'_>) -> Assessment {
     let shared = case.because_all(|kind| matches!(kind, FactKind::SharedAddress { .. }), "");
     let speakers = case
-        .seen(|kind| matches!(kind, FactKind::Speaks { .. }))
+        .facts_matching(|kind| matches!(kind, FactKind::Speaks { .. }))
         .count();
     let mut assessment = Assessment::default();
     match case.facts.capture_point {
@@ -89,17 +89,20 @@ const FAULTS: &[Fault] = &[
 
 fn start_order(builder: &mut ScheduleBuilder) {
     for node in builder.nodes.clone() {
-        let at = builder.time(0.0, 15.0);
+        let at = builder.draw_time(0.0, 15.0);
         builder.start(at, &[node]);
     }
     builder.run_until_settled();
 }
 
 fn crash(builder: &mut ScheduleBuilder) {
-    let (victim, at) = (builder.victim, builder.time(RING_FORMED, RING_FORMED + 1.0));
-    let later = builder.time(0.5, 3.0 * builder.token);
+    let (victim, at) = (
+        builder.victim,
+        builder.draw_time(RING_FORMED, RING_FORMED + 1.0),
+    );
+    let later = builder.draw_time(0.5, 3.0 * builder.token);
     builder.start_all();
-    builder.put(at, format_args!("crash {victim}"));
+    builder.add_command(at, format_args!("crash {victim}"));
     builder.start(at + later, &[victim]);
     builder.run_until_settled();
 }

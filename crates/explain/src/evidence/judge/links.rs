@@ -10,8 +10,8 @@ use crate::evidence::verdict::Reason;
 
 impl Case<'_> {
     /// Adds reasons for a broken path: nodes that do send, but don't answer each other's pings.
-    pub(crate) fn links(&self, assessment: &mut Assessment) {
-        for fact in self.seen(|kind| matches!(kind, FactKind::NoPong { .. })) {
+    pub(crate) fn add_link_reasons(&self, assessment: &mut Assessment) {
+        for fact in self.facts_matching(|kind| matches!(kind, FactKind::NoPong { .. })) {
             let FactKind::NoPong { by, peer, gap, .. } = &fact.kind else {
                 continue;
             };
@@ -20,23 +20,23 @@ impl Case<'_> {
                 PeerState::Silent => {}
                 PeerState::OtherLink => {
                     let conclusion = "one link is enough for a ring";
-                    assessment.silent.push(self.because(fact, conclusion));
+                    assessment.silent.push(self.to_reason(fact, conclusion));
                 }
                 _ if ends.any(|node| self.is_explained(*node)) => {
                     let conclusion = "which the address or the port explains: see B and E";
-                    assessment.silent.push(self.because(fact, conclusion));
+                    assessment.silent.push(self.to_reason(fact, conclusion));
                 }
                 _ => {
                     let conclusion =
                         "the path between them is lost, or one isn't in the other's nodelist";
-                    assessment.supported.push(self.because(fact, conclusion));
+                    assessment.supported.push(self.to_reason(fact, conclusion));
                 }
             }
         }
     }
 
     /// Returns a reason for a pause if the capture was taken on the paused host: pings arrived there, but got no answer for a while.
-    pub(crate) fn ignored(&self) -> Option<Reason> {
+    pub(crate) fn pause_on_capturing_host(&self) -> Option<Reason> {
         let CapturePoint::OnHost(host) = self.facts.capture_point else {
             return None;
         };
@@ -50,9 +50,13 @@ impl Case<'_> {
         };
         let is_refused =
             |kind: &FactKind| matches!(kind, FactKind::Refused { host: by, .. } if *by == host);
-        let fact = self.seen(ignores).find(|fact| fact.at > started)?;
-        let has_ended = self.seen(is_refused).any(|refusal| refusal.at > fact.at);
+        let fact = self
+            .facts_matching(ignores)
+            .find(|fact| fact.at > started)?;
+        let has_ended = self
+            .facts_matching(is_refused)
+            .any(|refusal| refusal.at > fact.at);
         let conclusion = "they reached its host, but its daemon did not react";
-        (!has_ended).then(|| self.because(fact, conclusion))
+        (!has_ended).then(|| self.to_reason(fact, conclusion))
     }
 }

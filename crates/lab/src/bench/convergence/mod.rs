@@ -92,19 +92,19 @@ impl Results<'_> {
         let mut idle = self
             .file
             .as_written()
-            .filter_map(|it| self.idle(it, self.options.profile));
+            .filter_map(|it| self.idle_runs(it, self.options.profile));
         self.file.config.quorum.provider.is_some() && !idle.all(|it| it.never_has_quorum())
     }
 
     /// Returns the runs of a fault.
-    fn fault(&self, variant: &Variant, scenario: Scenario) -> Option<Summary> {
+    fn runs_of_fault(&self, variant: &Variant, scenario: Scenario) -> Option<Summary> {
         self.summary(variant, |it| {
             it.scenario == scenario && it.idle_seconds == 0
         })
     }
 
     /// Returns the runs that observed an idle cluster on this network, and then cut off a node.
-    fn idle(&self, variant: &Variant, profile: Profile) -> Option<Summary> {
+    fn idle_runs(&self, variant: &Variant, profile: Profile) -> Option<Summary> {
         self.summary(variant, |it| it.profile == profile && it.idle_seconds > 0)
     }
 }

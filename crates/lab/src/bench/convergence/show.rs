@@ -91,7 +91,7 @@ fn warnings(results: &Results<'_>, has_device: bool) -> Vec<String> {
     for variant in results.file.as_written() {
         let scenarios = results.options.scenarios.iter();
         let summaries: Vec<_> = scenarios
-            .filter_map(|it| results.fault(variant, *it))
+            .filter_map(|it| results.runs_of_fault(variant, *it))
             .collect();
         let [broken, all] = [Summary::runs_without_fault, Summary::runs]
             .map(|count| summaries.iter().map(count).sum::<usize>());
@@ -158,7 +158,7 @@ fn without_quorum(
 fn fault_sentence(results: &Results<'_>, scenario: Scenario) -> String {
     let say = |say: &dyn Fn(&Summary) -> String| {
         with_others(results, |variant| {
-            Some(say(&results.fault(variant, scenario)?))
+            Some(say(&results.runs_of_fault(variant, scenario)?))
         })
     };
     let Some(ring) = say(&without_ring) else {
@@ -197,12 +197,12 @@ fn fault_sentence(results: &Results<'_>, scenario: Scenario) -> String {
 }
 
 fn exclusion_sentence(results: &Results<'_>) -> String {
-    let idle = |variant: &Variant| results.idle(variant, results.options.profile);
+    let idle = |variant: &Variant| results.idle_runs(variant, results.options.profile);
     let rate = with_others(results, |variant| {
         Some(
             idle(variant)?
                 .exclusions_per_hour()
-                .map_or("unknown".into(), table::rate),
+                .map_or("unknown".into(), table::format_rate),
         )
     });
     let hours = results
@@ -210,7 +210,7 @@ fn exclusion_sentence(results: &Results<'_>) -> String {
         .as_written()
         .filter_map(idle)
         .map(|it| it.idle_hours());
-    let hours = table::digits(hours.fold(0.0, f64::max));
+    let hours = table::three_digits(hours.fold(0.0, f64::max));
     match rate.as_deref() {
         Some("0") => format!(
             "Without these faults, no healthy node was excluded in {hours} simulated hours."
@@ -240,7 +240,7 @@ fn fault_table(results: &Results<'_>) -> Option<(String, Table)> {
     let (mut table, mut runs) = (Table::new(2, head.map(String::from).into()), None);
     for &scenario in &results.options.scenarios {
         for (index, variant) in results.file.as_written().enumerate() {
-            let Some(summary) = results.fault(variant, scenario) else {
+            let Some(summary) = results.runs_of_fault(variant, scenario) else {
                 continue;
             };
             runs = Some(summary.runs());
@@ -254,8 +254,8 @@ fn fault_table(results: &Results<'_>) -> Option<(String, Table)> {
                 "-".into()
             });
             row.extend([
-                table::many(summary.view_counts().median()),
-                table::rate(summary.exclusions()),
+                table::format_count(summary.view_counts().median()),
+                table::format_rate(summary.exclusions()),
             ]);
             table.row(row);
         }
@@ -291,8 +291,8 @@ fn trade_off_caption(results: &Results<'_>) -> String {
         .file
         .variants
         .iter()
-        .filter_map(|it| results.idle(it, profile));
-    let hours = table::digits(hours.map(|it| it.idle_hours()).fold(0.0, f64::max));
+        .filter_map(|it| results.idle_runs(it, profile));
+    let hours = table::three_digits(hours.map(|it| it.idle_hours()).fold(0.0, f64::max));
     let network = if profile == results.options.profile {
         String::new()
     } else {
@@ -312,7 +312,7 @@ fn trade_off_table(results: &Results<'_>) -> Table {
     let head = ["token", "program"].into_iter().chain(TRADE_OFF_HEAD);
     let (mut table, mut last) = (Table::new(2, head.map(String::from).collect()), None);
     for variant in &results.file.variants {
-        let Some(summary) = results.idle(variant, results.options.trade_off_profile()) else {
+        let Some(summary) = results.idle_runs(variant, results.options.trade_off_profile()) else {
             continue;
         };
         let token = match variant.token {
@@ -362,7 +362,7 @@ pub(super) fn chart(results: &Results<'_>) -> Chart {
         variants.sort_by_key(|it| it.totem.settings().timing.token());
         let points = variants
             .into_iter()
-            .filter_map(|it| results.idle(it, profile)?.trade_off_point());
+            .filter_map(|it| results.idle_runs(it, profile)?.trade_off_point());
         points.collect()
     };
     let name = |variant: &Variant| match variant.program {

@@ -68,13 +68,13 @@ impl<'a> Round<'a> {
         self.hosts.clear();
         self.wire.forget();
         // Clean up even after an error, so that nothing disturbs the next round.
-        let ended = self.faults(report);
+        let ended = self.run_faults(report);
         self.hosts.clear();
         ended.map(|_| ())
     }
 
     /// Boots the cluster and applies the faults. Returns `None` if a ring did not form.
-    fn faults(
+    fn run_faults(
         &mut self,
         report: &mut dyn FnMut(Scenario, Option<Duration>),
     ) -> Result<Option<()>, Failure> {

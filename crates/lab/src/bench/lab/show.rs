@@ -43,7 +43,7 @@ pub(super) fn print(options: &Options, programs: &[Program], runs: &[Run]) -> Re
                 row.extend(shown(sample(runs, program, nodes, fault), table::seconds));
             }
             if programs.len() > 1 {
-                row.extend(shown(ratios(runs, nodes, fault), table::digits));
+                row.extend(shown(ratios(runs, nodes, fault), table::three_digits));
             }
             table.row(row);
         }
@@ -75,7 +75,7 @@ pub(super) fn picture(options: &Options, programs: &[Program], runs: &[Run]) -> 
             y: Measure {
                 name: "time".into(),
                 spacing: Spacing::Logarithmic,
-                label: |value| table::short(value, "s"),
+                label: |value| table::axis_label(value, "s"),
                 ticks: None,
             },
             points: programs.iter().map(points).collect(),

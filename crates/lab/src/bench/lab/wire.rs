@@ -216,7 +216,7 @@ fn read(frame: &[u8], opener: Option<&mut Opener>) -> Option<(RingId, Progress)>
         return None;
     }
     let message = match opener {
-        Some(opener) => carried(udp.payload(), opener)?,
+        Some(opener) => decrypt_message(udp.payload(), opener)?,
         None => Bytes::copy_from_slice(udp.payload()),
     };
     match Frame::decode(&message).ok()? {
@@ -232,7 +232,7 @@ fn read(frame: &[u8], opener: Option<&mut Opener>) -> Option<(RingId, Progress)>
 }
 
 /// Decrypts a knet packet, and returns its message. Fragments are ignored, because the frames of interest fit into one packet.
-fn carried(datagram: &[u8], opener: &mut Opener) -> Option<Bytes> {
+fn decrypt_message(datagram: &[u8], opener: &mut Opener) -> Option<Bytes> {
     let mut bytes = datagram.to_vec();
     let packet = opener.open(&mut bytes)?;
     match Packet::decode(&bytes[packet]).ok()?.body {

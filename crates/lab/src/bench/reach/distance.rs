@@ -9,7 +9,7 @@ use ringwright_term::{Failure, Outcome};
 
 use super::figures::{Figures, Files, Unit};
 use super::site::{Bench, Site, now};
-use super::store::{Client, etcd, replica};
+use super::store::{Client, etcd_command, replica_command};
 use crate::bench::daemons::Program;
 use ringwright_trace::bench::sample::Sample;
 
@@ -72,20 +72,20 @@ impl Distance {
 }
 
 /// A callback that records a figure: what was measured, the program, and the seconds.
-type Add<'a> = &'a mut dyn FnMut(&str, &str, Option<f64>);
+type RecordFigure<'a> = &'a mut dyn FnMut(&str, &str, Option<f64>);
 
-fn measure(site: &mut Site<'_>, add: Add<'_>) -> Result<(), Failure> {
+fn measure(site: &mut Site<'_>, add: RecordFigure<'_>) -> Result<(), Failure> {
     for program in [Program::Ringwright, Program::Corosync] {
         if program == Program::Ringwright || ringwright_testbed::is_installed("corosync") {
-            let seconds = message(site, program)?;
+            let seconds = measure_message(site, program)?;
             add("a message, back to back", &program.to_string(), seconds);
             site.clear();
         }
     }
     let (own, all) = (std::env::current_exe()?, site.hosts.nodes());
-    writes(
+    measure_writes(
         site,
-        &|node| replica(&own, node, &all),
+        &|node| replica_command(&own, node, &all),
         |_| Ok("ringwright"),
         add,
     )?;
@@ -98,20 +98,20 @@ fn measure(site: &mut Site<'_>, add: Add<'_>) -> Result<(), Failure> {
                 "etcd elsewhere"
             })
         };
-        writes(site, &|node| etcd(node, &all), name, add)?;
+        measure_writes(site, &|node| etcd_command(node, &all), name, add)?;
     }
     Ok(())
 }
 
 /// Starts a ring, and returns the median seconds until a message has reached all other hosts; `None` if that fails.
-fn message(site: &mut Site<'_>, program: Program) -> Result<Option<f64>, Failure> {
+fn measure_message(site: &mut Site<'_>, program: Program) -> Result<Option<f64>, Failure> {
     let (all, since) = (site.hosts.nodes(), now());
     all.iter().try_for_each(|&node| site.start(node, program))?;
     if site.until_together("watch", &all, since, LIMIT)?.is_none() {
         return Ok(None);
     }
     site.bench.sleep(SETTLE)?;
-    let listeners = site.without(site.middle());
+    let listeners = site.without(site.middle_node());
     Ok(site
         .send_messages(&listeners, SECONDS, 0)?
         .map(|it| it.seconds))
@@ -119,11 +119,11 @@ fn message(site: &mut Site<'_>, program: Program) -> Result<Option<f64>, Failure
 
 /// Starts a store on each host with the command line from `words`, and measures writes on each. `name` gives the label for the store that a
 /// client is connected to.
-fn writes(
+fn measure_writes(
     site: &mut Site<'_>,
     words: &dyn Fn(u32) -> Vec<String>,
     name: fn(&mut Client) -> std::io::Result<&'static str>,
-    add: Add<'_>,
+    add: RecordFigure<'_>,
 ) -> Result<(), Failure> {
     let all = site.hosts.nodes();
     let stores = site.start_stores(words)?;

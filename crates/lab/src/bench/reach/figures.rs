@@ -149,9 +149,9 @@ impl Figures {
                     Some(None) => "never".into(),
                     Some(Some(sample)) if unit == Unit::Seconds => table::seconds(sample.median()),
                     Some(Some(sample)) if unit == Unit::Packets && sample.median() < 100.0 => {
-                        table::digits(sample.median())
+                        table::three_digits(sample.median())
                     }
-                    Some(Some(sample)) => table::many(sample.median()),
+                    Some(Some(sample)) => table::format_count(sample.median()),
                 };
                 let cells: Vec<_> = programs.iter().map(cell).collect();
                 if cells.iter().any(|cell| !cell.is_empty()) {
@@ -193,8 +193,8 @@ impl Figures {
             self.places().into_iter().filter_map(point).collect()
         };
         let (name, label): (_, fn(f64) -> String) = match unit {
-            Unit::Seconds => ("time", |value| table::short(value, "s")),
-            Unit::Packets | Unit::Count => ("packets", |value| table::short(value, "")),
+            Unit::Seconds => ("time", |value| table::axis_label(value, "s")),
+            Unit::Packets | Unit::Count => ("packets", |value| table::axis_label(value, "")),
         };
         Panel {
             heading: what.into(),

@@ -108,7 +108,11 @@ impl Trial<'_, '_> {
     }
 
     fn run(&mut self, options: &Scale) -> Result<(), Failure> {
-        let (all, victim, program) = (self.site.hosts.nodes(), self.site.middle(), self.program);
+        let (all, victim, program) = (
+            self.site.hosts.nodes(),
+            self.site.middle_node(),
+            self.program,
+        );
         let others = self.site.without(victim);
         let start_all =
             |site: &mut Site<'_>| all.iter().try_for_each(|&node| site.start(node, program));

@@ -347,7 +347,7 @@ impl<'a> Site<'a> {
         let words = ["talk", &file, &numbers[0], &numbers[1], &numbers[2]];
         let before = self.hosts.packets();
         let output = self
-            .probe(self.middle(), &words, Stdio::piped())
+            .probe(self.middle_node(), &words, Stdio::piped())
             .wait_with_output()?;
         let packets = self.hosts.packets() - before;
         self.probes.retain(|(_, kind), _| *kind != "listen");
@@ -365,7 +365,7 @@ impl<'a> Site<'a> {
     }
 
     /// Returns the node in the middle of the ring, which the benchmarks use as the sender and as the node that fails.
-    pub(super) fn middle(&self) -> u32 {
+    pub(super) fn middle_node(&self) -> u32 {
         let nodes = self.hosts.nodes();
         nodes[nodes.len() / 2]
     }

@@ -93,7 +93,7 @@ impl Store {
 }
 
 /// Returns the command that runs a node's replica. `own` is this program.
-pub(super) fn replica(own: &Path, node: u32, all: &[u32]) -> Vec<String> {
+pub(super) fn replica_command(own: &Path, node: u32, all: &[u32]) -> Vec<String> {
     let words = ["bench", "store", &node.to_string(), &all.len().to_string()].map(String::from);
     [own.display().to_string()]
         .into_iter()
@@ -102,7 +102,7 @@ pub(super) fn replica(own: &Path, node: u32, all: &[u32]) -> Vec<String> {
 }
 
 /// Returns the command that runs a node's server around hiqlite, which answers the same requests.
-pub(super) fn hiqlite(server: &Path, node: u32, all: &[u32]) -> Vec<String> {
+pub(super) fn hiqlite_command(server: &Path, node: u32, all: &[u32]) -> Vec<String> {
     let addresses: Vec<_> = all.iter().map(|it| address(*it).to_string()).collect();
     vec![
         server.display().to_string(),
@@ -113,7 +113,7 @@ pub(super) fn hiqlite(server: &Path, node: u32, all: &[u32]) -> Vec<String> {
 }
 
 /// Returns the command that runs a node's etcd.
-pub(super) fn etcd(node: u32, all: &[u32]) -> Vec<String> {
+pub(super) fn etcd_command(node: u32, all: &[u32]) -> Vec<String> {
     let peer = |node| format!("http://{}:2380", address(node));
     let cluster: Vec<_> = all
         .iter()

@@ -127,7 +127,7 @@ pub(crate) fn run(options: &Options) -> Outcome {
     let (mut runs, mut limits) = (Vec::new(), Limits::new());
     for repeat in 0..options.repeats {
         bar.set_message("plain UDP");
-        limits.push(limit(options, &hosts)?);
+        limits.push(measure_plain_udp(options, &hosts)?);
         for &ring in rings {
             bar.set_message(ring.to_string());
             let outputs = measure(options, &mut hosts, ring, libcpg.as_deref())?;
@@ -196,7 +196,7 @@ fn measure(
 const LIMIT_SECONDS_MAX: u32 = 10;
 
 /// Measures plain UDP from the first host to all others.
-fn limit(options: &Options, hosts: &Daemons) -> Result<f64, Failure> {
+fn measure_plain_udp(options: &Options, hosts: &Daemons) -> Result<f64, Failure> {
     let own = own_path()?;
     let counting = |node| {
         let words = strings(&[&own, "bench", "load", "--count", "1", "1"]);
@@ -245,7 +245,9 @@ fn strings(words: &[&str]) -> Vec<String> {
 /// Adds up the messages of all senders of a ring.
 fn sum_senders(outputs: &[String], ring: Ring, repeat: u32) -> Result<Vec<Run>, Failure> {
     let parsed = |output: &String| {
-        let lines = output.lines().map(|line| parsed(line, ring, repeat));
+        let lines = output
+            .lines()
+            .map(|line| parse_result_line(line, ring, repeat));
         lines.collect::<Result<Vec<Run>, _>>()
     };
     let mut senders = outputs.iter().map(parsed);
@@ -259,7 +261,7 @@ fn sum_senders(outputs: &[String], ring: Ring, repeat: u32) -> Result<Vec<Run>, 
 }
 
 /// Parses a line `size messages seconds median p99` from a loading process.
-fn parsed(line: &str, ring: Ring, repeat: u32) -> Result<Run, Failure> {
+fn parse_result_line(line: &str, ring: Ring, repeat: u32) -> Result<Run, Failure> {
     let unexpected = || Failure::new(format!("{ring}: unexpected output: {line}"));
     let [size, messages, seconds, median, p99] = line.split(' ').collect::<Vec<_>>()[..] else {
         return Err(unexpected());

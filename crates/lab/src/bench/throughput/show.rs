@@ -47,7 +47,7 @@ pub(super) fn print(
     writeln!(
         out,
         "\nPlain UDP carries {} MB/s between these hosts.\n",
-        table::digits(limit / 1e6)
+        table::three_digits(limit / 1e6)
     )?;
     latency_table(options, rings, runs).print(&mut out)?;
     out.flush()?;
@@ -90,14 +90,18 @@ fn rate_table(options: &Options, rings: &[Ring], runs: &[Run], limit: f64) -> Ta
             let rate = rates(runs, ring, size).map(|rates| rates.median());
             let rate = rate.unwrap_or_default();
             row.push(format!("{rate:.0}"));
-            row.push(table::digits(rate * float(size as u64) / 1e6));
+            row.push(table::three_digits(rate * float(size as u64) / 1e6));
             if ring != Ring::Corosync && rings.contains(&Ring::Corosync) {
                 row.extend(ratios(runs, ring, size).map_or(
                     [String::new(), String::new()],
                     |ratios| {
                         let (min, max) = (ratios.min(), ratios.max());
-                        let spread = format!("{} … {}", table::digits(min), table::digits(max));
-                        [table::digits(ratios.median()), spread]
+                        let spread = format!(
+                            "{} … {}",
+                            table::three_digits(min),
+                            table::three_digits(max)
+                        );
+                        [table::three_digits(ratios.median()), spread]
                     },
                 ));
             }
@@ -132,7 +136,7 @@ pub(super) fn picture(options: &Options, rings: &[Ring], runs: &[Run]) -> Chart 
             y: Measure {
                 name: heading.into(),
                 spacing: Spacing::Logarithmic,
-                label: |value| table::short(value, ""),
+                label: |value| table::axis_label(value, ""),
                 ticks: None,
             },
             points: rings.iter().map(points).collect(),
@@ -152,7 +156,7 @@ pub(super) fn picture(options: &Options, rings: &[Ring], runs: &[Run]) -> Chart 
         x: Measure {
             name: "payload, bytes".into(),
             spacing: Spacing::Logarithmic,
-            label: |value| table::short(value, ""),
+            label: |value| table::axis_label(value, ""),
             ticks: Some(
                 options
                     .sizes

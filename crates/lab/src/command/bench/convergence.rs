@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use ringwright_sims::convergence::Scenario;
 use ringwright_term::Outcome;
-use ringwright_trace::bench::convergence::{NetworkOptions, hours};
+use ringwright_trace::bench::convergence::{NetworkOptions, parse_hours};
 
 use crate::bench::convergence::{self, Options};
 
@@ -39,7 +39,7 @@ pub(crate) struct Convergence {
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
     /// Simulated hours in which exclusions of healthy nodes are counted, rounded up to ten minutes [default: 4, and fewer above 3 nodes]
-    #[arg(long, value_parser = hours)]
+    #[arg(long, value_parser = parse_hours)]
     hours: Option<f64>,
     /// The number of threads [default: the number of cores]
     #[arg(long, value_name = "N")]

@@ -11,7 +11,7 @@ type Parameters = BTreeMap<String, String>;
 
 /// The method to find out whether a device serves a node: `pcmk_host_check`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Check {
+pub(super) enum HostCheck {
     /// By `pcmk_host_list` and `pcmk_host_map`.
     StaticList,
     /// The device lists its nodes.
@@ -22,7 +22,7 @@ pub(super) enum Check {
     None,
 }
 
-impl Check {
+impl HostCheck {
     /// Returns the check that the parameters specify, else the first that the device supports.
     pub(super) fn choose(parameters: &Parameters, agent: &MetaData) -> Result<Self, String> {
         let can = |name: &str| agent.action(name).is_some();
@@ -101,7 +101,7 @@ fn finish_pair(
 
 /// Returns the names in an agent's output for `list`: one or more per line, separated by commas or whitespace, each up to the
 /// first character that can't be part of a name. Some agents also print whether a node is on.
-pub(super) fn listed(output: &str) -> Vec<&str> {
+pub(super) fn parse_host_list(output: &str) -> Vec<&str> {
     let lines = output.lines().filter(|line| *line != "invalid");
     let words = lines.flat_map(|line| line.split(|c: char| c.is_whitespace() || c == ','));
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
@@ -148,7 +148,7 @@ mod tests {
     #[test]
     fn agent_host_lists_are_parsed() {
         assert_eq!(
-            listed("n1,on n3, n4.x n5:6\n7,foo\ninvalid\nOFF\n"),
+            parse_host_list("n1,on n3, n4.x n5:6\n7,foo\ninvalid\nOFF\n"),
             ["n1", "n3", "n4.x", "n5", "7", "foo"]
         );
     }

@@ -16,11 +16,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::environment::PATH;
-use super::ocf::missing;
+use super::ocf::outcome_if_missing;
 use super::outcome::outcome;
 use super::paths::Paths;
 use super::process::run;
-use hosts::Check;
+use hosts::HostCheck;
 
 /// The exit status of a fence agent for a target that is off.
 const OFF: u8 = 2;
@@ -53,7 +53,7 @@ impl FenceAgents {
         }
         // If the disk hangs, the attempt to start the agent times out as well, and is reported.
         let path = paths.fence.join(&request.agent);
-        if let Ok(Some(refused)) = timeout(request.timeout, missing(&path)).await {
+        if let Ok(Some(refused)) = timeout(request.timeout, outcome_if_missing(&path)).await {
             return refused;
         }
         let start = Instant::now();
@@ -93,7 +93,7 @@ impl FenceAgents {
     async fn serves(&self, paths: &Paths, request: &Fencing) -> Outcome {
         let target = request.target.as_deref().unwrap_or("");
         let known = self.metadata(paths, request).await;
-        let check = match Check::choose(&request.parameters, &known) {
+        let check = match HostCheck::choose(&request.parameters, &known) {
             Ok(check) => check,
             Err(reason) => return Outcome::done(ExitCode::NotConfigured).because(&reason),
         };
@@ -101,10 +101,10 @@ impl FenceAgents {
             operation,
             ..request.clone()
         };
-        if check == Check::DynamicList {
+        if check == HostCheck::DynamicList {
             let listed = self.ask(paths, &other(FenceOperation::List)).await;
             if listed.execution == Execution::Done && listed.code == ExitCode::Ok {
-                let names = hosts::listed(&listed.output);
+                let names = hosts::parse_host_list(&listed.output);
                 let port = hosts::port(&request.parameters, target);
                 let port = port.unwrap_or_else(|| target.to_owned());
                 return serves_outcome(
@@ -115,8 +115,10 @@ impl FenceAgents {
             return listed;
         }
         match check {
-            Check::StaticList => serves_outcome(hosts::serves(&request.parameters, target), target),
-            Check::Status => {
+            HostCheck::StaticList => {
+                serves_outcome(hosts::serves(&request.parameters, target), target)
+            }
+            HostCheck::Status => {
                 let status = self.ask(paths, &other(FenceOperation::Status)).await;
                 let is_known = matches!(status.code, ExitCode::Ok | ExitCode::NotRunning);
                 if is_known {
@@ -125,7 +127,7 @@ impl FenceAgents {
                     status
                 }
             }
-            Check::None | Check::DynamicList => serves_outcome(true, target),
+            HostCheck::None | HostCheck::DynamicList => serves_outcome(true, target),
         }
     }
 

@@ -105,7 +105,7 @@ pub(super) struct Systemd {
 }
 
 impl Systemd {
-    /// `socket` is that of the system bus.
+    /// Creates a client for the system bus at `socket`.
     pub(super) fn at(socket: &Path) -> Self {
         Self {
             socket: socket.to_owned(),
@@ -136,7 +136,7 @@ impl Systemd {
     }
 
     /// Waits until a unit is [settled](Unit::is_settled). It polls, because D-Bus signals would be lost with the connection.
-    pub(super) async fn settled(&mut self, name: &str) -> Result<Unit, Refusal> {
+    pub(super) async fn wait_until_settled(&mut self, name: &str) -> Result<Unit, Refusal> {
         let mut pause = PAUSES.0;
         loop {
             let unit = self.unit(name).await?;

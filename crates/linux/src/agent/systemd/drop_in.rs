@@ -36,7 +36,7 @@ pub(super) struct DropIn {
 }
 
 impl DropIn {
-    /// `unit` is a full name.
+    /// Describes the drop-in for `unit`, which is a full unit name such as `nginx.service`.
     pub(super) fn of(paths: &Paths, unit: &str) -> Self {
         let service = if unit.ends_with(".service") {
             NO_RESTARTS

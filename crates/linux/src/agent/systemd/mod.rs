@@ -115,10 +115,10 @@ async fn start(systemd: &mut Systemd, unit: Unit, drop_in: &DropIn) -> Result<Ou
     // it has unloaded, which is harmless.
     let _ = systemd.reset_failed(id).await;
     systemd.queue("StartUnit", id, "replace").await?;
-    let mut started = systemd.settled(id).await?;
+    let mut started = systemd.wait_until_settled(id).await?;
     if started.is_active() && started.sub_state == "running" && !unit.is_active() {
         sleep(PROBATION).await;
-        started = systemd.settled(id).await?;
+        started = systemd.wait_until_settled(id).await?;
     }
     if started.is_active() {
         return Ok(Outcome::done(ExitCode::Ok));
@@ -159,7 +159,7 @@ async fn stop(systemd: &mut Systemd, unit: &Unit, drop_in: &DropIn) -> Result<Ou
         Err(refusal) if systemd.unit(&unit.id).await?.is_running() => return Err(refusal),
         _ => {}
     }
-    if systemd.settled(&unit.id).await?.is_active() {
+    if systemd.wait_until_settled(&unit.id).await?.is_active() {
         let reason = format!("{} is still active", unit.id);
         return Ok(Outcome::done(ExitCode::Error).because(&reason));
     }
@@ -174,7 +174,7 @@ async fn monitor(
 ) -> Result<Outcome, Refusal> {
     // A stop that is merely queued, as in a shutdown, changes nothing yet.
     if unit.is_changing() || !unit.is_active() && !unit.is_settled() {
-        unit = systemd.settled(&unit.id).await?;
+        unit = systemd.wait_until_settled(&unit.id).await?;
     }
     if !unit.is_active() {
         return Ok(Outcome::done(ExitCode::NotRunning).because(&systemd.why_inactive(&unit).await));

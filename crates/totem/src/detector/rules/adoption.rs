@@ -18,7 +18,10 @@ pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, join: &
     {
         return;
     }
-    let (wait, is_from_member) = (view.deadlines().answer(), view.is_member(join.system_from));
+    let (wait, is_from_member) = (
+        view.deadlines().answer_timeout(),
+        view.is_member(join.system_from),
+    );
     // A sender that was paused or cut off has probably excluded nodes because of its own outage.
     let sender = peers.candidate(join.system_from).proposal.as_ref();
     let is_witness = is_from_member && sender.is_some_and(|it| !it.rank.was_away);

@@ -22,7 +22,7 @@ pub(in crate::detector) fn losers(peers: &Peers, view: &View<'_>) -> Vec<NodeId>
     if !unheard.any(|node| *node == view.me || peers.candidates.get(node).is_some_and(is_live)) {
         return Vec::new();
     }
-    let answer = view.deadlines().answer();
+    let answer = view.deadlines().answer_timeout();
     // Old JOINs are sorted last. The last JOIN of a node that has died since would still claim that all its paths work.
     proposals.sort_unstable_by_key(|it| (view.now >= it.received + answer, it.rank));
     // A node only reports a peer as unheard after the answer timeout, so that part of the wait has already passed.

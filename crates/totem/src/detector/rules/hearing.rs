@@ -16,7 +16,7 @@ use crate::{Instant, NodeId};
 pub(in crate::detector) fn observations(peers: &Peers, view: &View<'_>) -> Observations {
     // A node that has filled in the commit token waits for no more JOINs, and corosync sends none at that stage.
     let wait = if peers.stage == Stage::Gather {
-        view.deadlines().answer()
+        view.deadlines().answer_timeout()
     } else {
         Duration::MAX
     };
@@ -72,7 +72,11 @@ fn rank(view: &View<'_>, node: NodeId, said: &Observations) -> Rank {
 
 /// Records another node's JOIN. Returns true if it is an answer.
 pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Join) -> bool {
-    let (from, now, wait) = (join.system_from, view.now, view.deadlines().answer());
+    let (from, now, wait) = (
+        join.system_from,
+        view.now,
+        view.deadlines().answer_timeout(),
+    );
     let is_late = peers.stage == Stage::Gather && now > peers.gather_began + wait / 2;
     // If the first JOIN of this gather phase comes late, the outage was probably this node's own. The other nodes then get their time anew.
     let is_heard =

@@ -76,7 +76,7 @@ pub(in crate::detector) fn on_token(peers: &mut Peers, view: &mut View<'_>, rest
 /// Records how long a host has taken to answer.
 fn note_answer(all: &mut VecMap<NodeId, Peer>, node: NodeId, asked: Instant, now: Instant) {
     let peer = all.entry(node).or_default();
-    peer.answer_time.note(now, now.since(asked));
+    peer.answer_time.record_sample(now, now.since(asked));
 }
 
 /// Returns the number of test pings to send to a host now: none, one for a trusted host, or a burst. A host that keeps failing is tested

@@ -18,7 +18,7 @@ pub(in crate::detector) fn on_install(peers: &mut Peers, view: &mut View<'_>) {
     };
     let (full_timeout, answer) = (
         view.timing.token + view.timing.consensus,
-        view.deadlines().answer(),
+        view.deadlines().answer_timeout(),
     );
     // A ring without a majority keeps its quarantines short. It has less work to interrupt, and two rings that both ignore each other for
     // long may never meet.

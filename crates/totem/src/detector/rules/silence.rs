@@ -30,7 +30,7 @@ pub(super) fn path_timeout(view: &View<'_>) -> Duration {
     let fast = view
         .timing
         .suspect_timeout()
-        .map(|wait| deadlines.token() + deadlines.suspect(wait));
+        .map(|wait| deadlines.token_timeout() + deadlines.suspect_timeout(wait));
     fast.map_or(consensus, |fast| fast.min(consensus))
 }
 
@@ -59,7 +59,7 @@ impl Limits {
             .modes
             .configured
             .suspect_timeout()
-            .map(|wait| deadlines.suspect(wait));
+            .map(|wait| deadlines.suspect_timeout(wait));
         let has_answers = peers.candidates.values().any(|it| peers.has_answered(it));
         let is_missing = |(node, it): &(&NodeId, &Candidate)| {
             view.is_member(**node)
@@ -79,16 +79,16 @@ impl Limits {
         let links = if has_answers {
             view.timing.consensus * 2
         } else {
-            deadlines.answer()
+            deadlines.answer_timeout()
         };
         Self {
             suspect,
-            token: deadlines.token(),
+            token: deadlines.token_timeout(),
             began: peers.gather_began,
             grown: peers.join_list_grew,
             token_due: peers.token_due,
             earliest: (peers.gather_began + suspect.unwrap_or_default() * doubt)
-                .max(after_return(deadlines.answer())),
+                .max(after_return(deadlines.answer_timeout())),
             earliest_by_consensus: after_return(links),
         }
     }

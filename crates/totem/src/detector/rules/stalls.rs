@@ -60,7 +60,7 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &mut View<'_>, join:
     let of_host = stall(&mut peer.unreachable_since, view.timing.silence());
     let of_process = stall(&mut peer.silent_since, view.timing.token);
     if let Some(silence) = of_host {
-        peer.answer_time.note(now, silence);
+        peer.answer_time.record_sample(now, silence);
     }
     if let Some(silence) = of_process {
         view.latency.note_silence(now, silence);

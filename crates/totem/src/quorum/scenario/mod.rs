@@ -1,6 +1,6 @@
 //! Recorded histories of whole clusters, replayed against our own services.
 //!
-//! A [`Scenario`] has a configuration and steps, with the view of every running node after each step. A [`Cluster`] runs the
+//! A [`Scenario`] has a configuration and steps, with the view of every running node after each step. A [`QuorumCluster`] runs the
 //! steps in virtual time, and [`Scenario::replay`] compares the results. Recordings of corosync 3.1.7 need options with
 //! [`TwoNode::Corosync`](super::TwoNode::Corosync).
 

@@ -15,7 +15,7 @@ use super::context::Context;
 use super::flow::{Budget, Flow, PacketLength, Rotation};
 use super::seq::Seq;
 use super::timers::Timer;
-use super::window::{Insert, WINDOW_MAX, Window};
+use super::window::{InsertResult, WINDOW_MAX, Window};
 use crate::detector::Observation;
 use crate::event::Event;
 use crate::tuning::REQUESTS_RESENT;
@@ -347,7 +347,7 @@ impl Circulation {
             let Some(stored) = window.get(Seq(request.seq)).filter(|_| may_answer) else {
                 return true;
             };
-            self.spend(cx, &stored.datagram);
+            self.charge_budget(cx, &stored.datagram);
             self.resent.push(request.seq);
             answered += 1;
             cx.stats.mcast_retx += 1;
@@ -361,7 +361,7 @@ impl Circulation {
     }
 
     /// Charges a datagram to the byte budget.
-    fn spend(&mut self, cx: &mut Context, datagram: &Bytes) {
+    fn charge_budget(&mut self, cx: &mut Context, datagram: &Bytes) {
         self.budget.spend(datagram.len());
         cx.bytes_since_visit = cx.bytes_since_visit.saturating_add(datagram.len());
     }
@@ -386,12 +386,12 @@ impl Circulation {
                 self.budget.packet_max().min(length),
             )
         {
-            self.spend(cx, &message.datagram);
+            self.charge_budget(cx, &message.datagram);
             bytes += message.datagram.len();
             *seq = seq.next();
             assert_ne!(
                 window.insert(*seq, message),
-                Insert::OutOfWindow,
+                InsertResult::OutOfWindow,
                 "{seq:?} sent beyond the window"
             );
             sent += 1;
@@ -583,7 +583,7 @@ fn sort_requests(token: &mut Token, window: &Window) {
 fn request_missing(cx: &mut Context, token: &mut Token, window: &mut Window) {
     let capacity = RTR_MAX.saturating_sub(token.sender_lease.map_or(token.rtr.len(), |_| 0));
     let asks = |token: &Token, seq: Seq| token.rtr.iter().any(|request| request.seq == seq.0);
-    let mut overdue = window.overdue(
+    let mut overdue = window.count_missing_visits(
         Seq(token.seq),
         cx.timing.miss_count_const,
         capacity,

@@ -9,12 +9,12 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use super::circulation::{Circulation, FailedToReceive};
-use super::context::{Context, Installed};
+use super::context::{Context, InstalledRing};
 use super::gather::{self, Gather};
 use super::recovery::Recovery;
 use super::seq::Seq;
 use super::timers::Timer;
-use super::window::{Stored, Window};
+use super::window::{StoredMessage, Window};
 use super::{Configuration, Output, Phase, Source};
 use crate::NodeId;
 use crate::detector::Observation;
@@ -80,7 +80,7 @@ impl Operational {
         cx.lists.reset(&members);
         cx.detector.modes.advertised.on_ring(&members);
         let window = core::mem::take(&mut recovery.window);
-        cx.installed = Installed {
+        cx.installed = InstalledRing {
             ring_id,
             members,
             window,
@@ -161,7 +161,7 @@ impl Operational {
         match timer {
             Timer::SenderLease => return self.send_between_visits(cx, source),
             Timer::TokenDelay => return self.accept_delayed_token(cx, source),
-            Timer::Merge => self.announce(cx),
+            Timer::Merge => self.send_merge_detect(cx),
             _ => {}
         }
         None
@@ -186,7 +186,7 @@ impl Operational {
 
     /// Sends a merge detection frame if this node is the representative. A ring of ringwright nodes that has the whole nodelist sends none,
     /// as there can be no other ring.
-    fn announce(&self, cx: &mut Context) {
+    fn send_merge_detect(&self, cx: &mut Context) {
         let is_complete = self.sender_lease.is_some() && cx.installed.members == cx.nodes;
         if cx.ring_id.rep == cx.me && !is_complete {
             cx.stats.memb_merge_detect_tx += 1;
@@ -197,7 +197,7 @@ impl Operational {
             };
             let datagram = frame.encode();
             cx.loopback.push_back(datagram.clone());
-            cx.publish(datagram);
+            cx.send_to_others(datagram);
         }
     }
 
@@ -292,12 +292,12 @@ impl Operational {
         let Some(lease) = &mut self.sender_lease else {
             return circulation.exchange(cx, token, window, source, NORMAL);
         };
-        lease.learn(token);
+        lease.adopt_holder(token);
         let before = token.seq;
         let behind = if lease.may_send_at_visit(cx) {
             circulation.exchange(cx, token, window, source, NORMAL)
         } else {
-            circulation.exchange(cx, token, window, &mut Muted(source), NORMAL)
+            circulation.exchange(cx, token, window, &mut MutedSource(source), NORMAL)
         };
         // The representative takes the sender lease while it holds the token. A lease that stayed with a held token couldn't be requested
         // by anybody.
@@ -318,7 +318,7 @@ pub(super) fn deliver(cx: &mut Context) {
     }
 }
 
-fn deliver_stored(cx: &mut Context, stored: &Stored) {
+fn deliver_stored(cx: &mut Context, stored: &StoredMessage) {
     // A wrapped message of an old ring was already delivered when this ring was installed.
     if !stored.encapsulated {
         let packet = stored.datagram.slice(MCAST_HEADER_LEN..);
@@ -331,7 +331,7 @@ fn deliver_stored(cx: &mut Context, stored: &Stored) {
 
 /// Delivers the remaining old messages from members of the transitional configuration. Gaps can no longer be filled.
 fn deliver_past_gaps(cx: &mut Context, transitional: &[NodeId]) {
-    let rest: Vec<(Seq, Stored)> = cx
+    let rest: Vec<(Seq, StoredMessage)> = cx
         .installed
         .window
         .after(cx.installed.delivered)
@@ -354,9 +354,9 @@ pub(super) fn fail_to_receive(cx: &mut Context) -> Phase {
 }
 
 /// The send queue of a node that has the token but not the sender lease. It reports its backlog, but yields no packets.
-struct Muted<'a>(&'a dyn Source);
+struct MutedSource<'a>(&'a dyn Source);
 
-impl Source for Muted<'_> {
+impl Source for MutedSource<'_> {
     fn backlog(&self) -> u32 {
         self.0.backlog()
     }

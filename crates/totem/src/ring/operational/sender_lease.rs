@@ -114,7 +114,7 @@ impl SenderLeaseState {
     }
 
     /// Adopts the holder that an accepted token names.
-    pub(super) fn learn(&mut self, token: &Token) {
+    pub(super) fn adopt_holder(&mut self, token: &Token) {
         self.known = token.sender_lease.unwrap_or(self.known);
         self.requesters.clear();
     }
@@ -139,7 +139,7 @@ impl SenderLeaseState {
         if !self.may_send_at_visit(cx) {
             self.has_asked &= has_more;
             if has_more && is_alone {
-                self.ask(cx, circulation);
+                self.request_lease(cx, circulation);
             }
             return;
         }
@@ -159,12 +159,12 @@ impl SenderLeaseState {
         if self.is_ours(cx) {
             cx.start(Timer::SenderLease, Duration::ZERO);
         } else if self.known.holder != TOKEN || circulation.is_held() {
-            self.ask(cx, circulation);
+            self.request_lease(cx, circulation);
         }
     }
 
     /// Requests the lease from all members, since this node may not know the holder.
-    fn ask(&mut self, cx: &mut Context, circulation: &mut Circulation) {
+    fn request_lease(&mut self, cx: &mut Context, circulation: &mut Circulation) {
         if !self.has_asked && self.requesters.len() < REQUESTERS_MAX {
             self.has_asked = true;
             circulation.take_held();

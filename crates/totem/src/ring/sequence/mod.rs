@@ -21,7 +21,7 @@ pub const RING_SEQ_MAX: u64 = u64::MAX - (1 << 40);
 pub(super) const LEAP_MAX: u64 = 1 << 32;
 
 /// Returns the sequence to start from after a restart: the stored one, or 0 if no ring can have reached it.
-pub(crate) fn usable(stored: u64) -> u64 {
+pub(crate) fn sequence_after_restart(stored: u64) -> u64 {
     if stored > RING_SEQ_MAX { 0 } else { stored }
 }
 
@@ -157,7 +157,10 @@ mod tests {
             assert!(!claims.accept(own, (NodeId(2), seq), Instant::ZERO, Duration::ZERO));
         }
         assert_eq!(
-            (usable(RING_SEQ_MAX), usable(RING_SEQ_MAX + 1)),
+            (
+                sequence_after_restart(RING_SEQ_MAX),
+                sequence_after_restart(RING_SEQ_MAX + 1)
+            ),
             (RING_SEQ_MAX, 0)
         );
     }

@@ -35,7 +35,7 @@ pub(super) struct Tick {
 
 impl Axis {
     /// Returns an axis that fits the values; those that can't be shown are ignored.
-    pub(super) fn around(spacing: Spacing, values: impl IntoIterator<Item = f64>) -> Self {
+    pub(super) fn fitting(spacing: Spacing, values: impl IntoIterator<Item = f64>) -> Self {
         let shown =
             |value: &f64| value.is_finite() && (spacing != Spacing::Logarithmic || *value > 0.0);
         let values: Vec<f64> = values.into_iter().filter(shown).collect();
@@ -52,7 +52,7 @@ impl Axis {
     }
 
     /// Returns the position of a value, from 0 to 1.
-    pub(super) fn share(&self, value: f64) -> f64 {
+    pub(super) fn relative_position(&self, value: f64) -> f64 {
         match self.spacing {
             Spacing::Linear => (value - self.from) / (self.to - self.from),
             Spacing::Counts => {
@@ -128,10 +128,10 @@ mod tests {
 
     #[test]
     fn ticks_are_round_and_apart() {
-        let axis = Axis::around(Spacing::Linear, [3.0, 9.3]);
+        let axis = Axis::fitting(Spacing::Linear, [3.0, 9.3]);
         let ticks: Vec<f64> = axis.ticks(100.0, 15.0).iter().map(|t| t.value).collect();
         assert_eq!(ticks, [0.0, 2.0, 4.0, 6.0, 8.0, 10.0]);
-        let axis = Axis::around(Spacing::Logarithmic, [0.9, 110.0]);
+        let axis = Axis::fitting(Spacing::Logarithmic, [0.9, 110.0]);
         let labelled = |length| {
             let ticks = axis.ticks(length, 15.0);
             let labelled = ticks.iter().filter(|tick| tick.labelled);
@@ -143,8 +143,8 @@ mod tests {
 
     #[test]
     fn equal_ratios_have_equal_distances() {
-        let axis = Axis::around(Spacing::Logarithmic, [1.0, 100.0]);
-        let [one, ten, hundred] = [1.0, 10.0, 100.0].map(|value| axis.share(value));
+        let axis = Axis::fitting(Spacing::Logarithmic, [1.0, 100.0]);
+        let [one, ten, hundred] = [1.0, 10.0, 100.0].map(|value| axis.relative_position(value));
         assert!((ten - one - (hundred - ten)).abs() < 1e-9);
     }
 }

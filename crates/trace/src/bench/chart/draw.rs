@@ -104,7 +104,7 @@ fn style() -> String {
     };
     // The edges of the marks must come after the line colours.
     let edge = ".chart .mark { stroke: var(--paper); }\n.chart .name { stroke: none; }\n";
-    let light = palette::fixed(&format!("{STYLE}{}{edge}", lines(false)));
+    let light = palette::inline_light_colours(&format!("{STYLE}{}{edge}", lines(false)));
     let dark = palette::fixed_dark(&format!("{STYLE}{}{edge}", lines(true)));
     format!("\n{light}@media (prefers-color-scheme: dark) {{\n{dark}}}\n")
 }
@@ -186,14 +186,14 @@ fn y_axis(chart: &Chart, panel: &Panel) -> Axis {
         let points = other.points.iter().flatten();
         points.flat_map(|point| [point.min, point.median, point.max])
     });
-    Axis::around(panel.y.spacing, values)
+    Axis::fitting(panel.y.spacing, values)
 }
 
 fn x_axis(chart: &Chart) -> Axis {
     let points = chart
         .panels()
         .flat_map(|panel| panel.points.iter().flatten());
-    Axis::around(chart.x.spacing, points.map(|point| point.x))
+    Axis::fitting(chart.x.spacing, points.map(|point| point.x))
 }
 
 /// Draws one panel, with its origin at the top left corner of the plot.
@@ -206,7 +206,12 @@ fn draw(svg: &mut String, chart: &Chart, panel: &Panel) {
         r#"<rect class="frame" width="{WIDTH}" height="{HEIGHT}"/><text class="heading" x="0" y="-9">{}</text>"#,
         escape::text(&panel.heading)
     );
-    let place = |at: f64, value: f64| (x.share(at) * WIDTH, (1.0 - y.share(value)) * HEIGHT);
+    let place = |at: f64, value: f64| {
+        (
+            x.relative_position(at) * WIDTH,
+            (1.0 - y.relative_position(value)) * HEIGHT,
+        )
+    };
     let shown = |value: f64| y.holds(value);
     // Draw the first line last, so that it is on top.
     for (index, points) in panel.points.iter().enumerate().rev() {
@@ -253,7 +258,7 @@ fn x_ticks(svg: &mut String, measure: &Measure, axis: &Axis) {
     });
     let mut free = f64::NEG_INFINITY;
     for value in ticks {
-        let at = axis.share(value) * WIDTH;
+        let at = axis.relative_position(value) * WIDTH;
         let _ = writeln!(svg, r#"<path class="grid" d="M{at:.1} 0V{HEIGHT}"/>"#);
         let label = (measure.label)(value);
         let half = count(label.chars().count()) * 3.3;
@@ -278,7 +283,7 @@ fn x_ticks(svg: &mut String, measure: &Measure, axis: &Axis) {
 fn y_ticks(svg: &mut String, measure: &Measure, axis: &Axis) {
     svg.push_str("<g class=\"axis\">\n");
     for tick in axis.ticks(HEIGHT, APART) {
-        let at = (1.0 - axis.share(tick.value)) * HEIGHT;
+        let at = (1.0 - axis.relative_position(tick.value)) * HEIGHT;
         let class = if tick.labelled { "grid" } else { "minor" };
         let _ = writeln!(svg, r#"<path class="{class}" d="M0 {at:.1}H{WIDTH}"/>"#);
         if tick.labelled {

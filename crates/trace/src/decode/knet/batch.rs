@@ -9,7 +9,7 @@ use ringwright_knet::packet::{Body, PING_LEN, Packet, RelayedData};
 use ringwright_knet::{Cipher, Opener};
 use ringwright_totem::wire::MAGIC;
 
-use super::opened;
+use super::decrypt_packet;
 
 /// Returns true if the bytes look like an unencrypted packet. Random bytes do so once in ten million.
 pub(super) fn is_clear(bytes: &[u8]) -> bool {
@@ -58,8 +58,12 @@ fn is_whole(packet: &[u8]) -> bool {
 
 /// Returns the packets of an encrypted batch, if they use the suite of the last packet that was decrypted. `known` is the packet length of
 /// the last batch, which is tried first, and is updated.
-pub(super) fn encrypted(opener: &Opener, payload: &Bytes, known: &mut Option<usize>) -> Vec<Bytes> {
-    let open = |part: &[u8]| opened(part, |bytes| opener.open_with_last_suite(bytes));
+pub(super) fn split_encrypted(
+    opener: &Opener,
+    payload: &Bytes,
+    known: &mut Option<usize>,
+) -> Vec<Bytes> {
+    let open = |part: &[u8]| decrypt_packet(part, |bytes| opener.open_with_last_suite(bytes));
     let (suite, tag) = (opener.suite(), opener.suite().hash().tag_len());
     let has_blocks =
         |len: &usize| suite.cipher() == Cipher::None || (len - tag).is_multiple_of(BLOCK_LEN);
@@ -146,16 +150,16 @@ mod tests {
                 }
                 let mut opener = Opener::new(&key);
                 for (datagram, packet) in datagrams.iter().zip(packets()) {
-                    let found = opened(datagram, |bytes| opener.open(bytes));
+                    let found = decrypt_packet(datagram, |bytes| opener.open(bytes));
                     assert_eq!(found.as_deref(), Some(&packet[..]));
                     assert_eq!(opener.suite(), suite);
                 }
                 let mut len = None;
-                let batch = encrypted(&opener, &datagrams.concat().into(), &mut len);
+                let batch = split_encrypted(&opener, &datagrams.concat().into(), &mut len);
                 assert_eq!(batch, packets());
                 assert_eq!(len, Some(datagrams[0].len()));
                 let other = Opener::new(&Key::new(&[6; 200]).unwrap());
-                assert!(encrypted(&other, &datagrams.concat().into(), &mut None).is_empty());
+                assert!(split_encrypted(&other, &datagrams.concat().into(), &mut None).is_empty());
             }
         }
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use ringwright_totem::NodeId;
 
 use super::{Kind, Signal};
-use crate::decode::datagram::Carrier;
+use crate::decode::datagram::KnetHeader;
 
 /// A gap without pongs is reported from this length on, and a pong that takes longer counts as lost. With `token: 1000`, corosync declares
 /// a link down after half a second.
@@ -56,7 +56,7 @@ pub struct Gap {
 
 /// When the pinged node was last seen before a ping.
 #[derive(Clone, Copy, Debug, Default)]
-struct LastSeen {
+struct TargetLastSeen {
     /// Its last packet of any kind.
     any: Option<Duration>,
     /// Its last pong to a third node.
@@ -67,13 +67,13 @@ struct LastSeen {
 
 /// A ping that waits for its pong.
 #[derive(Clone, Copy, Debug)]
-struct Sent {
+struct PendingPing {
     /// The sender's timestamp in the ping, which the pong echoes.
     clock: [u8; 16],
     /// The time and the frame number of the ping.
     at: (Duration, u64),
     /// When the pinged node had last been seen at that time.
-    last_seen: LastSeen,
+    last_seen: TargetLastSeen,
 }
 
 /// The pings in one direction, and their pongs.
@@ -86,7 +86,7 @@ pub struct PingStats {
     /// The timestamp in the latest ping, to recognise a duplicate.
     newest: [u8; 16],
     /// The unanswered pings, oldest first.
-    waiting: VecDeque<Sent>,
+    waiting: VecDeque<PendingPing>,
     /// The gaps that have ended.
     gaps: Vec<Gap>,
 }
@@ -119,7 +119,7 @@ impl Pings {
     pub fn record(&mut self, signal: &Signal) {
         let datagram = &signal.datagram;
         self.end = datagram.time;
-        let Some(Carrier { node, .. }) = datagram.carrier else {
+        let Some(KnetHeader { node, .. }) = datagram.carrier else {
             return;
         };
         let (from, to) = (datagram.from.ip(), datagram.to.ip());
@@ -127,7 +127,7 @@ impl Pings {
         self.last_seen.insert(node, datagram.time);
         match signal.kind {
             Kind::Ping(ping) => {
-                let sent = Sent {
+                let sent = PendingPing {
                     clock: ping.time,
                     at: (datagram.time, datagram.frame),
                     last_seen: self.last_seen_of(to, node),
@@ -157,13 +157,13 @@ impl Pings {
     }
 
     /// Returns when the node with this address was last seen.
-    fn last_seen_of(&self, address: IpAddr, me: NodeId) -> LastSeen {
+    fn last_seen_of(&self, address: IpAddr, me: NodeId) -> TargetLastSeen {
         let Some(node) = self.nodes.get(&address) else {
-            return LastSeen::default();
+            return TargetLastSeen::default();
         };
         let pongs = self.pongs.get(node);
         let to_others = pongs.into_iter().flatten().filter(|(to, _)| **to != me);
-        LastSeen {
+        TargetLastSeen {
             any: self.last_seen.get(node).copied(),
             pong_to_others: to_others.map(|(_, at)| *at).max(),
             pong_to_me: pongs.and_then(|pongs| pongs.get(&me)).copied(),
@@ -199,7 +199,7 @@ impl Pings {
 }
 
 impl PingStats {
-    fn ping(&mut self, sent: Sent) {
+    fn ping(&mut self, sent: PendingPing) {
         // A capture may hold a packet twice: from several interfaces, or flooded by a switch.
         if self.newest == sent.clock {
             return;
@@ -215,7 +215,7 @@ impl PingStats {
             return;
         };
         // A process that resumes after a pause answers all pings at once. These late pongs don't count.
-        let late = |sent: &&Sent| now.saturating_sub(sent.at.0) > PAUSE_MIN;
+        let late = |sent: &&PendingPing| now.saturating_sub(sent.at.0) > PAUSE_MIN;
         let late = self.waiting.iter().take_while(late).count();
         let gap = gap(&self.waiting, index.max(late), Some(now), now);
         self.gaps.extend(gap);
@@ -230,7 +230,7 @@ impl PingStats {
 
 /// Returns the gap made by the first `lost` pings, if it is long enough.
 fn gap(
-    waiting: &VecDeque<Sent>,
+    waiting: &VecDeque<PendingPing>,
     lost: usize,
     until: Option<Duration>,
     end: Duration,
@@ -240,7 +240,7 @@ fn gap(
         return None;
     }
     let since = |sign: Option<Duration>| sign.is_some_and(|at| at > first.at.0);
-    let LastSeen {
+    let TargetLastSeen {
         any,
         pong_to_others,
         pong_to_me,
@@ -330,7 +330,7 @@ mod tests {
                     to: address(to),
                     link: crate::decode::link::Hop::default(),
                     payload: Bytes::new(),
-                    carrier: Some(Carrier {
+                    carrier: Some(KnetHeader {
                         node: NodeId(from.into()),
                         suite: ringwright_knet::Suite::CLEAR,
                     }),

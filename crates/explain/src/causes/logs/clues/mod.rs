@@ -119,7 +119,9 @@ pub(super) const OUTSIDE: Clue = of_node("The others have lost it", |view, node|
 /// So the requester precedes, in ring order, the node that logs requests when the others don't.
 fn requester(view: &IncidentView<'_>) -> Option<(u32, Place)> {
     let logs = view.logs.iter().filter(|it| !it.host.log.is_empty());
-    let counts: Vec<_> = logs.map(|log| (log.id, log.requests())).collect();
+    let counts: Vec<_> = logs
+        .map(|log| (log.id, log.retransmit_requests()))
+        .collect();
     let (_, most) = counts.iter().max_by_key(|(_, lists)| lists.len())?;
     // Once a message is stuck, all nodes log requests sooner or later. Then only those count that logged them first.
     let firsts = counts.iter().filter_map(|(_, lists)| lists.first());
@@ -187,13 +189,16 @@ pub(super) const RUNS_ALONE: Clue =
             });
             let alone = host.last_quorum().filter(|(_, quorum)| {
                 // A node that can't receive may still show a ring that the others have left.
-                let is_send_only = view.case.newer(quorum).is_some_and(|newer| {
+                let is_send_only = view.case.newer_ring_without(quorum).is_some_and(|newer| {
                     quorum
                         .at
                         .zip(newer.at)
                         .is_none_or(|(at, newer)| at >= newer)
                 });
-                is_send_only || quorum.all().is_some_and(|members| members.len() == 1)
+                is_send_only
+                    || quorum
+                        .complete_members()
+                        .is_some_and(|members| members.len() == 1)
             });
             alone.map(|it| it.0).or(unlinked.map(|it| it.0))
         };
@@ -201,8 +206,8 @@ pub(super) const RUNS_ALONE: Clue =
     });
 
 /// Returns the node's first logged problem from shortly before the others noticed its absence, and its delay after that, in seconds.
-fn reaction<'a>(view: &IncidentView<'a>, node: u32) -> Option<(&'a Entry, f64)> {
-    let (log, alarm) = (view.log(node)?, view.alarm(node));
+fn first_reaction<'a>(view: &IncidentView<'a>, node: u32) -> Option<(&'a Entry, f64)> {
+    let (log, alarm) = (view.log(node)?, view.absence_noticed_at(node));
     let before_restart = log.entries.iter().take_while(|it| {
         it.event != LogEvent::Starts || alarm.is_none_or(|alarm| time(it) < alarm)
     });
@@ -216,7 +221,7 @@ fn reaction<'a>(view: &IncidentView<'a>, node: u32) -> Option<(&'a Entry, f64)> 
 pub(super) const NOTICES: Clue = of_node(
     "It noticed the trouble when the others did",
     |view, node| {
-        let (first, delay) = reaction(view, node)?;
+        let (first, delay) = first_reaction(view, node)?;
         let is_own = !matches!(first.event, LogEvent::Ring { .. }) && pauses(view, node).is_empty();
         (delay <= NOTICED && is_own).then_some(first.place)
     },
@@ -226,7 +231,7 @@ pub(super) const NOTICES: Clue = of_node(
 pub(super) const LATE: Clue = of_node(
     "It noticed the trouble long after the others",
     |view, node| {
-        reaction(view, node)
+        first_reaction(view, node)
             .filter(|(_, delay)| *delay > NOTICED)
             .map(|(first, _)| first.place)
     },
@@ -234,10 +239,10 @@ pub(super) const LATE: Clue = of_node(
 
 /// The node logged nothing about the incident, and there is no other sign that it still runs.
 pub(super) const SILENT: Clue = of_node("Its log ends in the middle", |view, node| {
-    let (log, alarm) = (view.log(node)?, view.alarm(node)?);
+    let (log, alarm) = (view.log(node)?, view.absence_noticed_at(node)?);
     let is_there = log.host.last_quorum().is_some();
     let last = log.host.log.iter().rfind(|it| time(it) < alarm)?;
-    (reaction(view, node).is_none()
+    (first_reaction(view, node).is_none()
         && !is_there
         && !view
             .downs
@@ -429,7 +434,7 @@ pub(super) const REFUSED: Clue = of_node(
     "Its host is up: it refused packets at once",
     |view, node| {
         view.case
-            .refuses(node)
+            .host_refused_packets(node)
             .filter(|(is_refused, _)| *is_refused)
             .map(|(_, place)| place)
     },
@@ -452,7 +457,7 @@ pub(super) const CAME_BACK: Clue = of_node(
 
 /// Returns a line that shows a flapping link: the link came back, and then went down again or the token was late again. With `node`, only
 /// links that end at that node count.
-fn flap(view: &IncidentView<'_>, node: Option<u32>) -> Option<Place> {
+fn flapping_link(view: &IncidentView<'_>, node: Option<u32>) -> Option<Place> {
     let downs = || {
         view.downs
             .iter()
@@ -480,11 +485,11 @@ fn flap(view: &IncidentView<'_>, node: Option<u32>) -> Option<Place> {
 }
 
 fn has_flaps(view: &IncidentView<'_>, node: Option<u32>) -> bool {
-    flap(view, node).is_some()
+    flapping_link(view, node).is_some()
 }
 
 pub(super) const FLAPS: Clue = of_ring("Links go down and up every few seconds", |view, _| {
-    flap(view, None)
+    flapping_link(view, None)
 });
 
 /// Links to the node went down and up on other nodes, while the node's own log shows no broken link and no restart.
@@ -516,7 +521,7 @@ pub(super) const TWO_LEFT: Clue = of_ring("Each reports only the other one as lo
 });
 
 /// Returns the last loss in each log in which it left the node alone, after losing several others.
-fn lonely<'a>(view: &'a IncidentView<'_>) -> impl Iterator<Item = Place> + 'a {
+fn losses_leaving_alone<'a>(view: &'a IncidentView<'_>) -> impl Iterator<Item = Place> + 'a {
     let last = view.logs.iter().filter_map(|log| log.losses.last());
     last.filter(|it| is_alone(it) && it.left.len() > 1)
         .map(|it| it.entry.place)
@@ -529,11 +534,11 @@ pub(super) const LONELY: Clue = of_ring("A node reports all others as lost", |vi
             .find_map(|log| (HUB.find)(view, log.id))
             .filter(|_| view.logs.len() == 1)
     };
-    lonely(view).next().or_else(unlinked)
+    losses_leaving_alone(view).next().or_else(unlinked)
 });
 
 pub(super) const ALL_ALONE: Clue = of_ring("Each reports all others as lost", |view, _| {
-    lonely(view).nth(1)
+    losses_leaving_alone(view).nth(1)
 });
 
 pub(super) const REST_TOGETHER: Clue = of_ring("Other nodes stay together", |view, _| {

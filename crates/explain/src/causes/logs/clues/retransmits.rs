@@ -14,8 +14,8 @@ const REPEATED_MIN: usize = 6;
 
 /// Returns each run of consecutive retransmit requests for the same message: its first line, the number of requests, and whether later
 /// messages were requested afterwards, which implies that the message arrived.
-fn runs(log: &HostLog<'_>) -> Vec<(Place, usize, bool)> {
-    let lists = log.requests();
+fn request_runs(log: &HostLog<'_>) -> Vec<(Place, usize, bool)> {
+    let lists = log.retransmit_requests();
     let lists = &lists[..lists.len().min(5000)];
     let mut runs = Vec::new();
     let mut rest = lists;
@@ -43,7 +43,7 @@ pub(in super::super) const DELAYED: Clue = of_ring(
     "Each is requested many times, and then arrives",
     |view, _| {
         let late = |log| {
-            runs(log)
+            request_runs(log)
                 .into_iter()
                 .filter(|(_, count, arrives)| *count >= UNANSWERED_MIN / 2 && *arrives)
                 .nth(1)
@@ -54,7 +54,7 @@ pub(in super::super) const DELAYED: Clue = of_ring(
 
 /// Returns the first line of a run of at least `min` requests for a message that never arrived.
 pub(super) fn run_of(view: &IncidentView<'_>, min: usize) -> Option<Place> {
-    let mut all = view.logs.iter().flat_map(runs);
+    let mut all = view.logs.iter().flat_map(request_runs);
     all.find(|(_, count, arrives)| *count >= min && !arrives)
         .map(|(place, ..)| place)
 }
@@ -72,7 +72,7 @@ pub(in super::super) const REPEATED: Clue =
 pub(in super::super) const REQUESTS: Clue =
     of_ring("Lost messages are requested again", |view, _| {
         view.logs.iter().find_map(|log| {
-            let lists = log.requests();
+            let lists = log.retransmit_requests();
             let is_beside = log.find(|it| matches!(it, LogEvent::NoToken(_))).is_some()
                 && log.losses.is_empty();
             let often = lists
@@ -89,7 +89,7 @@ pub(in super::super) const REQUESTS: Clue =
 pub(in super::super) const HEARTBEATS_LOST: Clue =
     of_ring("Short heartbeats get lost, too", |view, _| {
         view.logs.iter().find_map(|log| {
-            let lists = log.requests();
+            let lists = log.retransmit_requests();
             let ((first, before), (_, left)) = (lists.first()?, lists.last()?);
             let is_down = |it: &&&Entry| {
                 it.place > first.place && matches!(it.event, LogEvent::Link { up: false, .. })

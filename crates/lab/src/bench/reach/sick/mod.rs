@@ -16,7 +16,7 @@ use serde::Serialize;
 
 use super::figures::Files;
 use super::site::{Bench, Process, Site, now};
-use super::store::{Client, etcd, hiqlite, replica};
+use super::store::{Client, etcd_command, hiqlite_command, replica_command};
 use sickness::Sickness;
 
 /// Seconds for which the hosts are sick.
@@ -100,7 +100,7 @@ type Store<'a> = (&'static str, Box<dyn Fn(u32) -> Vec<String> + 'a>);
 
 impl Sick {
     fn sicknesses(&self) -> Result<Vec<Sickness>, Failure> {
-        let fits = |it: &Sickness| it.ailments().len() * 2 < self.nodes as usize;
+        let fits = |it: &Sickness| it.host_faults().len() * 2 < self.nodes as usize;
         if let Some(other) = self.sicknesses.iter().find(|it| !fits(it)) {
             return Err(Failure::new(format!(
                 "`{}` needs --nodes 5 or more",
@@ -119,15 +119,20 @@ impl Sick {
         self.files.try_open()?;
         let (sicknesses, all) = (self.sicknesses()?, &(1..=self.nodes).collect::<Vec<_>>());
         let own = std::env::current_exe()?;
-        let mut stores: Vec<Store> =
-            vec![("ringwright", Box::new(|node| replica(&own, node, all)))];
+        let mut stores: Vec<Store> = vec![(
+            "ringwright",
+            Box::new(|node| replica_command(&own, node, all)),
+        )];
         if ringwright_testbed::is_installed("etcd") {
-            stores.push(("etcd", Box::new(|node| etcd(node, all))));
+            stores.push(("etcd", Box::new(|node| etcd_command(node, all))));
         }
         if let Some(path) = &self.hiqlite {
             let with_path = |error| Failure::new(format!("{}: {error}", path.display()));
             let server = path.canonicalize().map_err(with_path)?;
-            stores.push(("hiqlite", Box::new(move |node| hiqlite(&server, node, all))));
+            stores.push((
+                "hiqlite",
+                Box::new(move |node| hiqlite_command(&server, node, all)),
+            ));
         }
         let cases = self
             .roles
@@ -187,7 +192,7 @@ fn measure(
     hosts.insert(if role == Role::Leader { hosts.len() } else { 0 }, leader);
     let (begin, end) = (now() + WARM_UP, now() + WARM_UP + SECONDS);
     let writes = thread::scope(|scope| {
-        let patients = hosts.iter().rev().zip(sickness.ailments());
+        let patients = hosts.iter().rev().zip(sickness.host_faults());
         let ailments: Vec<_> = patients
             .map(|(&node, ailment)| {
                 let process = &processes[node as usize - 1];

@@ -13,7 +13,7 @@ const RARITIES: [u32; 3] = [2, 10, 100];
 
 impl Run {
     /// Returns the latency in seconds that one in `rarity` writes exceeds.
-    fn exceeded(&self, rarity: u32) -> f64 {
+    fn latency_exceeded_by_one_in(&self, rarity: u32) -> f64 {
         let rank = self
             .times
             .len()
@@ -57,7 +57,10 @@ pub(super) fn print(runs: &[Run], nodes: u32) -> Result<(), Failure> {
             let own = || runs.iter().filter(|it| it.store == store);
             let worst =
                 |figure: fn(&Run) -> f64| table::seconds(own().map(figure).fold(0.0, f64::max));
-            let (tail, gap) = (worst(|it| it.exceeded(100)), worst(|it| it.gap));
+            let (tail, gap) = (
+                worst(|it| it.latency_exceeded_by_one_in(100)),
+                worst(|it| it.gap),
+            );
             writeln!(
                 out,
                 "  {store}: a 99th percentile of {tail}, and {gap} without a write"
@@ -80,9 +83,13 @@ pub(super) fn print(runs: &[Run], nodes: u32) -> Result<(), Failure> {
         let mut table = Table::new(1, head.collect());
         for case in runs.chunk_by(is_same_case) {
             let cell = |it: &Run| {
-                [it.exceeded(2), it.exceeded(100), it.gap]
-                    .map(milliseconds)
-                    .join(" / ")
+                [
+                    it.latency_exceeded_by_one_in(2),
+                    it.latency_exceeded_by_one_in(100),
+                    it.gap,
+                ]
+                .map(milliseconds)
+                .join(" / ")
             };
             table.row(
                 [case[0].sickness.name()]
@@ -100,7 +107,7 @@ pub(super) fn print(runs: &[Run], nodes: u32) -> Result<(), Failure> {
 pub(super) fn chart(runs: &[Run], nodes: u32) -> Chart {
     let points = |run: &Run| {
         let point = |rarity| {
-            let (x, time) = (f64::from(rarity), run.exceeded(rarity));
+            let (x, time) = (f64::from(rarity), run.latency_exceeded_by_one_in(rarity));
             Point {
                 x,
                 median: time,
@@ -115,7 +122,7 @@ pub(super) fn chart(runs: &[Run], nodes: u32) -> Chart {
         y: Measure {
             name: "time of a write".into(),
             spacing: Spacing::Logarithmic,
-            label: |value| table::short(value, "s"),
+            label: |value| table::axis_label(value, "s"),
             ticks: None,
         },
         points: case.iter().map(points).collect(),

@@ -1,6 +1,6 @@
 //! The faults of `bench sick`, and how each is applied to a host.
 //!
-//! A [`Sickness`] is what the user selects; it consists of one [`Ailment`] for each sick host.
+//! A [`Sickness`] is what the user selects; it consists of one [`HostFault`] for each sick host.
 
 use std::ops::Range;
 
@@ -41,7 +41,7 @@ pub(super) enum Sickness {
 
 /// What one host suffers from.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Ailment {
+pub(super) enum HostFault {
     /// The process is stopped for the first number of seconds, then runs for the second, and so on.
     Stopped(f64, f64),
     /// The cable is disconnected for the first number of seconds, then connected for the second, and so on.
@@ -59,28 +59,28 @@ impl Sickness {
     }
 
     /// Returns the ailment of each sick host.
-    pub(super) fn ailments(self) -> Vec<Ailment> {
+    pub(super) fn host_faults(self) -> Vec<HostFault> {
         match self {
             Self::Well => Vec::new(),
-            Self::Cut => vec![Ailment::Cut(f64::INFINITY, 0.0)],
-            Self::Paused => vec![Ailment::Stopped(4.0, f64::INFINITY)],
-            Self::Hiccups => vec![Ailment::Stopped(0.3, 0.7)],
-            Self::Throttled => vec![Ailment::Stopped(0.08, 0.02)],
-            Self::Lossy => vec![Ailment::Lossy],
-            Self::Flapping => vec![Ailment::Cut(0.5, 0.5)],
-            Self::Far => vec![Ailment::Far],
-            Self::TwoSlow => [Self::Throttled.ailments(), Self::Lossy.ailments()].concat(),
-            Self::TwoAway => [Self::Paused.ailments(), Self::Far.ailments()].concat(),
+            Self::Cut => vec![HostFault::Cut(f64::INFINITY, 0.0)],
+            Self::Paused => vec![HostFault::Stopped(4.0, f64::INFINITY)],
+            Self::Hiccups => vec![HostFault::Stopped(0.3, 0.7)],
+            Self::Throttled => vec![HostFault::Stopped(0.08, 0.02)],
+            Self::Lossy => vec![HostFault::Lossy],
+            Self::Flapping => vec![HostFault::Cut(0.5, 0.5)],
+            Self::Far => vec![HostFault::Far],
+            Self::TwoSlow => [Self::Throttled.host_faults(), Self::Lossy.host_faults()].concat(),
+            Self::TwoAway => [Self::Paused.host_faults(), Self::Far.host_faults()].concat(),
         }
     }
 
     /// Returns the round trip that the site's switch must be able to add, in ms.
     pub(super) fn round_trip(self) -> u32 {
-        FAR * u32::from(self.ailments().contains(&Ailment::Far))
+        FAR * u32::from(self.host_faults().contains(&HostFault::Far))
     }
 }
 
-impl Ailment {
+impl HostFault {
     /// Makes a host sick during this time. It is well afterwards.
     pub(super) fn afflict(
         self,
