@@ -210,7 +210,20 @@ fn level(priority: &str, debug: Debug) -> LevelFilter {
     match priority {
         "debug" => LevelFilter::DEBUG,
         "warning" => LevelFilter::WARN,
-        "err" | "crit" | "alert" | "emerg" => LevelFilter::ERROR,
+        "err" | "error" | "crit" | "alert" | "emerg" => LevelFilter::ERROR,
         _ => LevelFilter::INFO,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// corosync.conf accepts both spellings.
+    #[test]
+    fn err_and_error_are_the_same_priority() {
+        for priority in ["err", "error"] {
+            assert_eq!(level(priority, Debug::Off), LevelFilter::ERROR);
+        }
     }
 }
