@@ -85,7 +85,7 @@ def inside(namespace, kind):
             LIBC.setns(home.fileno(), 0)
 
 
-class NamespaceHosts:
+class Hosts:
     """Hosts 1 to `count` of the testbed. The methods `result` and `call` take the arguments that `hosts --help` lists."""
 
     def __init__(self, name, count):

@@ -13,6 +13,7 @@ docs/measurements/tables/clients.txt.
 
 import argparse
 import os
+import re
 import statistics
 import subprocess
 import sys
@@ -21,7 +22,7 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent.parent))
-from hosts import ROOT, NamespaceHosts, conf, ringwright, until
+from hosts import ROOT, Hosts, conf, ringwright, until
 
 LAB = os.environ.get("LAB", "clients")
 NODES = (1, 2, 3)
@@ -35,7 +36,7 @@ CIB = """<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.7" epoch="1" n
 </cluster_property_set></crm_config><nodes/><resources/><constraints/></configuration><status/></cib>"""
 
 
-class Ring(NamespaceHosts):
+class Ring(Hosts):
     """Three hosts in one ring."""
 
     def __init__(self, daemon, client):

@@ -18,7 +18,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parent.parent))
 
-from hosts import NamespaceHosts, address, conf, ringwright, until
+from hosts import Hosts, address, conf, ringwright, until
 from services import NODES, SERVICES, VIP
 
 CLIENT = 4
@@ -43,7 +43,7 @@ exit 0
 """
 
 
-class Lab(NamespaceHosts):
+class Lab(Hosts):
     def __init__(self, options):
         super().__init__(f"db{os.getpid()}", 4)
         self.service = SERVICES[options.agent](self)

@@ -20,7 +20,7 @@ import time
 from contextlib import suppress
 from typing import NamedTuple
 
-from hosts import ENCRYPTED, LIBC, NET4, NamespaceHosts, conf as any_conf
+from hosts import ENCRYPTED, LIBC, NET4, Hosts, conf as any_conf
 
 CLONE_NEWNS, PR_SET_PDEATHSIG = 0x20000, 1
 ETH_P_ALL, SOL_PACKET, PACKET_VNET_HDR, PACKET_IGNORE_OUTGOING, SIOCSIFFLAGS = 3, 263, 15, 23, 0x8914
@@ -142,7 +142,7 @@ class Node:
 class Ring:
     def __init__(self, name, directory, commands, conf):
         os.environ["LAB_DIR"] = directory
-        hosts, numbers = NamespaceHosts(name, len(commands)), range(1, len(commands) + 1)
+        hosts, numbers = Hosts(name, len(commands)), range(1, len(commands) + 1)
         hosts.configure_all(numbers, conf)
         self.ip(f"{name}-hub", ["link del br0"])
         for it in numbers:

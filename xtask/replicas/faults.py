@@ -15,7 +15,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from hosts import NamespaceHosts, address, draw
+from hosts import Hosts, address, draw
 
 NODES = (1, 2, 3)
 CLIENTS_PER_NODE = 25
@@ -40,7 +40,7 @@ class MapCluster:
 
     def __init__(self, program, directory):
         self.program, self.directory = program, directory
-        self.lab = NamespaceHosts(os.environ.get("LAB", f"replicas{os.getpid()}"), len(NODES))
+        self.lab = Hosts(os.environ.get("LAB", f"replicas{os.getpid()}"), len(NODES))
         self.processes, self.cuts, self.drops = {}, set(), set()
 
     async def hosts(self, *words):

@@ -9,7 +9,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from hosts import ENCRYPTED, NamespaceHosts, address, conf, ringwright, until
+from hosts import ENCRYPTED, Hosts, address, conf, ringwright, until
 
 # Sends 3,000 bytes five times a second.
 SENDER = """
@@ -46,7 +46,7 @@ def draw(seed):
     }
 
 
-class Lab(NamespaceHosts):
+class Lab(Hosts):
     def __init__(self, case):
         super().__init__(f"un{os.getpid() % 1000}-{case['seed']}", case["nodes"])
         self.case, self.all, self.victim = case, range(1, case["nodes"] + 1), case["first"]
