@@ -72,6 +72,7 @@
 //! # Limits
 //! 8 links, 384 nodes, messages of 64 KiB; 32 partly received messages and 256 datagrams in flight for each node.
 #![no_std]
+#![warn(clippy::missing_errors_doc)]
 
 extern crate alloc;
 #[cfg(test)]

@@ -8,6 +8,7 @@
 //!
 //! With the feature `resources`, which is on by default, a node also has a resource [`manager`].
 #![no_std]
+#![warn(clippy::missing_errors_doc)]
 
 extern crate alloc;
 #[cfg(test)]

@@ -22,6 +22,7 @@
 //! The replica never calls the program. It returns committed commands as [`Output::Apply`], which any thread may carry out, and goes on
 //! storing and acknowledging entries meanwhile.
 #![no_std]
+#![warn(clippy::missing_errors_doc)]
 #![cfg_attr(doctest, doc = include_str!("../README.md"))]
 
 extern crate alloc;
@@ -64,6 +65,10 @@ pub use voter::{DiskId, Generation, Identity, Voter, Voters};
 pub trait State {
     /// Applies a command and returns its reply. Both must depend only on the state and the command: not on a clock, randomness or the
     /// node. `index` counts the commands from 1. A state that is stored by itself, and already has this command, returns `None`.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`Failure`] if the command could not be applied. The variant tells the replica how to go on.
     fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure>;
 
     /// Returns a number that is the same for equal states, if that takes little time.
@@ -77,7 +82,7 @@ pub trait State {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Failure {
     /// The program has a bug, which may have left the state half changed. If that happens on a majority of the voters, all replicas
-    /// skip the command. Otherwise this one waits in front of it.
+    /// skip the command. Otherwise this replica waits before the command, and applies no later command meanwhile.
     Panicked,
     /// The state is unchanged, and the command is tried again in a second.
     Transient,

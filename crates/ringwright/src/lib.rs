@@ -56,6 +56,8 @@
 //!
 //! All time comes from tokio, so a [`Driver`] also runs under a paused or simulated clock, if its transport
 //! [keeps it on the caller's runtime](Transport::needs_callers_runtime). A transport for a real network may provide a better timer.
+
+#![warn(clippy::missing_errors_doc)]
 #![cfg_attr(
     not(feature = "resources"),
     allow(

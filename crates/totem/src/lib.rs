@@ -47,6 +47,7 @@
 //! assert_eq!(delivered, ["hello", "hello"]);
 //! ```
 #![no_std]
+#![warn(clippy::missing_errors_doc)]
 
 extern crate alloc;
 #[cfg(test)]
