@@ -12,7 +12,7 @@ use crate::agent::{Agent, AgentError};
 use crate::value::{parse_bool, parse_score};
 use crate::{Cib, NvSet, Primitive, Resource};
 
-/// A primitive with the meta-attribute sets that apply to it: first its own, then those of its group, then those of its clone.
+/// A primitive with the meta-attribute sets that apply to it: first the primitive's own sets, then its group's sets, then its clone's sets.
 pub type WithMeta<'a> = (&'a Primitive, Vec<&'a [NvSet]>);
 
 /// A primitive's agent and settings, read once for each configuration.

@@ -39,7 +39,7 @@ pub struct Levels {
 
 impl Levels {
     /// Parses `[target TARGET] [stonith DEVICE…]`. Without these keywords, the first word may be a target or a device, so both
-    /// interpretations are returned. As in pcs, the caller uses the first one that matches any level.
+    /// interpretations are returned. As in pcs, the caller uses the first interpretation that matches an existing fencing level.
     pub fn read(index: Option<u32>, words: &[String]) -> EditResult<Vec<Self>> {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let meanings = match &words[..] {

@@ -65,7 +65,8 @@ pub(super) fn check_name(name: &str) -> EditResult {
     refuse(format!("no operation named `{name}`{near}"))
 }
 
-/// Returns the option of which `name` is probably a misspelling: they share the first four letters, and differ in length by at most one.
+/// Returns the option of which `name` is probably a misspelling. The option's name and `name` have the same first four letters, and
+/// their lengths differ by at most one character.
 pub fn misspelt(name: &str) -> Option<&'static str> {
     let mut known = OPTIONS.iter().map(|(known, _)| *known);
     let is_near = |known: &&str| {

@@ -31,7 +31,7 @@ pub fn delete(cib: &mut Cib, id: &str) -> EditResult<Vec<String>> {
 }
 
 /// Changes the id of a resource, also in constraints and tags. If the resource is running, the cluster will stop it under the old id and
-/// start it under the new one.
+/// start it under the new id.
 pub fn rename(cib: &mut Cib, old: &str, new: &str) -> EditResult {
     Ids::new(cib).take(new)?;
     match find::resource(cib, old)? {

@@ -1,4 +1,4 @@
-//! Checks the ids in a configuration, and generates those that are missing.
+//! Checks the ids in a configuration, and generates an id for each element that has no id.
 //!
 //! `CibBuilder::build` calls [`assign`], because the XML schema requires a unique id on nearly every element.
 

@@ -147,12 +147,12 @@ impl HistoryEntry {
         self.rare.get_or_insert_default()
     }
 
-    /// Returns the node that a live migration leaves, if this entry is part of one.
+    /// Returns the node that a live migration leaves. Returns `None` unless this entry records a step of a live migration.
     pub fn migrate_source(&self) -> Option<&str> {
         self.rare.as_ref()?.migrate_source.as_deref()
     }
 
-    /// Returns the node that a live migration goes to, if this entry is part of one.
+    /// Returns the node that a live migration goes to. Returns `None` unless this entry records a step of a live migration.
     pub fn migrate_target(&self) -> Option<&str> {
         self.rare.as_ref()?.migrate_target.as_deref()
     }
