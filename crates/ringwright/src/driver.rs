@@ -73,6 +73,9 @@ pub struct Driver<T: Transport> {
     batch: Batch,
     /// Number of batches received since other work got a turn.
     consecutive_batches: u32,
+    /// Number of deliveries since the loop last let the sessions read. It is counted across turns, because the loop doesn't pause between
+    /// two turns if a datagram or a request is already waiting.
+    unyielded_deliveries: usize,
     /// Datagrams to send together.
     outgoing: Vec<(Target, Bytes)>,
     /// Receives the datagrams in which other nodes' peer directories send addresses.

@@ -199,7 +199,13 @@ impl GroupSession {
             if let Some(event) = self.events.pop_front() {
                 return Ok(event);
             }
-            let Some(Delivery { events, bytes }) = self.deliveries.recv().await else {
+            // `recv` returns nothing once the task has used up tokio's budget for this poll, which a task that also sends does all the
+            // time. Its events would pile up until the session is removed from the group. `try_recv` needs no budget.
+            let delivery = match self.deliveries.try_recv() {
+                Ok(delivery) => Some(delivery),
+                Err(_) => self.deliveries.recv().await,
+            };
+            let Some(Delivery { events, bytes }) = delivery else {
                 break;
             };
             let shared = &self.sender.shared;

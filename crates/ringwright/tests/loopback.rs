@@ -9,8 +9,8 @@ use crate::common::{
 };
 use bytes::Bytes;
 use ringwright::{
-    Batch, Counters, Driver, Ended, MemoryStore, Node, NodeEvent, Refused, SendError, SessionEnded,
-    Socket, Transport,
+    Batch, Counters, Driver, Ended, MemoryStore, Node, NodeEvent, Refused, SESSION_EVENTS_MAX,
+    SendError, SessionEnded, Socket, Transport,
 };
 use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_node::{
@@ -245,6 +245,32 @@ async fn a_session_that_does_not_read_is_removed() {
         ));
         let is_removed = |node: &Core| node.engine().groups().members(&group()).count() == 1;
         node.until(is_removed).await.unwrap();
+    })
+    .await;
+}
+
+/// tokio gives each task a budget of operations per poll. A task that sends without a pause spends all of it on sending, and must still be
+/// able to receive.
+#[tokio::test]
+async fn a_task_that_sends_and_receives_stays_in_its_group() {
+    with_time_limit(async {
+        let cluster = LoopbackCluster::of_test(18);
+        let node = cluster.start(1);
+        let mut session = node.join(group()).await.unwrap();
+        members(&mut session, 1).await;
+        let sender = session.sender().clone();
+        let sending = async {
+            loop {
+                if let Err(error) = sender.send("small").await {
+                    return error;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            error = sending => panic!("{error}"),
+            _ = messages(&mut session, 4 * SESSION_EVENTS_MAX) => {}
+        }
     })
     .await;
 }

@@ -25,7 +25,6 @@ const CONSECUTIVE_DELIVERIES_MAX: usize = 64;
 impl<T: Transport> Driver<T> {
     /// Handles all of the node's outputs, in order.
     pub(super) async fn handle_outputs(&mut self) -> Result<(), Ended> {
-        let mut weight = 0;
         while let Some(output) = self.node.as_mut().and_then(Node::poll_output) {
             if let Some(journal) = &mut self.journal {
                 journal.output(&output);
@@ -40,12 +39,12 @@ impl<T: Transport> Driver<T> {
                 Output::Transmit { to, bytes } => self.outgoing.push((to, bytes)),
                 Output::Group(event) => {
                     self.feed.send_group(&event);
-                    weight += 1 + payload_len(&event) / 4096;
+                    self.unyielded_deliveries += 1 + payload_len(&event) / 4096;
                     for member in self.sessions.deliver(event) {
                         self.on_request(SessionRequest::Leave { member, died: true });
                     }
-                    if weight >= CONSECUTIVE_DELIVERIES_MAX {
-                        weight = 0;
+                    if self.unyielded_deliveries >= CONSECUTIVE_DELIVERIES_MAX {
+                        self.unyielded_deliveries = 0;
                         self.sessions.flush();
                         yield_now().await;
                     }

@@ -268,6 +268,7 @@ impl<T: Transport> Driver<T> {
             bind_pause: Duration::ZERO,
             batch: Batch::new(),
             consecutive_batches: 0,
+            unyielded_deliveries: 0,
             outgoing: Vec::new(),
             listener: None,
             coordination: Coordination::new(requests),
