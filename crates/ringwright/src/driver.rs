@@ -188,6 +188,9 @@ impl<T: Transport> Driver<T> {
             self.settle_journal();
             self.check_conditions();
             self.sessions.flush();
+            if let Some(node) = &self.node {
+                self.log.ring_counters(node.engine().ring().stats());
+            }
             self.log.summarize();
         }
     }

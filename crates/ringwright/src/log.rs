@@ -3,6 +3,7 @@
 //! This module chooses the level of each event, and limits how often similar events are logged, so that a flapping peer can't flood the
 //! log.
 
+mod loss;
 #[cfg(feature = "resources")]
 mod resources;
 
@@ -14,6 +15,7 @@ use ringwright_node::{Event, ring};
 use tokio::time::Instant;
 use tracing::{Level, debug, error, info, warn};
 
+use self::loss::LossMeter;
 use crate::repeats::{Repeats, Summary};
 
 /// How many lines of one kind are logged before further lines are only summarised, for events that a peer or a resource can cause any
@@ -49,9 +51,22 @@ impl Style {
 
 /// The log of one node.
 #[derive(Default)]
-pub(crate) struct Log(Repeats<(Level, String)>);
+pub(crate) struct Log {
+    /// The kinds of lines that were logged recently.
+    repeats: Repeats<(Level, String)>,
+    /// Notices packet loss, for which the node reports no event.
+    loss: LossMeter,
+}
 
 impl Log {
+    /// Warns if the ring's counters show that packets get lost.
+    pub(crate) fn ring_counters(&mut self, stats: &ring::Stats) {
+        if let Some(rotations) = self.loss.measure(Instant::now(), stats) {
+            let style = Style::new(Level::WARN, "packet loss", REPEATABLE_LINES);
+            self.write(style, rotations.to_string());
+        }
+    }
+
     pub(crate) fn event(&mut self, event: &Event) {
         if let Some(style) = style(event) {
             self.write(style, event.to_string());
@@ -69,7 +84,7 @@ impl Log {
         if free == u32::MAX {
             return write(level, &text);
         }
-        let line = self.0.take(Instant::now(), kind, free, (level, text));
+        let line = self.repeats.take(Instant::now(), kind, free, (level, text));
         if let Some((level, text)) = line {
             write(level, &text);
         }
@@ -77,7 +92,7 @@ impl Log {
 
     /// Logs the summaries that are due.
     pub(crate) fn summarize(&mut self) {
-        self.0
+        self.repeats
             .due(Instant::now())
             .into_iter()
             .for_each(write_summary);
@@ -85,7 +100,7 @@ impl Log {
 
     /// Logs the remaining summaries at the end.
     pub(crate) fn end(&mut self) {
-        self.0
+        self.repeats
             .remaining_summaries(Instant::now())
             .into_iter()
             .for_each(write_summary);
