@@ -82,13 +82,14 @@ fn packages_have_only_allowed_dependencies() {
         ),
         (
             "cli",
-            "cib totem node config ringwright linux placement term control demo",
+            "cib totem node config ringwright linux placement term control demo collect",
         ),
         (
             "lab",
-            "cib totem knet node config ringwright term sims trace explain testbed",
+            "cib totem knet node config ringwright term sims trace explain collect testbed",
         ),
         ("trace", "totem knet node ringwright term sims"),
+        ("collect", "config term"),
         ("logs", "config term"),
         (
             "explain",

@@ -4,6 +4,7 @@ mod answers;
 mod cases;
 mod cmap;
 mod config;
+mod fuzz;
 mod knet;
 mod lint;
 mod properties;

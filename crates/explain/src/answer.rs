@@ -1,13 +1,17 @@
 //! The answer that `explain` gives, and how it is printed.
 //!
-//! Each rule in `causes` produces an [`Answer`]. It is printed as five lines: the cause, how to check it, what to do, how certain it is,
+//! The module `ranking` turns the claims of the rules into answers, and nothing else can create an [`Answer`]. It is printed as five lines: the cause, how to check it, what to do, how certain it is,
 //! and the evidence.
+
+mod ranking;
 
 use std::io::{self, Write};
 
 use anstyle::{AnsiColor, Style};
 use ringwright_term::{width, wrapped};
 use serde::Serialize;
+
+pub(crate) use self::ranking::{Coverage, rank, rate};
 
 /// The number of columns that answers are written for.
 const WIDTH: usize = 80;
@@ -48,13 +52,16 @@ impl Confidence {
 pub(crate) struct Answer {
     /// How certain the cause is.
     #[serde(rename = "sure")]
-    pub(crate) confidence: Confidence,
+    confidence: Confidence,
     /// What is wrong, and on which node or link.
     pub(crate) cause: String,
     /// A shell command that confirms the cause. A trailing `#` comment says where to run it and what to look for.
     pub(crate) check: String,
     /// What to do about the cause.
     pub(crate) remedy: String,
+    /// The danger of the remedy, if it can destroy data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) warning: Option<&'static str>,
     /// The evidence, with its file and line.
     pub(crate) why: String,
     /// Further details; may be empty.
@@ -62,6 +69,10 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
+    pub(crate) fn confidence(&self) -> Confidence {
+        self.confidence
+    }
+
     /// Writes the five parts, each on a line if the terminal is wide enough; with `verbose`, further details.
     pub(crate) fn write(&self, out: &mut dyn Write, verbose: bool) -> io::Result<()> {
         self.write_beside(None, out, verbose)
@@ -80,6 +91,9 @@ impl Answer {
         }
         write_part(out, "Check", &self.check, COMMAND)?;
         write_part(out, "Do", &self.remedy, Style::new())?;
+        if let Some(warning) = self.warning {
+            write_part(out, "Risk", warning, BOLD)?;
+        }
         write_part(out, "Sure", self.confidence.text(), Style::new())?;
         write_part(out, "Why", &self.why, Style::new())?;
         if verbose && !self.more.is_empty() {
@@ -101,6 +115,25 @@ pub(crate) fn write_all(out: &mut dyn Write, answers: &[Answer], verbose: bool) 
         &rest[usize::from(rival.is_some() && !verbose)..],
         verbose,
     )
+}
+
+/// The command that gets better evidence.
+const NEXT_COMMAND: &str = "ringwright collect  # on any node, then explain its archive";
+
+/// Returns the command with which the output ends, unless its first answer is certain.
+pub(crate) fn next_command(answers: &[Answer]) -> Option<&'static str> {
+    answers
+        .first()
+        .is_none_or(|it| it.confidence != Confidence::Certain)
+        .then_some(NEXT_COMMAND)
+}
+
+/// Writes that command, if there is one.
+pub(crate) fn write_next_command(out: &mut dyn Write, answers: &[Answer]) -> io::Result<()> {
+    next_command(answers).map_or(Ok(()), |command| {
+        writeln!(out)?;
+        write_part(out, "Next", command, COMMAND)
+    })
 }
 
 /// Writes the less likely causes: the first few on a line each, or with `verbose` all in full.

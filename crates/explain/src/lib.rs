@@ -12,7 +12,10 @@
 mod answer;
 mod cause;
 mod causes;
+mod claim;
 mod evidence;
+#[doc(hidden)]
+pub mod fuzz;
 mod report;
 mod simulate;
 #[cfg(test)]

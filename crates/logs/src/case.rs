@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use ringwright_config::lint::ClusterConfigs;
 use ringwright_config::{Config, Node, Transport};
@@ -60,6 +60,10 @@ pub struct Case {
     pub notes: Notes,
     /// The hosts for which there is a log or a tool's output.
     pub hosts: Vec<HostEvidence>,
+    /// True if `ringwright collect` has gathered the evidence.
+    pub is_collected: bool,
+    /// The nodes that `ringwright collect` hasn't reached, each with the message of `ssh`.
+    pub unreached: BTreeMap<String, (String, Place)>,
     /// The name of each node, by id.
     names: BTreeMap<u32, String>,
     /// The node id for each IP address.
@@ -86,7 +90,8 @@ impl Case {
     pub fn new(mut input: Input, cluster: &ClusterConfigs) -> Self {
         drop_shared(&mut input);
         let (mut names, mut addresses) = names(&input, cluster);
-        let hosts = host::hosts(&mut input, &names);
+        let mut hosts = host::hosts(&mut input, &names);
+        assign_files(&mut hosts, cluster);
         for host in &hosts {
             names.extend(host.id.zip(host.name.clone()));
             let own = host.log.iter().filter_map(|entry| match &entry.event {
@@ -112,6 +117,8 @@ impl Case {
                 || options.clone().any(|options| options.device.is_some()),
             is_truncated: input.cut.is_some(),
             has_two_node: options.clone().any(|options| options.two_node != 0),
+            is_collected: !input.collected.is_empty(),
+            unreached: input.unreached,
             paths: input.files,
             notes: input.notes,
             nodes: BTreeSet::new(),
@@ -128,6 +135,7 @@ impl Case {
     pub(super) fn restricted_to(&self, hosts: Vec<HostEvidence>, notes: Notes) -> Self {
         let mut case = Self {
             paths: self.paths.clone(),
+            unreached: self.unreached.clone(),
             notes,
             hosts,
             names: self.names.clone(),
@@ -156,6 +164,26 @@ impl Case {
             }
         }
         self.outage = self.in_logs().or_else(|| self.in_tools());
+    }
+
+    /// Returns true if more than one node is known, and their views can be compared: each has the output of tools, or each has a log
+    /// with times that begins before its first problem.
+    pub fn covers_all_nodes(&self) -> bool {
+        let has_whole_log = |host: &HostEvidence| {
+            let mut before = host.log.iter().take_while(|it| !it.event.is_trouble());
+            before.any(|it| {
+                it.at.is_some() && matches!(it.event, LogEvent::Starts | LogEvent::Members(_))
+            })
+        };
+        let are_comparable = self.is_collected
+            || self.hosts.iter().all(|it| it.log.is_empty())
+            || self.hosts.iter().all(has_whole_log);
+        self.hosts.len() >= self.nodes.len().max(2) && are_comparable
+    }
+
+    /// Returns the host's own corosync.conf, if it is among the files.
+    pub fn config_of(&self, host: &HostEvidence) -> Option<&Config> {
+        self.files.get(host.config?)
     }
 
     /// Returns true if a file gives nodes several links.
@@ -254,13 +282,26 @@ impl Case {
             .or_else(|| self.hosts.iter().find(is_in_file))
     }
 
-    /// Replaces the placeholders `HOST` and `$1` in `text` by the host and the subject of a note.
+    /// Replaces the placeholders in `text` by the host, the program and the subjects of a note.
     pub fn fill_placeholders(&self, note: &Note, text: &str) -> String {
         let host = note
             .host
             .clone()
             .or_else(|| Some(self.host_name(self.host_that_logged(note)?)));
-        KnownMessage::fill(text, host.as_deref().unwrap_or("this node"), &note.text)
+        let program = Some(note.program.as_str())
+            .filter(|it| !it.is_empty())
+            .unwrap_or("a daemon");
+        let text = KnownMessage::fill(
+            &text.replace("PROGRAM", program),
+            host.as_deref().unwrap_or("this node"),
+            &note.subjects,
+        );
+        // These two replacements may begin a sentence, whereas names keep their case.
+        match text.split_once(' ') {
+            Some(("this", rest)) => format!("This {rest}"),
+            Some(("a", rest)) => format!("A {rest}"),
+            _ => text,
+        }
     }
 
     pub fn node_of(&self, address: &str) -> Option<u32> {
@@ -281,15 +322,29 @@ impl Case {
         format!("{}:{}", self.file(place), place.line)
     }
 
-    /// Returns the file of a place: its name, or its path if others have that name.
+    /// Returns the file of a place: its name, with its directory if other files have that name, or else its whole path.
     fn file(&self, place: Place) -> String {
         let path = &self.paths[place.file];
-        let files = self.paths.iter();
-        let same = files.filter(|other| other.file_name() == path.file_name());
-        match path.file_name().filter(|_| same.count() == 1) {
-            Some(name) => name.to_string_lossy().into_owned(),
-            None => path.display().to_string(),
-        }
+        let parts: Vec<_> = path.iter().collect();
+        let mut ends = (1..=2).map(|count| {
+            parts[parts.len().saturating_sub(count)..]
+                .iter()
+                .collect::<PathBuf>()
+        });
+        // `ringwright collect` gives the files of all nodes the same names, so they always need their directory.
+        let is_unique = |end: &PathBuf| {
+            self.paths
+                .iter()
+                .filter(|other| other.ends_with(end))
+                .count()
+                == 1
+                && (!self.is_collected || end.iter().count() > 1)
+        };
+        ends.find(is_unique)
+            .as_ref()
+            .unwrap_or(path)
+            .display()
+            .to_string()
     }
 
     /// Returns all nodes except these.
@@ -308,7 +363,8 @@ impl Case {
         let at = |loss: &Loss<'_>| loss.entry.at.unwrap_or_default().0;
         let last = losses.iter().map(at).max_by(f64::total_cmp)?;
         let recent = losses.iter().filter(|loss| last - at(loss) <= TOGETHER);
-        let loss = recent.max_by_key(|loss| loss.members.len())?;
+        // If two sides are equally large, a failure matters more than a proper stop shortly before it.
+        let loss = recent.max_by_key(|loss| (loss.members.len(), !loss.orderly))?;
         let (inside, outside) = (loss.members.len(), loss.left.len());
         Some(Outage {
             outside: if (1..outside).contains(&inside) {
@@ -486,6 +542,20 @@ impl Case {
             }
         }
         found
+    }
+}
+
+/// Gives each host the corosync.conf whose path names it, as `n1.conf` and `n1/corosync.conf` do.
+fn assign_files(hosts: &mut [HostEvidence], cluster: &ClusterConfigs) {
+    let names: BTreeSet<String> = hosts.iter().filter_map(|host| host.name.clone()).collect();
+    for (index, file) in cluster.files().iter().enumerate() {
+        let name = host::of_path(Path::new(file.document.name()), &names, false);
+        if let Some(host) = hosts
+            .iter_mut()
+            .find(|host| name.is_some() && host.name == name)
+        {
+            host.config = Some(index);
+        }
     }
 }
 

@@ -9,8 +9,8 @@ use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
 
+use super::known::{KnownMessage, Role};
 use super::line::{Line, REFUSED};
-use super::qdevice::DeviceError;
 use super::tools::pattern;
 
 /// An event of the cluster, from a log message. Nodes are given by id.
@@ -47,6 +47,8 @@ pub enum LogEvent {
     Ready,
     /// The node requests the retransmission of the messages with these sequence numbers.
     Retransmits(BTreeSet<u32>),
+    /// ringwright reports that many rotations of the token needed a retransmission.
+    PacketLoss,
     /// The node gives up on messages that it keeps missing: `FAILED TO RECEIVE`.
     CannotReceive,
     /// A link of knet to a node is down, or up again.
@@ -137,7 +139,7 @@ pub enum LogEvent {
     /// corosync-qdevice can't reach its server.
     DeviceUnreachable,
     /// corosync-qdevice fails for another reason.
-    DeviceFails(&'static DeviceError),
+    DeviceFails(&'static KnownMessage),
     /// A node requests a reload on all nodes.
     Reload(u32),
     /// This node refused the reload, with the reason.
@@ -174,6 +176,10 @@ fn compiled<const N: usize>(all: [(&str, EventBuilder); N]) -> Table {
 /// Messages of corosync and knet. Node ids of 2.x may be derived from the address.
 static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
     let all: [(&str, EventBuilder); 38] = [
+        (
+            r"^(?:corosync: )?\w+\.c:\d+: \w+: Assertion .* failed",
+            |_| Some(LogEvent::Died("it aborted on a failed assertion".into())),
+        ),
         (r"^Totem is unable to form a cluster", |_| {
             Some(LogEvent::Isolated)
         }),
@@ -309,7 +315,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             })
         }),
         (
-            r"Unable to bind listener socket: Address already in use",
+            r"(?:Unable to bind listener socket|Unable to create sockets, exiting): Address already in use",
             |_| Some(LogEvent::PortTaken),
         ),
         (r"^This node is within the (non-)?primary", |it| {
@@ -361,9 +367,6 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
                 Some(LogEvent::LongPacketsLost(node))
             },
         ),
-        (r"^Can't connect to qnetd host|^Connect timeout", |_| {
-            Some(LogEvent::DeviceUnreachable)
-        }),
     ];
     compiled(all)
 });
@@ -404,9 +407,10 @@ static SURROUNDINGS: LazyLock<Table> = LazyLock::new(|| {
             |_| Some(LogEvent::Stopped),
         ),
         (r"^Linux version ", |_| Some(LogEvent::Boots)),
-        (r"Can't connect to qnetd host|Connect timeout", |_| {
-            Some(LogEvent::DeviceUnreachable)
-        }),
+        (
+            r"\b(?:corosync|ringwrightd)\[\d+\]:? (?:segfault|general protection)",
+            |_| Some(LogEvent::Died("it crashed on a memory access".into())),
+        ),
         (
             r"Operation '?(?:reboot|off)'? .*?targeting (\S+) .*: OK",
             |it| Some(LogEvent::Fenced(it[1].to_owned())),
@@ -421,7 +425,10 @@ static SURROUNDINGS: LazyLock<Table> = LazyLock::new(|| {
 
 /// Messages of ringwright's own daemon. A line may contain several events.
 static OURS: LazyLock<Table> = LazyLock::new(|| {
-    let all: [(&str, EventBuilder); 23] = [
+    let all: [(&str, EventBuilder); 24] = [
+        (r"packets get lost or are late", |_| {
+            Some(LogEvent::PacketLoss)
+        }),
         (
             r"its config_version (\d+) is older than the cluster's (\d+)",
             |it| {
@@ -566,6 +573,7 @@ impl LogEvent {
             Self::NoToken(_)
             | Self::TokenLost
             | Self::Retransmits(_)
+            | Self::PacketLoss
             | Self::CannotReceive
             | Self::Paused(_)
             | Self::Unplugged
@@ -585,10 +593,26 @@ impl LogEvent {
         node.parse().ok().filter(|_| !number.contains(['.', ':']))
     }
 
+    /// Parses a line of corosync-qdevice. It may lack a program name, because the daemon doesn't print any in the foreground.
+    fn of_device(line: &Line<'_>) -> Option<Self> {
+        if line.program != "corosync-qdevice" && !(line.program.is_empty() && line.at.is_some()) {
+            return None;
+        }
+        if line.text.contains("Can't connect to qnetd host")
+            || line.text.ends_with("Connect timeout")
+        {
+            return Some(Self::DeviceUnreachable);
+        }
+        let known = KnownMessage::matching(line.text, "corosync-qdevice");
+        known
+            .filter(|it| it.role == Role::NoVote)
+            .map(Self::DeviceFails)
+    }
+
     /// Parses a line; most lines contain no event or one.
     pub fn parse(line: &Line<'_>) -> Vec<Self> {
-        if let Some(error) = DeviceError::parse(line) {
-            return vec![Self::DeviceFails(error)];
+        if let Some(event) = Self::of_device(line) {
+            return vec![event];
         }
         let table = match line.program {
             "corosync" => &*MESSAGES,
@@ -601,7 +625,13 @@ impl LogEvent {
             }
             _ => &*SURROUNDINGS,
         };
-        for (pattern, read) in table {
+        // A line without a prefix may be from any program.
+        let more = if line.program.is_empty() {
+            &MESSAGES[..]
+        } else {
+            &[]
+        };
+        for (pattern, read) in table.iter().chain(more) {
             if pattern.is_match(line.text)
                 && let Some(found) = pattern.captures(line.text)
             {

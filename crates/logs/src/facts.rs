@@ -11,6 +11,7 @@ use super::case::{Case, Outage, losses};
 use super::event::LogEvent;
 use super::host::HostEvidence;
 use super::input::{Entry, Place};
+use super::known::KnownMessage;
 use super::story::Story;
 use super::time::Moment;
 use super::tools::{Links, Quorum, Resources};
@@ -145,6 +146,7 @@ fn describe_event(case: &Case, event: &LogEvent) -> Option<String> {
             format!("no leave message from {}", case.list(nodes.iter().copied()))
         }
         LogEvent::Retransmits(_) => "lost messages are requested again".into(),
+        LogEvent::PacketLoss => "packets get lost or are late".into(),
         LogEvent::CannotReceive => "it gives up waiting for messages".into(),
         LogEvent::Link { node, link, up } => {
             format!("link {link} to {} is {}", case.name(*node), state(*up))
@@ -179,7 +181,9 @@ fn describe_event(case: &Case, event: &LogEvent) -> Option<String> {
         }
         LogEvent::WaitsForDevice => "it waits for the quorum device".into(),
         LogEvent::DeviceUnreachable => "the quorum device doesn't reach its server".into(),
-        LogEvent::DeviceFails(error) => format!("the quorum device fails: {}", error.cause),
+        LogEvent::DeviceFails(error) => KnownMessage::fill(error.meaning, "it", "")
+            .trim_end_matches('.')
+            .to_lowercase(),
         LogEvent::Reload(node) => format!("{} requests a reload", case.name(*node)),
         LogEvent::ReloadRefused(why) => format!("it refuses a reload: {why}"),
         LogEvent::OldFile { newest, own } => {

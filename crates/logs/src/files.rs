@@ -123,6 +123,21 @@ impl Input {
         self.walk(path, &mut BTreeSet::new())
     }
 
+    /// Reads a text or an archive from memory, as if it were the file `path`. Returns the corosync.conf files in it. The fuzzers use this.
+    pub fn read_bytes(
+        &mut self,
+        path: &Path,
+        mut bytes: &[u8],
+        unpacked_max: u64,
+    ) -> io::Result<Vec<Vec<u8>>> {
+        let found = self.read_any_format(path, &mut bytes, &Rc::new(Cell::new(unpacked_max)), 1)?;
+        let content = |it| match it {
+            Configuration::Content(_, bytes) => Some(bytes),
+            Configuration::Path(_) => None,
+        };
+        Ok(found.into_iter().filter_map(content).collect())
+    }
+
     /// Reads a file or, recursively, a directory. `seen` has the paths that were already read, so that symbolic links can't cause a loop.
     fn walk(
         &mut self,

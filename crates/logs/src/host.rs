@@ -11,6 +11,7 @@ use super::input::{Content, Entry, Input, Place, Section};
 use super::merge;
 use super::names::drop_shared;
 use super::signs::{id_in_log, own_id, own_part};
+use super::state::HostState;
 use super::time::Moment;
 use super::tools::{Daemon, Links, Quorum, Resources};
 
@@ -39,6 +40,10 @@ pub struct HostEvidence {
     pub no_daemon: Option<Place>,
     /// The output of a tool that found no running Pacemaker.
     pub no_pacemaker: Option<Place>,
+    /// The state of the machine and its network.
+    pub state: HostState,
+    /// The host's own corosync.conf, as an index into [`Case::files`](crate::case::Case::files).
+    pub config: Option<usize>,
 }
 
 impl HostEvidence {
@@ -112,6 +117,7 @@ impl HostEvidence {
             settings: self.settings.clone(),
             hardware: self.hardware.clone(),
             neighbours: self.neighbours.clone(),
+            state: self.state.clone(),
             ..*self
         }
     }
@@ -231,10 +237,30 @@ pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<HostEviden
         if host.quorum.is_empty() && host.links.is_empty() {
             host.no_daemon = host.no_daemon.or(host.no_pacemaker);
         }
+        if let Some(name) = &host.name {
+            host.state = input.states.remove(name).unwrap_or_default();
+            let listed = names
+                .iter()
+                .find(|(_, listed)| *listed == name && input.collected.contains(name));
+            host.id = host.id.or(listed.map(|(id, _)| *id));
+        }
+        // The list of processes is better evidence than the tools, which also fail for a user without the right to connect.
+        if host.state.processes.is_some() {
+            host.no_daemon = host
+                .no_daemon
+                .or(host.state.processes)
+                .filter(|_| host.state.daemon.is_none());
+        }
         host.id = host.id.or_else(|| id_in_log(&host.log));
         let same = merged
             .iter_mut()
-            .find(|other| host.id.is_some() && other.id == host.id && !other.is_elsewhere(&host));
+            .find(|other| host.id.is_some() && other.id == host.id && !other.is_elsewhere(&host))
+            // `ringwright collect` has reached each name on a machine of its own.
+            .filter(|_| {
+                host.name
+                    .as_ref()
+                    .is_none_or(|name| !input.collected.contains(name))
+            });
         match same {
             Some(other) => {
                 other.merge(host);

@@ -129,6 +129,7 @@ fn notable_lines(host: &HostEvidence, is_alone: bool) -> Vec<(Moment, Severity)>
             LogEvent::Vanished(_) | LogEvent::Died(_) | LogEvent::CannotReceive => Severity::Grave,
             LogEvent::NoToken(_)
             | LogEvent::Retransmits(_)
+            | LogEvent::PacketLoss
             | LogEvent::Paused(_)
             | LogEvent::Error(_)
             | LogEvent::Unreadable { .. }
@@ -165,7 +166,7 @@ pub fn split(case: &Case) -> Vec<Incident> {
             .iter()
             .filter_map(|note| match note.role()? {
                 Role::End => Some((note.at?, Severity::Grave)),
-                Role::Effect => Some((note.at?, Severity::Slight)),
+                Role::Effect | Role::Error => Some((note.at?, Severity::Slight)),
                 _ => None,
             }),
     );
@@ -316,7 +317,8 @@ impl Case {
             .filter(|it| incident.contains_time(it.at) || is_before(it));
         let notes = Notes {
             timed: timed.cloned().collect(),
-            common: self.notes.common.clone(),
+            kinds: self.notes.kinds.clone(),
+            unlisted: self.notes.unlisted,
         };
         self.restricted_to(self.hosts.iter().map(host).collect(), notes)
     }

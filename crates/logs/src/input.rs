@@ -12,9 +12,10 @@ use regex::Regex;
 use super::event::{LogEvent, RingChange};
 use super::line::Line;
 pub use super::line::Place;
-use super::notes::Notes;
+use super::notes::{Context, Notes};
 use super::paste;
 use super::service::{Service, State};
+use super::state::HostState;
 use super::time::Moment;
 use super::tools::{self, Daemon, Links, Quorum, Resources};
 
@@ -37,6 +38,11 @@ pub const NO_SPACE: &str = "No space left on device";
 
 /// corosync notices within this many seconds of its start that another one runs.
 const START_MAX: f64 = 5.0;
+
+/// The start of the line with which `ringwright collect` names the node of a file.
+const COLLECTED_FROM: &str = "# ringwright collect: node ";
+/// The start of the line with which it reports that it hasn't reached that node.
+const NOT_REACHED: &str = "# not reached: ";
 
 /// A recognised message of a log.
 #[derive(Clone, Debug)]
@@ -93,6 +99,12 @@ pub struct Input {
     pub sections: Vec<Section>,
     /// The notable log lines that aren't events of the ring.
     pub notes: Notes,
+    /// The names of the nodes whose files `ringwright collect` has written.
+    pub collected: BTreeSet<String>,
+    /// The nodes that `ringwright collect` hasn't reached, each with the message of `ssh`.
+    pub unreached: BTreeMap<String, (String, Place)>,
+    /// The state of each host that a prompt names.
+    pub states: BTreeMap<String, HostState>,
     /// The number of events in all sections.
     count: usize,
     /// True if older events were dropped because there were more than `ENTRIES_MAX`.
@@ -106,7 +118,7 @@ pub struct Input {
 impl Input {
     /// Returns true if nothing was recognised.
     pub fn is_empty(&self) -> bool {
-        self.sections.is_empty() && self.notes.is_empty()
+        self.sections.is_empty() && self.notes.is_empty() && self.collected.is_empty()
     }
 
     /// Reads a text; unrecognised lines are ignored.
@@ -135,6 +147,9 @@ impl Input {
             first: self.sections.len(),
             input: self,
             host: None,
+            command: None,
+            is_collected: false,
+            has_events: false,
             is_open: false,
             cut: None,
             is_chosen: false,
@@ -171,8 +186,14 @@ pub(crate) struct Reader<'a> {
     clock: Option<Moment>,
     /// Combines ringwright's lines about a new ring.
     change: RingChange,
-    /// The host named by the last prompt.
+    /// The host named by the last prompt, or by `ringwright collect`.
     host: Option<String>,
+    /// The command at the last prompt.
+    command: Option<String>,
+    /// True if `ringwright collect` has written the file. All its lines are then about `host`, whatever name they have.
+    is_collected: bool,
+    /// True if the file has had an event of the ring, so that it is known to be about a cluster.
+    has_events: bool,
     /// True if the next line may continue the last section.
     is_open: bool,
     /// The width in characters to which the lines were truncated, if they were.
@@ -229,11 +250,17 @@ impl Reader<'_> {
 
     /// Handles one line: it begins a new section, continues the last one, or is a log message.
     fn read_line(&mut self, place: Place, line: &str) {
-        if line.starts_with('#') && parse_prompt(line).is_none() {
+        if self.read_origin(place, line) {
             return;
         }
-        if let Some(host) = parse_prompt(line) {
-            (self.host, self.is_open) = (host, false);
+        if let Some((host, command)) = self.host.as_ref().zip(self.command.as_ref()) {
+            self.input
+                .states
+                .entry(host.clone())
+                .or_default()
+                .read(command, place, line);
+        }
+        if line.starts_with('#') {
             return;
         }
         if let Some(missing) = tools::missing_daemon(line) {
@@ -254,16 +281,24 @@ impl Reader<'_> {
         // `Local node ID` begins the output of cfgtool, and follows its first line in 2.x.
         let in_links = self.is_open
             && matches!(self.continuable_section(), Some(Content::Links(links)) if links.node.is_none());
-        // The user may have copied only the second half of quorumtool's output.
+        // The user may have copied only some lines, or the second half, of quorumtool's output.
+        let is_excerpt = Quorum::is_part(line)
+            && !matches!(self.continuable_section(), Some(Content::Quorum(quorum)) if quorum.continues_with(line));
         let is_second_half = line.trim() == "Votequorum information"
             && !matches!(self.continuable_section(), Some(Content::Quorum(quorum)) if quorum.expected == 0);
-        if is_second_half
+        if is_excerpt
+            || is_second_half
             || Quorum::is_start(line)
                 && !matches!(self.continuable_section(), Some(Content::Quorum(quorum)) if quorum.node.is_none())
         {
             self.start(place, Content::Quorum(Quorum::default()));
         } else if Links::is_start(line) && !in_links {
             self.start(place, Content::Links(Links::default()));
+        } else if let Some(links) = Links::of_part(line)
+            // The first link begins the next output, if the outputs of several nodes were pasted without their headings.
+            && !matches!(self.continuable_section(), Some(Content::Links(open)) if open.works.is_empty() || !line.starts_with("LINK ID 0"))
+        {
+            self.start(place, Content::Links(links));
         } else if Resources::is_start(line)
             && !matches!(self.continuable_section(), Some(Content::Resources(_)))
         {
@@ -278,6 +313,43 @@ impl Reader<'_> {
             Some(Content::Resources(resources)) => resources.read(line),
             _ => {}
         }
+    }
+
+    /// Handles a line that says where the following lines are from: a prompt, or a remark of `ringwright collect`. Returns false for
+    /// any other line.
+    fn read_origin(&mut self, place: Place, line: &str) -> bool {
+        if let Some(node) = line.strip_prefix(COLLECTED_FROM).map(str::trim) {
+            self.input.collected.insert(node.to_owned());
+            (self.host, self.command, self.is_collected, self.is_open) =
+                (Some(node.to_owned()), None, true, false);
+            return true;
+        }
+        let prompt = match self.host.as_deref().filter(|_| self.is_collected) {
+            Some(node) => {
+                if let Some(why) = line.strip_prefix(NOT_REACHED) {
+                    self.input
+                        .unreached
+                        .insert(node.to_owned(), (why.to_owned(), place));
+                }
+                line.strip_prefix(node)
+                    .and_then(|rest| rest.strip_prefix("# "))
+                    .map(|command| (Some(node), command))
+            }
+            None => parse_prompt(line),
+        };
+        let Some((host, command)) = prompt else {
+            return false;
+        };
+        (self.host, self.command, self.is_open) =
+            (host.map(str::to_owned), Some(command.to_owned()), false);
+        if let Some(host) = &self.host {
+            self.input
+                .states
+                .entry(host.clone())
+                .or_default()
+                .begin(command, place);
+        }
+        true
     }
 
     /// Handles a line that makes sense by itself: a setting, a hardware address or a log message. Returns false if it is none of these.
@@ -306,32 +378,44 @@ impl Reader<'_> {
             }
             return true;
         }
+        // `ringwright collect` keeps the outputs of commands apart from logs.
+        !(self.is_collected && self.command.is_some()) && self.read_message(place, line)
+    }
+
+    /// Handles a line that may be a log message. Returns false if it is none.
+    fn read_message(&mut self, place: Place, line: &str) -> bool {
         let mut parsed = Line::parse(line);
         parsed.at = parsed.at.map(|at| at.after(self.clock));
         self.clock = parsed.at.or(self.clock);
-        let is_log = parsed.at.is_some() || !parsed.program.is_empty();
-        let events = if is_log {
-            self.change.events_to_keep(LogEvent::parse(&parsed))
-        } else {
-            Vec::new()
-        };
-        let is_event = events
+        parsed.host = parsed.host.filter(|_| !self.is_collected);
+        let found = LogEvent::parse(&parsed);
+        let is_event = found
             .iter()
             .any(|it| !matches!(it, LogEvent::Error(_) | LogEvent::Message(_)));
-        // Lines inside a tool's output can contain words like "failed", and must not be noted as warnings.
-        if is_log || !self.is_open || matches!(self.continuable_section(), Some(Content::Log(_))) {
+        self.has_events |= is_event;
+        let is_log = is_event || parsed.at.is_some() || !parsed.program.is_empty();
+        // Lines inside a tool's output can contain words like "failed", and must not be noted as warnings unless they have a level.
+        if is_log
+            || parsed.is_warning
+            || !self.is_open
+            || matches!(self.continuable_section(), Some(Content::Log(_)))
+        {
             let named = Line {
                 host: parsed.host.or(self.host.as_deref()),
                 ..parsed
             };
-            self.input
-                .notes
-                .add(place, (line, &named), is_event, self.is_chosen);
+            let context = Context {
+                is_event,
+                is_chosen: self.is_chosen,
+                is_about_cluster: self.has_events,
+            };
+            self.input.notes.add(place, (line, &named), context);
         }
         if !is_log {
             return false;
         }
         self.add_end(parsed.host);
+        let events = self.change.events_to_keep(found);
         let is_truncated = self.cut.is_some_and(|width| line.chars().count() >= width);
         for event in events {
             let event = if is_truncated {
@@ -389,7 +473,7 @@ impl Reader<'_> {
     }
 
     /// Appends an event to the log of the line's host, in a new section if necessary.
-    fn append_event(&mut self, place: Place, line: &Line<'_>, event: LogEvent) {
+    fn append_event(&mut self, place: Place, line: &Line<'_>, mut event: LogEvent) {
         let host = line.host.map(str::to_owned).or_else(|| self.host.clone());
         let is_same =
             self.is_open
@@ -409,7 +493,10 @@ impl Reader<'_> {
         let at = line.at.map(|at| at.after(self.clock));
         if let Some(Content::Log(entries)) = self.continuable_section() {
             match event {
-                LogEvent::Ended(Some(RUNS_ALREADY_STATUS)) => return,
+                // Only the second daemon has ended, and the first still runs.
+                LogEvent::Ended(Some(RUNS_ALREADY_STATUS)) => {
+                    event = LogEvent::Message(RUNS_ALREADY.to_owned())
+                }
                 LogEvent::Error(ref text) | LogEvent::Message(ref text)
                     if text.contains(RUNS_ALREADY) =>
                 {
@@ -439,17 +526,20 @@ impl Reader<'_> {
     }
 }
 
-/// Parses a prompt with a known command, such as `root@n1:~# pcs status`; returns the host's name, if it has one.
-#[expect(clippy::option_option, reason = "a prompt may have no name")]
-fn parse_prompt(line: &str) -> Option<Option<String>> {
+/// Parses a prompt with a known command, such as `root@n1:~# pcs status`. Returns the host's name, if it has one, and the command.
+fn parse_prompt(line: &str) -> Option<(Option<&str>, &str)> {
     static PROMPT: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(
-            r"^\[?(?:\w+@)?([\w.-]+)?(?:[: ][^\]#$]*)?\]?[#$] *(?:sudo )?(?:corosync-|pvecm|crm|pcs|ip |journalctl|cat |grep |tail |systemctl )",
-        )
+        let commands = "corosync-|ringwright |pvecm|crm|pcs|ip |ip6?tables|nft |ping |getent |df |journalctl|cat |grep |tail |systemctl ";
+        Regex::new(&format!(
+            r"^\[?(?:\w+@)?([\w.-]+)?(?:[: ][^\]#$]*)?\]?[#$] *(?:sudo )?((?:{commands}).*)"
+        ))
         .expect("a valid expression")
     });
     let found = PROMPT.is_match(line).then(|| PROMPT.captures(line))??;
-    Some(found.get(1).map(|name| name.as_str().to_owned()))
+    Some((
+        found.get(1).map(|name| name.as_str()),
+        found.get(2)?.as_str(),
+    ))
 }
 
 #[cfg(test)]
@@ -458,16 +548,16 @@ mod tests {
 
     #[test]
     fn prompt_contains_host_name() {
-        let named = |line| parse_prompt(line).map(Option::unwrap_or_default);
+        let named = |line| parse_prompt(line).map(|(host, _)| host.unwrap_or_default());
         for line in [
             "n1# corosync-quorumtool -s",
             "root@n1:~# pcs status",
             "[root@n1 ~]# crm_mon -1",
             "n1$ sudo corosync-cfgtool -s",
         ] {
-            assert_eq!(named(line).as_deref(), Some("n1"), "{line}");
+            assert_eq!(named(line), Some("n1"), "{line}");
         }
-        assert_eq!(named("# pcs status").as_deref(), Some(""));
+        assert_eq!(named("# pcs status"), Some(""));
         assert_eq!(named("# Right answer: none"), None);
         assert_eq!(named("Dec 20 08:07:56 n1 corosync[1]: # pcs"), None);
     }

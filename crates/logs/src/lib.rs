@@ -11,7 +11,7 @@
 //! 4. [`incident`] divides a long log into separate incidents.
 //!
 //! For the report, [`facts`] lists the lines that an answer rests on, and [`story`] tells what came before and after, with the help of
-//! the catalogue of log lines in [`known`].
+//! the dictionary of log lines in [`known`].
 
 #![expect(
     missing_docs,
@@ -22,6 +22,7 @@ pub mod case;
 pub mod event;
 pub mod facts;
 mod files;
+pub mod firewall;
 pub mod host;
 pub mod incident;
 pub mod input;
@@ -31,9 +32,9 @@ mod merge;
 mod names;
 pub mod notes;
 mod paste;
-pub mod qdevice;
 mod service;
 mod signs;
+pub mod state;
 pub mod story;
 mod stream;
 pub mod time;

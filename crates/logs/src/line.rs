@@ -24,6 +24,17 @@ static PACEMAKER: LazyLock<Regex> = LazyLock::new(|| {
         .expect("a valid expression")
 });
 
+/// A prefix without a time or without a host: `host program[pid]: message`, or a known program without its process id.
+static SHORT_PREFIX: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"^(?:([\w.-]+) )?(?:([\w./@-]+)\[\d+\]|(kernel|systemd|corosync[\w-]*|pacemaker[\w-]*|sbd|pmxcfs)): +(.*)$").expect("a valid expression")
+});
+
+/// A level of warning or worse at the start of a message, as Pacemaker, sbd, pmxcfs and corosync-qdevice write it.
+static WARNING_LEVEL: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"^(?:\[\w+\] |[\w/.-]+: +)?(?:emerg|alert|crit|error|warn|warning)(?::|  )")
+        .expect("a valid expression")
+});
+
 /// Lines of ringwright's daemon, with or without the prefix of syslog.
 static RINGWRIGHT: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"^(?:(\S+) ringwright\w*(?:\[\d+\])?: +)?(?:\S+ +\d+ [\d:.]+ +)? *(ERROR|WARN|INFO|DEBUG) +(.*)$")
@@ -63,6 +74,8 @@ pub struct Line<'a> {
     pub text: &'a str,
     /// True if the level is error or worse.
     pub is_error: bool,
+    /// True if the level is warning or worse.
+    pub is_warning: bool,
     /// True for a message of corosync's `MAIN` subsystem without a level, as syslog writes it. It may be an error.
     pub is_plain: bool,
 }
@@ -79,6 +92,7 @@ impl<'a> Line<'a> {
             program: "",
             text: rest.trim_end(),
             is_error: false,
+            is_warning: false,
             is_plain: false,
         };
         if RINGWRIGHT.is_match(rest)
@@ -88,6 +102,7 @@ impl<'a> Line<'a> {
             parsed.program = "ringwrightd";
             parsed.text = found.get(3).map_or("", |text| text.as_str()).trim_end();
             parsed.is_error = &found[2] == "ERROR";
+            parsed.is_warning = matches!(&found[2], "ERROR" | "WARN");
         } else if let Some(found) = COROSYNC.find(rest) {
             parsed.program = "corosync";
             parsed.text = rest[found.end()..].trim_end();
@@ -103,18 +118,35 @@ impl<'a> Line<'a> {
             let group = |index| found.get(index).map_or("", |group| group.as_str());
             (parsed.host, parsed.program) = (Some(group(1)), group(2));
             parsed.text = group(3).trim();
+        } else if let Some(found) = SHORT_PREFIX.captures(rest) {
+            let group = |index| found.get(index).map(|group| group.as_str());
+            (parsed.host, parsed.program) = (group(1), group(2).or(group(3)).unwrap_or_default());
+            parsed.text = group(4).unwrap_or_default().trim();
         }
+        parsed.is_warning |= WARNING_LEVEL.is_match(parsed.text);
         parsed
     }
 
     /// Parses the host and the level from the prefix of a corosync message.
-    fn parse_prefix(&mut self, head: &'a str) {
-        for word in head.split_whitespace() {
+    fn parse_prefix(&mut self, mut head: &'a str) {
+        loop {
+            head = head.trim_start();
+            // If corosync writes to standard error under systemd, its own time follows the journal's prefix.
+            if let Some((at, rest)) = Moment::parse(head) {
+                (self.at, head) = (self.at.or(Some(at)), rest);
+            }
+            let Some(word) = head.split_whitespace().next() else {
+                return;
+            };
+            head = &head.trim_start()[word.len()..];
             let word = word.trim_end_matches(':');
+            // The rest of a time in an unknown format is no host name.
+            let is_name = word.contains(char::is_alphabetic)
+                && !word.contains(['[', ':', '/'])
+                && !word.starts_with("corosync");
             if let Some(level) = LEVELS.iter().position(|level| *level == word) {
-                self.is_error = level <= 3;
-                self.is_plain = false;
-            } else if !word.starts_with('[') && !word.starts_with("corosync") {
+                (self.is_error, self.is_warning, self.is_plain) = (level <= 3, level <= 4, false);
+            } else if is_name {
                 self.host = Some(word);
             }
         }

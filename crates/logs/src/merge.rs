@@ -9,8 +9,9 @@ use std::collections::{BTreeMap, VecDeque};
 use super::event::LogEvent;
 use super::input::Entry;
 
-/// The times of two copies of a message may differ by this many seconds, because not every log has fractions of a second.
-const COPY: f64 = 1.0;
+/// The times of two copies of a message may differ by this many seconds: not every log has fractions of a second, and the journal stamps
+/// a line when it receives it.
+const COPY: f64 = 2.0;
 
 /// Clocks that differ by fewer seconds are left alone.
 const SAME_CLOCK: f64 = 2.0;

@@ -150,7 +150,8 @@ pub(crate) fn drop_shared(input: &mut Input) {
     };
     let shared = all
         .iter()
-        .filter(|(_, files)| is_shared(files))
+        // `ringwright collect` knows which node each file is from.
+        .filter(|(name, files)| !input.collected.contains(**name) && is_shared(files))
         .map(|(name, _)| (*name).to_owned());
     let shared: BTreeSet<String> = shared.collect();
     for section in &mut input.sections {

@@ -1,20 +1,26 @@
-//! Collects the log lines that aren't events of the ring but may still matter: those in the [catalogue](crate::known), and unknown
+//! Collects the log lines that aren't events of the ring but may still matter: those in the [dictionary](crate::known), and unknown
 //! warnings. The rules look here for causes outside corosync, such as a hanging network card.
 
 use std::collections::BTreeMap;
 
-use super::known::{KnownMessage, Role, is_alarming};
+use super::known::{ANY_PROGRAM, KnownMessage, Role, is_alarming};
 use super::line::{Line, Place};
 use super::time::Moment;
 
 /// The maximum number of [`Notes::timed`]. Beyond it, the older half is dropped.
 const TIMED_MAX: usize = 100_000;
 
-/// Characters that are kept of an unknown warning.
+/// The maximum number of [`Notes::kinds`].
+const KINDS_MAX: usize = 1000;
+
+/// The number of characters that are kept of a message.
 const TEXT_MAX: usize = 160;
 
 /// The prefixes of the names of the cluster's programs. Their unknown warnings are kept even from a long journal.
-const OF_THE_CLUSTER: [&str; 7] = [
+const OF_THE_CLUSTER: [&str; 10] = [
+    "crmd",
+    "pengine",
+    "stonith",
     "corosync",
     "ringwright",
     "pacemaker",
@@ -24,7 +30,7 @@ const OF_THE_CLUSTER: [&str; 7] = [
     "dlm",
 ];
 
-/// A log line that is in the catalogue, or an unknown warning.
+/// A log line that is in the dictionary, or an unknown warning.
 #[derive(Clone, Debug)]
 pub struct Note {
     /// The line's time, if it has one.
@@ -33,10 +39,14 @@ pub struct Note {
     pub place: Place,
     /// The host that logged it, if known.
     pub host: Option<String>,
-    /// Its entry in the catalogue; `None` for an unknown warning.
+    /// The program that logged it; empty if unknown.
+    pub program: String,
+    /// Its entry in the dictionary; `None` for an unknown warning.
     pub known: Option<&'static KnownMessage>,
-    /// The subject of a known line, or the text of an unknown one.
-    pub text: String,
+    /// The subjects of a known line, separated by spaces.
+    pub subjects: String,
+    /// True if the line was also understood as an event of the ring, which the rules evaluate.
+    pub is_event: bool,
 }
 
 impl Note {
@@ -45,67 +55,117 @@ impl Note {
     }
 }
 
+/// All lines with the same meaning, or all unknown warnings that differ only in their numbers.
+#[derive(Clone, Debug)]
+pub struct NoteKind {
+    /// The last of these lines.
+    pub last: Note,
+    /// The message of that line, shortened to `TEXT_MAX` characters.
+    pub text: String,
+    /// The number of these lines.
+    pub count: usize,
+    /// True if one of these lines has the level warning or worse, or a role that is only given to such lines.
+    pub is_warning: bool,
+}
+
+/// What the reader knows about a line besides its text.
+#[derive(Clone, Copy, Debug)]
+pub struct Context {
+    /// True if the line was already understood as an event.
+    pub is_event: bool,
+    /// True if the line is from a short excerpt, which the user has picked.
+    pub is_chosen: bool,
+    /// True if the line's file has had events of a ring.
+    pub is_about_cluster: bool,
+}
+
 /// All notes of the input.
 #[derive(Clone, Debug, Default)]
 pub struct Notes {
-    /// The lines whose time matters, in the order in which they were read.
+    /// The known lines whose time matters, in the order in which they were read.
     pub timed: Vec<Note>,
-    /// The warnings and harmless lines, which only need explaining. For each meaning, this has the first line and the number of lines.
-    pub common: BTreeMap<&'static str, (Note, usize)>,
+    /// Every kind of line in the whole input, by its meaning and subjects, or by its text without digits.
+    pub kinds: BTreeMap<(&'static str, String), NoteKind>,
+    /// The number of lines that are of none of these kinds, because there were more than `KINDS_MAX`.
+    pub unlisted: usize,
 }
 
 impl Notes {
     /// Returns true if no note has anything to do with a cluster.
     pub fn is_empty(&self) -> bool {
-        self.common.is_empty()
-            && self.timed.iter().all(|it| {
-                it.known.is_none() && !OF_THE_CLUSTER.iter().any(|name| it.text.starts_with(name))
-            })
+        self.kinds
+            .values()
+            .all(|it| it.last.known.is_none() && !is_of_cluster(&it.last.program))
     }
 
-    /// Keeps a line if it is in the catalogue, or is a warning that matters. `is_event` means that the line was already understood as an
-    /// event, and `is_chosen` that it is from a short excerpt.
-    pub fn add(
-        &mut self,
-        place: Place,
-        (whole, line): (&str, &Line<'_>),
-        is_event: bool,
-        is_chosen: bool,
-    ) {
-        let known = KnownMessage::matching(whole);
-        let note = |text| Note {
+    /// Keeps a line if it is in the dictionary, or is a warning that matters.
+    pub fn add(&mut self, place: Place, (whole, line): (&str, &Line<'_>), context: Context) {
+        let is_picked = context.is_chosen || context.is_about_cluster && line.program.is_empty();
+        let known = KnownMessage::matching(
+            whole,
+            if is_picked && line.program.is_empty() {
+                ANY_PROGRAM
+            } else {
+                line.program
+            },
+        );
+        if known.is_none() {
+            // A whole journal has many warnings of programs that have nothing to do with the cluster.
+            let is_logged = line.is_warning || line.at.is_some() || !line.program.is_empty();
+            let matters = is_of_cluster(line.program) || is_picked && is_logged;
+            if !matters || !line.is_warning && (context.is_event || !is_alarming(line.text)) {
+                return;
+            }
+        }
+        let note = Note {
             at: line.at,
             place,
             host: line.host.map(str::to_owned),
+            program: line.program.to_owned(),
             known,
-            text,
+            subjects: known.map(|it| it.subjects(whole)).unwrap_or_default(),
+            is_event: context.is_event,
         };
-        let matters = || {
-            let is_ours = OF_THE_CLUSTER.iter().any(|it| line.program.starts_with(it));
-            is_ours || is_chosen && line.at.is_some()
-        };
-        match known {
-            Some(known) if matches!(known.role, Role::Warning | Role::Harmless) => {
-                self.common
-                    .entry(known.meaning)
-                    .or_insert_with(|| (note(String::new()), 0))
-                    .1 += 1;
+        if note
+            .role()
+            .is_some_and(|role| role <= Role::Effect || role == Role::Repair)
+        {
+            if self.timed.len() >= TIMED_MAX {
+                self.timed.drain(..TIMED_MAX / 2);
             }
-            Some(known) => self.timed.push(note(known.subject(whole))),
-            None if !is_event && matters() && (line.is_error || is_alarming(whole)) => {
-                let program = line
-                    .program
-                    .chars()
-                    .chain(": ".chars())
-                    .filter(|_| !line.program.is_empty());
-                self.timed.push(note(
-                    program.chain(line.text.chars()).take(TEXT_MAX).collect(),
-                ));
-            }
-            None => {}
+            self.timed.push(note.clone());
         }
-        if self.timed.len() > TIMED_MAX {
-            self.timed.drain(..TIMED_MAX / 2);
-        }
+        self.count(note, line);
     }
+
+    /// Counts a line for its kind.
+    fn count(&mut self, last: Note, line: &Line<'_>) {
+        let text: String = line.text.chars().take(TEXT_MAX).collect();
+        let key = match last.known {
+            Some(known) => (known.meaning, last.subjects.clone()),
+            None => ("", text.replace(|it: char| it.is_ascii_digit(), "")),
+        };
+        let before = self.kinds.get(&key);
+        if before.is_none() && self.kinds.len() >= KINDS_MAX {
+            self.unlisted += 1;
+            return;
+        }
+        let is_warning = line.is_warning || last.role().is_none_or(|role| role <= Role::Minor);
+        let (count, is_warning) = before.map_or((1, is_warning), |it| {
+            (it.count + 1, it.is_warning || is_warning)
+        });
+        self.kinds.insert(
+            key,
+            NoteKind {
+                last,
+                text,
+                count,
+                is_warning,
+            },
+        );
+    }
+}
+
+fn is_of_cluster(program: &str) -> bool {
+    OF_THE_CLUSTER.iter().any(|it| program.starts_with(it))
 }

@@ -79,7 +79,17 @@ fn from_json(line: &str) -> Option<String> {
     let micros: i64 = text("__REALTIME_TIMESTAMP")?.parse().ok()?;
     let at = jiff::Timestamp::from_microsecond(micros).ok()?;
     let (host, program) = (text("_HOSTNAME")?, text("SYSLOG_IDENTIFIER")?);
-    Some(format!("{at} {host} {program}[1]: {}", text("MESSAGE")?))
+    // corosync's messages don't include their level, so it is put where corosync's own log file has it.
+    let is_warning = program == "corosync" && text("PRIORITY").is_some_and(|level| level <= "4");
+    let level = if is_warning && text("MESSAGE")?.trim_start().starts_with('[') {
+        "warning "
+    } else {
+        ""
+    };
+    Some(format!(
+        "{at} {host} {program}[1]: {level}{}",
+        text("MESSAGE")?
+    ))
 }
 
 /// Replaces the characters that would control a terminal, or change the direction of its text, by spaces.

@@ -44,7 +44,7 @@ impl Service {
             pattern(r"^\s*Main PID: \d+ .*\(code=(exited|killed|dumped), (?:status|signal)=(\w+)")
         });
         if let Some(found) = UNIT.captures(line) {
-            self.is_ours = matches!(&found[1], "corosync" | "ringwrightd");
+            self.is_ours = matches!(&found[1], "corosync" | "ringwright");
             self.has_failed = false;
         }
         if !self.is_ours {

@@ -1,5 +1,5 @@
 //! The context that `ringwright explain` prints below its answer: a timeline of the incident, the other incidents in the logs, the meanings
-//! of single lines, and the warnings that no rule knows.
+//! of single lines, and the warnings.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -11,6 +11,7 @@ use super::case::Case;
 use super::event::LogEvent;
 use super::host::HostEvidence;
 use super::known::Role;
+use super::notes::NoteKind;
 use super::time::Moment;
 
 /// The maximum width of the output in columns.
@@ -18,8 +19,6 @@ const WIDTH: usize = 80;
 
 /// The maximum number of steps in the timeline without `-v`.
 const CHAIN_MAX: usize = 12;
-/// The maximum number of unknown warnings without `-v`.
-const UNKNOWN_MAX: usize = 5;
 
 /// One row of a list.
 #[derive(Debug, Serialize)]
@@ -47,13 +46,16 @@ pub struct Story {
     /// True if the timeline has steps outside the ring, such as messages of the kernel. Only then is it shown without `-v`.
     #[serde(skip)]
     is_long: bool,
-    /// The known lines, each with its rating and meaning.
+    /// The known lines, each with its rating, its meaning and the command to run next.
     lines: Vec<Item>,
-    /// The warnings that no rule knows.
-    unknown: Vec<Item>,
-    /// True if a known line is a fault, or may be a cause or an effect of one.
+    /// The known warnings as they were logged, except for those that the short timeline already tells.
     #[serde(skip)]
-    has_warnings: bool,
+    quoted: Vec<Item>,
+    /// The warnings that the dictionary doesn't know.
+    unknown: Vec<Item>,
+    /// What the evidence shows as a whole, for the case that no cause is found.
+    #[serde(skip)]
+    summary: &'static str,
 }
 
 /// Describes an event as a step of the timeline. Events that all hosts log are described without a host's name, so that they only appear
@@ -103,7 +105,7 @@ fn timeline(case: &Case) -> Vec<Item> {
         .notes
         .timed
         .iter()
-        .filter(|note| is_since(note.at, 120.0));
+        .filter(|note| !note.is_event && is_since(note.at, 120.0));
     let notes = notes.filter_map(|note| {
         Some((
             note.at,
@@ -134,54 +136,111 @@ fn timeline(case: &Case) -> Vec<Item> {
         .collect()
 }
 
+/// Returns true if `ringwright collect` has found all nodes in one ring with quorum.
+fn is_healthy(case: &Case) -> bool {
+    let has_quorum =
+        |host: &HostEvidence| host.last_quorum().is_some_and(|(_, quorum)| quorum.quorate);
+    case.is_collected
+        && case.covers_all_nodes()
+        && case.is_healed()
+        && case.hosts.iter().all(has_quorum)
+}
+
+/// Returns the message for the user if no cause is found. It never calls a cluster healthy just because an excerpt shows nothing.
+fn summary(case: &Case) -> &'static str {
+    let mut warnings = case
+        .notes
+        .kinds
+        .values()
+        .filter(|it| it.is_warning)
+        .peekable();
+    let has_warnings = warnings.peek().is_some();
+    match (is_healthy(case), has_warnings) {
+        (true, true) => "All nodes are in one ring with quorum now, but their logs have warnings.",
+        (true, false) => "All nodes are in one ring with quorum, and their logs have no warnings.",
+        (false, true) if warnings.all(|it| it.last.role() >= Some(Role::Minor)) => {
+            "These files have warnings that are usually harmless, and don't show a cause."
+        }
+        (false, true) => "These files have warnings, but don't show their cause.",
+        (false, false) => "These files don't show a cause. That doesn't rule out a fault.",
+    }
+}
+
 impl Story {
     pub fn new(case: &Case) -> Self {
+        let is_long = case
+            .notes
+            .timed
+            .iter()
+            .any(|it| it.role() <= Some(Role::Effect) && !it.is_event);
         let mut story = Self {
             chain: timeline(case),
+            is_long,
+            summary: summary(case),
             ..Self::default()
         };
-        let timed = case.notes.timed.iter().map(|note| (note, 1));
-        let mut notes: Vec<_> = timed
-            .chain(
-                case.notes
-                    .common
-                    .values()
-                    .map(|(note, count)| (note, *count)),
-            )
-            .collect();
-        notes.sort_by_key(|(note, _)| note.role());
-        let mut told = BTreeSet::new();
-        for (note, count) in notes {
-            let text = note.known.map_or_else(
-                || note.text.clone(),
-                |it| case.fill_placeholders(note, it.meaning),
-            );
-            // Unknown lines that differ only in their numbers are one warning.
-            if !told
-                .insert(text.replace(|it: char| note.known.is_none() && it.is_ascii_digit(), ""))
-            {
-                continue;
-            }
-            let place = case.cite(note.place);
-            let Some(role) = note.role() else {
-                story.unknown.push(Item { lead: place, text });
-                continue;
-            };
-            let lead = match role {
-                Role::Fault | Role::End => "serious",
-                Role::Suspect | Role::Effect | Role::Warning => "warning",
-                Role::Repair | Role::Harmless => "harmless",
-            };
-            story.is_long |= matches!(role, Role::Fault | Role::End | Role::Effect | Role::Suspect);
-            story.has_warnings |= role <= Role::Effect;
-            let repeats = if count > 1 {
-                format!(", {count} times")
+        let mut kinds: Vec<_> = case.notes.kinds.values().collect();
+        kinds.sort_by_key(|it| (it.last.role(), it.last.place));
+        for NoteKind {
+            last,
+            text,
+            count,
+            is_warning,
+        } in kinds
+        {
+            let repeats = if *count > 1 {
+                format!(", {count} lines")
             } else {
                 String::new()
             };
+            let place = case.cite(last.place);
+            let Some(known) = last.known else {
+                let program = if last.program.is_empty() {
+                    String::new()
+                } else {
+                    format!("{}: ", last.program)
+                };
+                story.unknown.push(Item {
+                    lead: place,
+                    text: format!("{program}{text}{repeats}"),
+                });
+                continue;
+            };
+            let meaning = case.fill_placeholders(last, known.meaning);
+            let lead = known.role.rating().to_owned();
+            if *is_warning
+                && story
+                    .shown_chain(false)
+                    .iter()
+                    .all(|step| step.text != meaning)
+            {
+                story.quoted.push(Item {
+                    lead: lead.clone(),
+                    text: format!("{text} ({place}{repeats})"),
+                });
+            }
+            let next = if known.check.is_empty() {
+                String::new()
+            } else {
+                format!("\nCheck: {}", case.fill_placeholders(last, known.check))
+            };
+            // Whole logs of all nodes have many ordinary lines, whereas a user who pastes one wants to know what it means.
+            if !is_warning && case.is_collected {
+                continue;
+            }
             story.lines.push(Item {
-                lead: lead.into(),
-                text: format!("{text} ({place}{repeats})"),
+                lead,
+                text: format!("{meaning} ({place}{repeats}){next}"),
+            });
+        }
+        if case.notes.unlisted > 0 {
+            let text = format!(
+                "There are {} further lines, of too many kinds to list.",
+                case.notes.unlisted
+            );
+            story.unknown.push(Item {
+                lead: String::new(),
+                text,
             });
         }
         story
@@ -189,62 +248,48 @@ impl Story {
 
     /// Returns the message for the user if no cause was found.
     pub fn without_cause(&self) -> &'static str {
-        if self.has_warnings || !self.unknown.is_empty() {
-            "These files have warnings, but don't show their cause. The other nodes' logs may."
-        } else if self.lines.iter().any(|it| it.lead == "warning") {
-            "No node was lost in these files. The other nodes' logs may show more."
-        } else {
-            "Nothing in these files shows a fault. The other nodes' logs may show more."
+        self.summary
+    }
+
+    /// Returns the part of the timeline that is shown.
+    fn shown_chain(&self, verbose: bool) -> &[Item] {
+        match self.chain.len() {
+            len @ 2.. if verbose => &self.chain[..len],
+            len @ 2.. if self.is_long => &self.chain[..len.min(CHAIN_MAX)],
+            _ => &[],
         }
     }
 
-    /// Returns the lists to show, with their headings. Lines are explained if there is no answer, or on request.
+    /// Returns the lists to show, with their headings. Every warning is in one of them: below an answer as it was logged, and with its
+    /// meaning if there is no answer or on request.
     pub fn lists(&self, has_answer: bool, verbose: bool) -> Vec<(String, &[Item])> {
-        let most = |max: usize, len: usize| if verbose { len } else { max.min(len) };
-        let has_chain = self.chain.len() > 1 && (self.is_long || verbose);
-        let unknown = most(UNKNOWN_MAX, self.unknown.len());
-        let rest = |count| {
-            if count > 0 {
-                format!(" ({count} more)")
-            } else {
-                String::new()
-            }
-        };
         let far = if self.is_at_another_time {
             "Nothing happened on the day that you asked for.\n"
         } else {
             ""
         };
+        let more = if self.older_incidents > 0 {
+            format!(" ({} more)", self.older_incidents)
+        } else {
+            String::new()
+        };
         let incident = self.incident.as_deref().unwrap_or_default();
         let all = [
+            ("How it went".into(), self.shown_chain(verbose)),
+            if has_answer && !verbose {
+                (
+                    "Warnings in these files, which `-v` explains".into(),
+                    &self.quoted[..],
+                )
+            } else {
+                ("What the lines mean".into(), &self.lines[..])
+            },
             (
-                "How it went".into(),
-                &self.chain[..if has_chain {
-                    most(CHAIN_MAX, self.chain.len())
-                } else {
-                    0
-                }],
+                "Warnings that the dictionary doesn't know".into(),
+                &self.unknown[..],
             ),
             (
-                "What the lines mean".into(),
-                if has_answer && !verbose {
-                    &[]
-                } else {
-                    &self.lines[..]
-                },
-            ),
-            (
-                format!(
-                    "Warnings that no rule knows{}",
-                    rest(self.unknown.len() - unknown)
-                ),
-                &self.unknown[self.unknown.len() - unknown..],
-            ),
-            (
-                format!(
-                    "{far}That was at {incident}. `--at TIME` explains the others{}",
-                    rest(self.older_incidents)
-                ),
+                format!("{far}That was at {incident}. `--at TIME` explains the others{more}"),
                 &self.other_incidents[..],
             ),
         ];
@@ -264,7 +309,10 @@ impl Story {
                 .min(24)
                 + 2;
             for Item { lead, text } in items {
-                let text = wrapped(text, width(WIDTH).saturating_sub(indent));
+                let lines = text
+                    .lines()
+                    .map(|line| wrapped(line, width(WIDTH).saturating_sub(indent)));
+                let text = lines.collect::<Vec<_>>().join("\n");
                 writeln!(
                     out,
                     "{lead:<0$}  {1}",

@@ -19,9 +19,9 @@ const CHUNK: usize = 256 << 10;
 /// The maximum number of bytes of a line that are parsed.
 const LINE_MAX: usize = 8 << 10;
 
-/// Matches every journal line that can be an event or an entry of `known.txt`. A new pattern there may need a new word here.
+/// Matches every journal line that can be an event or an entry of the dictionary. A new pattern there may need a new word here.
 static WORDS: LazyLock<Regex> = LazyLock::new(|| {
-    let words = "corosync|Corosync|ringwright|pacemaker|crmd|stonith|pengine|pmxcfs|pve-ha|watchdog|sbd\\[|dlm_|kernel|Network|network|firewall|\
+    let words = "corosync|Corosync|ringwright|pacemaker|crmd|stonith|pengine|pmxcfs|pve-cluster|pve-ha|watchdog|sbd\\[|dlm_|kernel|Network|network|firewall|\
                  nftables|fsfreeze|ackup|UPID|chronyd|ifreload|TOTEM|KNET|QUORUM|VOTEQ|MAIN  ";
     Regex::new(words).expect("a valid expression")
 });
@@ -131,12 +131,8 @@ mod tests {
 
     #[test]
     fn known_lines_pass_but_one_that_only_needs_explaining() {
-        let paragraphs = include_str!("known.txt")
-            .split("\n\n")
-            .filter(|it| !it.starts_with('#'));
-        let lost = paragraphs
-            .filter_map(|it| it.lines().nth(1))
-            .filter(|line| !WORDS.is_match(line.as_bytes()));
+        let examples = crate::known::KnownMessage::all().map(|it| it.example);
+        let lost = examples.filter(|line| !WORDS.is_match(line.as_bytes()));
         assert_eq!(
             lost.collect::<Vec<_>>(),
             ["pvestatd[1760]: ipcc_send_rec[1] failed: Connection refused"]

@@ -80,6 +80,8 @@ pub struct Quorum {
     pub count: Option<usize>,
     /// True if the partition has quorum.
     pub quorate: bool,
+    /// True if the output says explicitly that the partition has no quorum. An excerpt may say neither.
+    pub is_blocked: bool,
     /// The expected votes of the whole cluster.
     pub expected: u32,
     /// The votes that are present.
@@ -99,6 +101,22 @@ pub struct Quorum {
 impl Quorum {
     pub fn is_start(line: &str) -> bool {
         matches!(line.trim(), "Quorum information" | "Cluster information")
+    }
+
+    /// Returns true for a line that only this tool prints, which may begin an excerpt of its output.
+    pub fn is_part(line: &str) -> bool {
+        static PART: LazyLock<Regex> = LazyLock::new(|| {
+            pattern(r"^(?:Quorate|Quorum provider|Expected votes|Total votes|Quorum): +\w")
+        });
+        PART.is_match(line)
+    }
+
+    /// Returns false if such a line comes earlier in an output than a line that was already read, so that it begins the next output.
+    pub fn continues_with(&self, line: &str) -> bool {
+        self.members.is_empty()
+            && (self.expected == 0
+                || line.starts_with("Total votes")
+                || line.starts_with("Quorum:"))
     }
 
     pub fn read(&mut self, line: &str) {
@@ -145,10 +163,15 @@ impl Quorum {
                 let number = value.rsplit(['.', '/']).next();
                 self.ring = number.and_then(|number| u64::from_str_radix(number, 16).ok());
             }
-            "Quorate" => self.quorate = value == "Yes",
+            "Quorate" => (self.quorate, self.is_blocked) = (value == "Yes", value == "No"),
             "Expected votes" => self.expected = number().unwrap_or(0),
             "Total votes" => self.total = number().unwrap_or(0),
-            "Quorum" => self.needed = number().unwrap_or(0),
+            "Quorum" => {
+                self.needed = number().unwrap_or(0);
+                self.is_blocked |= value.contains("Activity blocked");
+                // The line `Quorate` may have been filtered out.
+                self.quorate |= !self.is_blocked && (1..=self.total).contains(&self.needed);
+            }
             "Nodes" => self.count = number().map(|count| count as usize),
             "Flags" => {
                 self.flags = Some(value.split_whitespace().map(str::to_owned).collect());
@@ -230,6 +253,19 @@ impl Links {
         .any(|start| line.starts_with(start))
     }
 
+    /// Returns the state with which an excerpt begins, if `line` is a line that only this tool prints.
+    pub fn of_part(line: &str) -> Option<Self> {
+        static PART: LazyLock<Regex> = LazyLock::new(|| {
+            pattern(
+                r"^LINK ID \d|^\s*node(?:id)?:?\s+\d+:\s+(?:link enabled|localhost|(?:dis)?connected)",
+            )
+        });
+        PART.is_match(line).then(|| Self {
+            is_knet: true,
+            ..Self::default()
+        })
+    }
+
     pub fn read(&mut self, line: &str) {
         static LOCAL: LazyLock<Regex> = LazyLock::new(|| pattern(r"^Local node ID (\d+)"));
         static LINK: LazyLock<Regex> = LazyLock::new(|| pattern(r"^(?:LINK|RING) ID (\d+)"));
@@ -259,7 +295,7 @@ impl Links {
                 .or(found.get(3))
                 .map_or("", |state| state.as_str());
             if state == "localhost" || Some(node) == self.node {
-                self.names_self = true;
+                (self.names_self, self.node) = (true, self.node.or(Some(node)));
             } else {
                 self.works
                     .insert((node, self.link), matches!(state, "connected" | "1"));
@@ -318,10 +354,17 @@ pub struct FailedAction {
 
 impl Resources {
     pub fn is_start(line: &str) -> bool {
+        static PART: LazyLock<Regex> = LazyLock::new(|| {
+            pattern(
+                r"^(?:\* )?(?:Current DC: |(?:Online|OFFLINE): \[ |Node \S+(?: \(\d+\))?: UNCLEAN|Failed (?:Resource )?Actions:)",
+            )
+        });
         let line = line.trim();
         line == "Cluster Summary:"
             || line.starts_with("Stack: corosync")
             || line.starts_with("Cluster name:")
+            // An excerpt may lack the heading.
+            || PART.is_match(line)
     }
 
     pub fn read(&mut self, line: &str) {

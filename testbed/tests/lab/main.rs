@@ -6,6 +6,7 @@ mod addresses;
 mod bench;
 mod campaign;
 mod client;
+mod collect;
 mod compiled;
 mod conflicts;
 mod detection;

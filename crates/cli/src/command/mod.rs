@@ -7,6 +7,7 @@ mod check;
 mod cib;
 mod cluster;
 mod cmap;
+mod collect;
 mod completions;
 mod config;
 mod constraint;
@@ -54,7 +55,7 @@ const GROUPS: [(&str, &str); 5] = [
         "Configure resources",
         "resource stonith constraint property tag alert cib cluster config",
     ),
-    ("Find out why", "explain check place decode replay"),
+    ("Find out why", "explain collect check place decode replay"),
     ("Try and measure", "demo sim bench"),
     ("Install", "completions manual"),
 ];
@@ -138,6 +139,7 @@ pub(crate) enum Command {
     Config(config::Config),
     Events(events::Events),
     Metrics(metrics::Metrics),
+    Collect(collect::Collect),
     Check(check::Check),
     Keygen(keygen::Keygen),
     Place(place::Place),
@@ -183,6 +185,7 @@ impl Command {
             Self::Config(command) => command.run(),
             Self::Events(command) => command.run(),
             Self::Metrics(command) => command.run(),
+            Self::Collect(command) => command.run(),
             Self::Check(command) => command.run(),
             Self::Keygen(command) => command.run(),
             Self::Place(command) => command.run(),

@@ -1,4 +1,4 @@
-//! The catalogue of all causes that `explain` knows, and the ranking of their answers.
+//! The catalogue of all causes that `explain` knows.
 //!
 //! To add a cause, write a rule in `logs` (if logs or tools show it) or a file in `splits` (if it is simulated), and add a row to
 //! [`CATALOGUE`]. The module `report` calls [`in_logs`], [`faults`] and [`judges`].
@@ -8,14 +8,15 @@ mod splits;
 
 use ringwright_config::lint::ClusterConfigs;
 
-use self::AnswerKind::{Fault, Reason, Sign};
-use self::Row::{Log, Split, Weighed};
+use self::Row::{Files, LastResort, Log, Several, Split};
 use self::logs::{
-    device, exchanged, files, flaps, links, network, owner, packets, path, process, quorum,
-    resources, split, twin, weigh,
+    addresses, device, exchanged, files, filters, flaps, lines, links, network, owner, packets,
+    path, pings, process, quorum, resources, settings, split, twin, weigh,
 };
-use crate::answer::{Answer, Confidence};
+use crate::answer::{self, Answer, Coverage};
 use crate::cause::Cause;
+use crate::claim::Kind::{Fault, Reason, Symptom, Weighed};
+use crate::claim::{Claim, Kind};
 use crate::evidence::judge::Judge;
 use crate::logs::case::Case;
 use crate::logs::incident::{self, Incident};
@@ -27,26 +28,35 @@ use crate::simulate;
 /// A row of the catalogue: a cause, and the way in which it is detected.
 enum Row {
     /// A rule that looks for one cause in logs and the output of tools.
-    Log(AnswerKind, fn(&Case) -> Option<Answer>),
-    /// A rule that weighs clues in logs for and against several causes, and may give several answers.
-    Weighed(AnswerKind, fn(&Case) -> Vec<Answer>),
+    Log(Kind, fn(&Case) -> Option<Claim>),
+    /// A rule that may find several causes there.
+    Several(Kind, fn(&Case) -> Vec<Claim>),
+    /// A rule that describes a symptom, and only runs if no rule before it has found anything.
+    LastResort(fn(&Case) -> Option<Claim>),
+    /// The errors that `ringwright check` finds in the nodes' files. They name no node, so the rules that do come first.
+    Files,
     /// A cause that is simulated, and that a capture or a journal may also show.
     Split(splits::SplitCause),
 }
 
-/// What an answer says about the incident.
-#[derive(Clone, Copy, Eq, PartialEq)]
-enum AnswerKind {
-    /// It gives the reason why nodes are missing from the ring.
-    Reason,
-    /// It only describes a symptom, such as which nodes are missing. It is dropped if a `Reason` is certain.
-    Sign,
-    /// It reports another fault of the cluster, whether or not nodes are missing.
-    Fault,
+/// The claims that don't come from logs.
+#[derive(Default)]
+pub(crate) struct OtherClaims {
+    /// The differences between the nodes' files.
+    pub(crate) of_files: Vec<Claim>,
+    /// The causes that a capture or a journal supports.
+    pub(crate) of_recording: Vec<Claim>,
 }
 
-/// All causes. Answers with the same confidence keep this order, so a root cause must come before its consequences.
+/// All causes. Claims with the same support keep this order, so a root cause must come before its consequences.
 const CATALOGUE: &[Row] = &[
+    Log(Reason, settings::differing_setting),
+    Log(Reason, addresses::wrong_address),
+    Log(Reason, addresses::address_on_two_nodes),
+    Several(Reason, addresses::no_usable_interface),
+    Several(Reason, filters::blocks_all_links),
+    Log(Reason, process::frozen),
+    Log(Reason, settings::not_reloaded),
     Log(Reason, files::outdated_config_version),
     Log(Reason, packets::other_version),
     Log(Reason, packets::unreadable_packets),
@@ -72,7 +82,12 @@ const CATALOGUE: &[Row] = &[
     Log(Reason, process::died),
     Log(Reason, owner::second_owner),
     Log(Reason, twin::repeatedly_replaced),
-    Weighed(Reason, weigh::reported_faults),
+    Several(Reason, lines::reported_faults),
+    Several(Fault, addresses::unusable_interface),
+    Several(Fault, filters::blocks_one_link),
+    Log(Reason, pings::long_pings_lost),
+    Log(Reason, pings::some_pings_lost),
+    Log(Reason, pings::all_pings_lost),
     Log(Reason, network::interface_gone),
     Log(Reason, network::unused_link),
     Log(Reason, path::no_link_between),
@@ -80,36 +95,45 @@ const CATALOGUE: &[Row] = &[
     Log(Reason, process::stopped),
     Log(Fault, files::reload_refused),
     Log(Reason, process::does_not_start),
+    Files,
     Log(Fault, process::exited),
     Log(Reason, owner::loopback),
-    Log(Sign, device::device_chose_side),
-    Log(Sign, network::partition),
-    Log(Sign, exchanged::own_links),
-    Log(Sign, network::never_there),
+    Log(Symptom, process::never_started),
+    Log(Symptom, pings::unreachable_nodes),
+    Log(Symptom, device::device_chose_side),
+    Log(Symptom, network::partition),
+    Log(Symptom, exchanged::own_links),
+    Log(Symptom, network::never_there),
     Log(Fault, flaps::link_was_down),
-    Weighed(Sign, weigh::best_ring_answer),
-    Log(Fault, weigh::reset),
+    Several(Weighed, weigh::best_ring_answer),
+    Log(Fault, lines::reset),
     Log(Fault, network::one_link),
     Log(Fault, flaps::unstable_link),
-    Log(Fault, quorum::waits_for_all),
-    Log(Sign, network::never_heard),
-    Log(Sign, exchanged::links_of_another),
-    Log(Sign, process::not_running),
+    Log(Symptom, quorum::waits_for_all),
+    Log(Symptom, network::never_heard),
+    Log(Symptom, exchanged::links_of_another),
+    Log(Symptom, process::not_running),
     Log(Fault, process::no_pacemaker),
-    Log(Fault, quorum::too_few_votes),
-    Log(Fault, quorum::missing_votes),
+    Log(Symptom, resources::lost_each_other),
+    Log(Symptom, quorum::too_few_votes),
+    Log(Symptom, quorum::missing_votes),
     Log(Fault, resources::no_fence_device),
-    Log(Fault, resources::no_coordinator),
-    Log(Fault, resources::unfenced),
+    Log(Symptom, resources::no_coordinator),
+    Log(Symptom, resources::unfenced),
     Log(Fault, resources::agent_fails),
     Log(Fault, resources::maintenance),
-    Log(Sign, resources::offline),
-    Log(Sign, network::isolated),
-    Log(Sign, network::lists_nobody),
+    Log(Symptom, resources::offline),
+    Log(Symptom, network::isolated),
+    Log(Symptom, network::lists_nobody),
     Log(Fault, process::no_space),
     Log(Fault, process::runs_already),
-    Log(Sign, process::restarted),
-    Weighed(Fault, weigh::reported_suspicions),
+    Log(Symptom, process::does_not_answer),
+    Log(Fault, lines::reported_error),
+    Log(Symptom, process::restarted),
+    Several(Fault, lines::reported_suspicions),
+    LastResort(network::disconnected),
+    LastResort(quorum::no_quorum),
+    LastResort(lines::reported_symptom),
     Split(splits::interface_gap::SPLIT),
     Split(splits::late_address::SPLIT),
     Split(splits::second_owner::SPLIT),
@@ -126,7 +150,7 @@ const CATALOGUE: &[Row] = &[
 fn splits() -> impl Iterator<Item = &'static splits::SplitCause> {
     CATALOGUE.iter().filter_map(|row| match row {
         Split(split) => Some(split),
-        Log(..) | Weighed(..) => None,
+        Log(..) | Several(..) | LastResort(_) | Files => None,
     })
 }
 
@@ -159,11 +183,12 @@ pub(crate) fn in_logs(
     input: Input,
     cluster: &ClusterConfigs,
     asked: Option<RequestedTime>,
+    other_claims: &OtherClaims,
 ) -> (Vec<Answer>, Facts) {
     let all = Case::new(input, cluster);
     let incidents = incident::split(&all);
     let Some(chosen) = incident::choose(&incidents, asked).filter(|_| incidents.len() > 1) else {
-        return (in_case(&all), Facts::new(&all));
+        return (in_case(&all, other_claims), Facts::new(&all));
     };
     let is_current = asked.is_none() || chosen + 1 == incidents.len();
     let case = all.during(&incidents[chosen], is_current);
@@ -181,7 +206,9 @@ pub(crate) fn in_logs(
     others.sort_by_key(|(index, _)| std::cmp::Reverse(*index));
     facts.story.is_at_another_time = asked.is_some_and(|it| incidents[chosen].distance(it) > NEAR);
     let line = |(_, it): (usize, &Incident)| {
-        let first = in_case(&all.during(it, false)).into_iter().next();
+        let first = in_case(&all.during(it, false), &OtherClaims::default())
+            .into_iter()
+            .next();
         Item {
             lead: it.begins.dated(),
             text: first.map_or_else(|| "Slight trouble; no node was lost.".into(), |it| it.cause),
@@ -189,47 +216,40 @@ pub(crate) fn in_logs(
     };
     facts.story.incident = Some(incidents[chosen].begins.dated());
     facts.story.other_incidents = others.into_iter().map(line).collect();
-    (in_case(&case), facts)
+    (in_case(&case, other_claims), facts)
 }
 
 /// Applies all rules for logs to one incident, and returns their answers, ranked.
-fn in_case(case: &Case) -> Vec<Answer> {
-    let found = CATALOGUE.iter().filter_map(|row| match row {
-        Log(kind, rule) => Some((*kind, vec![rule(case)?])),
-        Weighed(kind, rule) => Some((*kind, rule(case))),
-        Split(_) => None,
-    });
-    let mut found: Vec<(AnswerKind, Vec<Answer>)> = found.collect();
-    let is_certain = |answers: &[Answer]| {
-        answers
+fn in_case(case: &Case, other_claims: &OtherClaims) -> Vec<Answer> {
+    let mut claims: Vec<(Kind, Claim)> = Vec::new();
+    for row in CATALOGUE {
+        let (kind, found) = match row {
+            Log(kind, rule) => (*kind, Vec::from_iter(rule(case))),
+            Several(kind, rule) => (*kind, rule(case)),
+            LastResort(rule) if claims.is_empty() => (Symptom, Vec::from_iter(rule(case))),
+            Files => (Fault, other_claims.of_files.clone()),
+            LastResort(_) | Split(_) => continue,
+        };
+        claims.extend(found.into_iter().map(|claim| (kind, claim)));
+    }
+    links::name_ports(case, claims.iter_mut().map(|(_, claim)| claim));
+    claims.extend(
+        other_claims
+            .of_recording
             .iter()
-            .any(|it| it.confidence == Confidence::Certain)
-    };
-    let is_known = found
-        .iter()
-        .any(|(kind, answers)| *kind == Reason && is_certain(answers));
-    // A description of the symptom adds nothing once the reason is certain.
-    found.retain(|(kind, _)| *kind != Sign || !is_known);
-    let mut answers: Vec<Answer> = found.into_iter().flat_map(|(_, answers)| answers).collect();
-    rank(&mut answers);
-    links::name_ports(case, &mut answers);
-    answers
-}
-
-/// Sorts answers by their confidence. An answer with [`Confidence::Rival`] stays directly behind the answer that it rivals.
-pub(crate) fn rank(answers: &mut Vec<Answer>) {
-    let mut groups: Vec<_> = answers
-        .chunk_by(|_, next| next.confidence == Confidence::Rival)
-        .collect();
-    // An answer and its rival rank as "likely", because it is likely that one of the two is right.
-    groups.sort_by_key(|group| {
-        if group.len() > 1 {
-            Confidence::Likely
+            .map(|claim| (Fault, claim.clone())),
+    );
+    // A capture has the packets of all nodes, so without logs no node's view is missing.
+    let is_whole =
+        case.covers_all_nodes() || case.hosts.is_empty() && !other_claims.of_recording.is_empty();
+    answer::rank(
+        claims,
+        if is_whole {
+            Coverage::AllNodes
         } else {
-            group[0].confidence
-        }
-    });
-    *answers = groups.concat();
+            Coverage::Partial
+        },
+    )
 }
 
 /// Returns true if the nodelists of the files differ in a way that an answer will explain.

@@ -16,8 +16,16 @@ use super::nodes::Nodes;
 use super::{ExplainArgs, Explanation, UNUSABLE, repairs, short};
 use crate::answer::Answer;
 use crate::causes;
+use crate::claim::Claim;
 use crate::evidence::{self, Evidence};
 use crate::simulate::{self, File, Question, Symptom};
+
+/// Returns false if corosync's own parser would reject a file as a whole.
+pub(super) fn is_balanced(file: &ringwright_term::File) -> bool {
+    ringwright_config::parse(&file.name, file.bytes.clone())
+        .document
+        .is_balanced()
+}
 
 /// Parses the files; fails, with a diagnostic, for those that corosync's own parser would reject as a whole.
 pub(super) fn parse_files(
@@ -106,7 +114,7 @@ pub(super) fn rank(
     let certain = short::decisive_file_error(&question, &errors);
     if let Some(first) = certain {
         let mut out = anstream::stdout().lock();
-        first.write(&mut out, false)?;
+        short::rated(first.clone()).write(&mut out, false)?;
         out.flush()?;
     }
     let is_first_shown = certain.is_some();
@@ -156,7 +164,7 @@ pub(super) fn full_answer(
 
 /// Returns the errors that keep nodes apart because their files differ. Logs and tools tell more about different nodelists: whether a node
 /// was removed or is new.
-pub(super) fn differences(files: &[File], cluster: &ClusterConfigs) -> Vec<Answer> {
+pub(super) fn differences(files: &[File], cluster: &ClusterConfigs) -> Vec<Claim> {
     let mut findings = findings(cluster, Implementation::Corosync3_1_7);
     if causes::explains_nodelists(cluster) {
         findings
@@ -178,7 +186,7 @@ fn findings(cluster: &ClusterConfigs, implementation: Implementation) -> Vec<&'s
 
 /// Returns the lint warnings that may explain a split or a stop. There are none if a symptom is given, because simulations answer that
 /// better.
-fn warnings(question: &Question, files: &[File], cluster: &ClusterConfigs) -> Vec<Answer> {
+fn warnings(question: &Question, files: &[File], cluster: &ClusterConfigs) -> Vec<Claim> {
     match question.symptom {
         None => short::of_warnings(files, &lint_as(cluster, question.implementation)),
         Some(_) => Vec::new(),

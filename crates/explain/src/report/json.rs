@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::Explanation;
 use super::show::changed_files;
-use crate::answer::Answer;
+use crate::answer::{Answer, next_command};
 use crate::evidence::Evidence;
 use crate::logs::Facts;
 use crate::simulate::{Fault, FaultSummary, Ranked};
@@ -22,6 +22,7 @@ pub(super) fn answers(
 ) -> Value {
     json!({
         "causes": causes,
+        "next": next_command(causes),
         "logs": facts,
         "evidence": evidence.map(Evidence::json),
         "answers": explained.iter().map(answer).collect::<Vec<_>>(),

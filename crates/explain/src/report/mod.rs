@@ -28,6 +28,7 @@ use ringwright_trace::{decode, html};
 
 use crate::answer::{self, Answer};
 use crate::causes;
+use crate::claim::Claim;
 use crate::evidence::{self, Evidence};
 use crate::logs::time::RequestedTime;
 use crate::logs::{self, Facts, Input};
@@ -100,7 +101,7 @@ pub(super) struct Explanation {
     /// Rules of `check` with findings in the files.
     findings: Vec<&'static Rule>,
     /// Warnings that may explain a split or a stop.
-    warnings: Vec<Answer>,
+    warnings: Vec<Claim>,
     /// The files as specified.
     files: Vec<File>,
 }
@@ -127,16 +128,20 @@ pub fn run(mut args: ExplainArgs) -> Outcome {
             args.capture = Some(capture.clone());
         }
     }
-    explain(&args, input, &files)
+    explain(&args, input, files)
 }
 
-fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) -> Outcome {
+fn explain(args: &ExplainArgs, input: Input, files: Vec<ringwright_term::File>) -> Outcome {
     if input.is_empty() && files.is_empty() && !args.has_recording() {
         return Err(unusable("these files contain nothing about a cluster"));
     }
-    let (files, cluster) = ask::parse_files(files)?;
-    html::try_open(&args.html)?;
     let has_logs = !input.is_empty();
+    // Beside logs, a file with a syntax error is evidence. Alone, it leaves nothing to simulate, which is an error.
+    let (files, broken): (Vec<_>, Vec<_>) = files
+        .into_iter()
+        .partition(|file| !has_logs || ask::is_balanced(file));
+    let (files, cluster) = ask::parse_files(&files)?;
+    html::try_open(&args.html)?;
     let evidence = match args.evidence(&cluster) {
         // A capture that was merely found among the logs must not prevent their evaluation.
         Err(why) if has_logs && !input.captures.is_empty() => {
@@ -152,15 +157,19 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
     }
     let asked = args.asked()?;
     warn_of_gaps(&input);
-    let mut answers = if has_logs {
-        ask::differences(&files, &cluster)
-    } else {
-        Vec::new()
+    let other_claims = causes::OtherClaims {
+        of_files: if has_logs {
+            broken
+                .iter()
+                .map(short::of_broken_file)
+                .chain(ask::differences(&files, &cluster))
+                .collect()
+        } else {
+            Vec::new()
+        },
+        of_recording: evidence.iter().flat_map(short::of_evidence).collect(),
     };
-    let (found, facts) = causes::in_logs(input, &cluster, asked);
-    answers.extend(found);
-    answers.extend(evidence.iter().flat_map(short::of_evidence));
-    causes::rank(&mut answers);
+    let (answers, facts) = causes::in_logs(input, &cluster, asked, &other_claims);
     let is_shown = has_logs || evidence.is_some();
     let simulates =
         !files.is_empty() && (!is_shown || args.symptom.is_some() || args.html.is_some());
@@ -170,6 +179,9 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
         show_answers(&answers, &facts, details, args.verbose)?;
         if args.verbose {
             facts.write(&mut anstream::stdout().lock())?;
+        }
+        if !simulates {
+            answer::write_next_command(&mut anstream::stdout().lock(), &answers)?;
         }
     }
     if !simulates {
@@ -185,6 +197,8 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
         } else {
             show_answers(&ranked.answers, &Facts::default(), None, false)?;
         }
+        let first = if is_shown { &answers } else { &ranked.answers };
+        answer::write_next_command(&mut anstream::stdout().lock(), first)?;
         return Ok(status(ranked.starts));
     }
     let ask = |implementation| {
@@ -340,6 +354,16 @@ fn show(
             [] => {}
             [one] => show::answer(&mut out, one)?,
             several => compare::print_comparison(&mut out, several)?,
+        }
+        if let Some(first) = explained.first() {
+            answer::write_next_command(
+                &mut out,
+                &if answers.is_empty() {
+                    first.answers()
+                } else {
+                    answers.to_vec()
+                },
+            )?;
         }
     }
     out.flush()?;

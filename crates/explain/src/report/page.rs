@@ -16,7 +16,7 @@ use super::show::{
     replay_line,
 };
 use super::{Explanation, repairs};
-use crate::answer::Answer;
+use crate::answer::{Answer, next_command};
 use crate::logs::Facts;
 
 /// Writes the page. What logs and captures show comes before what simulations suggest.
@@ -124,9 +124,11 @@ fn causes_in_short(page: &mut Page, answers: &[Answer]) {
     let rows = [
         ("Check", check.as_str()),
         ("Do", &first.remedy),
-        ("Sure", first.confidence.text()),
+        ("Risk", first.warning.unwrap_or_default()),
+        ("Sure", first.confidence().text()),
         ("Why", &first.why),
         ("More", &first.more),
+        ("Next", next_command(answers).unwrap_or_default()),
     ];
     let rows: Vec<Vec<String>> = rows
         .into_iter()

@@ -1,6 +1,6 @@
-//! Converts the results of simulations, captures and lint rules to short answers, and orders them.
+//! Converts the results of simulations, captures and lint rules to claims, and orders them.
 //!
-//! The rules for logs produce an [`Answer`] themselves; this module gives the other sources the same form.
+//! The rules for logs produce a [`Claim`] themselves; this module gives the other sources the same form.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +8,9 @@ use ringwright_config::Severity;
 use ringwright_config::lint::{self, Finding, Rule};
 
 use super::nodes::Nodes;
-use crate::answer::{Answer, Confidence};
+use crate::answer::{Answer, Coverage, rate};
 use crate::cause::Cause;
+use crate::claim::{Claim, Kind, Support};
 use crate::evidence::Evidence;
 use crate::simulate::{Fault, FaultSummary, File, Question, Symptom};
 
@@ -19,14 +20,14 @@ const UNKNOWN: &str = "one node";
 fn answer(
     cause: &'static Cause,
     node: Option<&str>,
-    (confidence, why): (Confidence, String),
+    (support, why): (Support, String),
     more: String,
-) -> Answer {
+) -> Claim {
     let advice = &cause.advice;
     let named = |text: &str| text.replace("{}", node.unwrap_or(UNKNOWN));
     let cause = named(advice.cause);
-    Answer {
-        confidence,
+    Claim {
+        support,
         cause: if node.is_some() {
             cause
         } else {
@@ -44,7 +45,7 @@ pub(super) fn of_ranking<'a>(
     question: &Question,
     nodes: &Nodes,
     able: impl Iterator<Item = (&'static Fault, &'a FaultSummary)>,
-) -> Vec<Answer> {
+) -> Vec<Claim> {
     let victim = question.symptom.and_then(Symptom::node);
     let node = victim.map(|node| nodes.name(node));
     let node = node.as_deref();
@@ -62,21 +63,21 @@ pub(super) fn of_ranking<'a>(
             counts.runs
         );
         let more = format!("{}.", fault.describe(node.unwrap_or(UNKNOWN)));
-        answer(fault.cause, node, (Confidence::Possible, why), more)
+        answer(fault.cause, node, (Support::Hint, why), more)
     });
     answers.collect()
 }
 
 /// Returns the causes that a capture or a journal supports.
-pub(super) fn of_evidence(evidence: &Evidence) -> Vec<Answer> {
+pub(super) fn of_evidence(evidence: &Evidence) -> Vec<Claim> {
     let supported = evidence.supported_with_reasons();
-    let confidence = if supported.len() == 1 {
-        Confidence::Certain
+    let support = if supported.len() == 1 {
+        Support::Proof
     } else {
-        Confidence::Likely
+        Support::Inference
     };
     let answers = supported.into_iter().map(|(cause, node, reason)| {
-        answer(cause, node.as_deref(), (confidence, reason), String::new())
+        answer(cause, node.as_deref(), (support, reason), String::new())
     });
     answers.collect()
 }
@@ -93,11 +94,11 @@ fn is_about_quorum(question: &Question) -> bool {
 /// decides which sides of a split have quorum, but causes no split.
 pub(super) fn decisive_file_error<'a>(
     question: &Question,
-    errors: &'a [Answer],
-) -> Option<&'a Answer> {
+    errors: &'a [Claim],
+) -> Option<&'a Claim> {
     let two_node = lint::rule("two-node").map(|rule| sentence(rule.summary));
     let needs_split =
-        |it: &Answer| question.symptom.is_none() && Some(&it.cause) == two_node.as_ref();
+        |it: &Claim| question.symptom.is_none() && Some(&it.cause) == two_node.as_ref();
     errors
         .first()
         .filter(|it| is_about_quorum(question) && !needs_split(it))
@@ -107,8 +108,8 @@ pub(super) fn decisive_file_error<'a>(
 /// and otherwise last, because they don't explain why a particular node is affected.
 pub(super) fn merge_with_file_errors(
     question: &Question,
-    mut causes: Vec<Answer>,
-    errors: Vec<Answer>,
+    mut causes: Vec<Claim>,
+    errors: Vec<Claim>,
 ) -> Vec<Answer> {
     let place = match decisive_file_error(question, &errors) {
         Some(_) => 0,
@@ -116,24 +117,43 @@ pub(super) fn merge_with_file_errors(
         None => causes.len(),
     };
     causes.splice(place..place, errors);
-    causes
+    causes.into_iter().map(rated).collect()
+}
+
+/// Rates a claim that comes from files and simulations. They show what can happen to all nodes, but not what has happened.
+pub(super) fn rated(claim: Claim) -> Answer {
+    rate(Kind::Fault, claim, Coverage::Partial)
 }
 
 /// Returns the errors that keep nodes apart because their files differ. Logs show only the result.
-pub(super) fn of_differences(files: &[File], findings: &[&'static Rule]) -> Vec<Answer> {
+pub(super) fn of_differences(files: &[File], findings: &[&'static Rule]) -> Vec<Claim> {
     let is_difference =
         |rule: &&&Rule| rule.name.ends_with("-differs") || rule.name == "not-listed";
     let findings: Vec<_> = findings.iter().filter(is_difference).copied().collect();
     of_files(files, &findings)
 }
 
+/// Returns the claim for a corosync.conf whose braces don't match.
+pub(super) fn of_broken_file(file: &ringwright_term::File) -> Claim {
+    Claim {
+        // A pasted file may only have lost its last lines, and a running daemon doesn't mind.
+        support: Support::Hint,
+        cause: "A corosync.conf has braces that don't match, so corosync can't start with it."
+            .to_owned(),
+        check: "ringwright check /etc/corosync/corosync.conf  # on each node".to_owned(),
+        remedy: "Correct the line that it names, or copy another node's file.".to_owned(),
+        why: format!("The file shows it ({}).", file.name),
+        more: String::new(),
+    }
+}
+
 /// Returns the errors in the files.
-pub(super) fn of_files(files: &[File], findings: &[&'static Rule]) -> Vec<Answer> {
+pub(super) fn of_files(files: &[File], findings: &[&'static Rule]) -> Vec<Claim> {
     let errors = findings
         .iter()
         .filter(|rule| rule.severity == Severity::Error);
-    let answers = errors.map(|rule| Answer {
-        confidence: Confidence::Certain,
+    let answers = errors.map(|rule| Claim {
+        support: Support::Proof,
         cause: sentence(rule.summary),
         check: check_command(files),
         remedy: sentence(rule.remedy),
@@ -159,7 +179,7 @@ const HARMFUL: [&str; 11] = [
 ];
 
 /// Returns the warnings in the files that may explain a split or a stop, each once.
-pub(super) fn of_warnings(files: &[File], findings: &[Finding]) -> Vec<Answer> {
+pub(super) fn of_warnings(files: &[File], findings: &[Finding]) -> Vec<Claim> {
     // Most old files have a single `ringnumber`, which does no harm.
     let is_harmless = |it: &Finding| it.rule.name == "ringnumber" && it.places.len() == 1;
     let harmful = findings
@@ -168,8 +188,8 @@ pub(super) fn of_warnings(files: &[File], findings: &[Finding]) -> Vec<Answer> {
     let mut seen = BTreeSet::new();
     let answers = harmful
         .filter(|it| seen.insert(it.rule.name))
-        .map(|it| Answer {
-            confidence: Confidence::Possible,
+        .map(|it| Claim {
+            support: Support::Hint,
             cause: sentence(&it.message),
             check: check_command(files),
             remedy: sentence(it.help.as_deref().unwrap_or(it.rule.remedy)),

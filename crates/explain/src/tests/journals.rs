@@ -4,6 +4,7 @@ use ringwright_config::lint::ClusterConfigs;
 
 use super::{first, text};
 use crate::answer::Confidence;
+use crate::causes::OtherClaims;
 use crate::logs::Input;
 use crate::logs::time::RequestedTime;
 
@@ -28,7 +29,12 @@ fn shown(log: &str, at: Option<&str>) -> String {
     let mut input = Input::default();
     input.text("journal".into(), log);
     let asked = at.map(|it| RequestedTime::parse(it).expect("a time"));
-    let (answers, facts) = crate::causes::in_logs(input, &ClusterConfigs::default(), asked);
+    let (answers, facts) = crate::causes::in_logs(
+        input,
+        &ClusterConfigs::default(),
+        asked,
+        &OtherClaims::default(),
+    );
     let mut out = Vec::from(
         answers
             .first()
@@ -70,7 +76,7 @@ fn the_chain_is_told_to_its_end() {
     let reset =
         "Jun 02 22:06:10 hv3 watchdog-mux[9]: client watchdog expired - disable watchdog updates\n";
     let log = [hang, &cut("Jun 02 22:05"), reset].concat();
-    assert_eq!(text(&log)[0].confidence, Confidence::Certain);
+    assert_eq!(text(&log)[0].confidence(), Confidence::Certain);
     let story = shown(&log, None);
     let places = [
         "card eno1 of hv3 hangs",
@@ -113,8 +119,8 @@ fn other_programs_only_count_at_that_time_and_host() {
 fn an_uncertain_answer_has_a_rival_and_the_check_between_them() {
     let found = text(&cut("Jun 02 22:05"));
     assert_eq!(
-        [found[0].confidence, found[1].confidence],
-        [Confidence::Likely, Confidence::Rival]
+        [found[0].confidence(), found[1].confidence()],
+        [Confidence::Possible, Confidence::Rival]
     );
     assert!(
         found[1].cause.starts_with("All nodes lost")
@@ -127,7 +133,7 @@ fn an_uncertain_answer_has_a_rival_and_the_check_between_them() {
 fn a_line_alone_is_explained_and_a_strange_warning_shown() {
     let alone = shown("[TOTEM ] Retransmit List: 2a1\n", None);
     assert!(
-        alone.starts_with("No node was lost") && alone.contains("missed a message"),
+        alone.starts_with("These files have warnings") && alone.contains("missed a message"),
         "{alone}"
     );
     let strange = shown(

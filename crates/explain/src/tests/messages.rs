@@ -115,7 +115,7 @@ fn output_without_nodes_shows_isolation() {
         first(&found).contains("reaches no other node"),
         "{found:#?}"
     );
-    assert_ne!(found[0].confidence, Confidence::Certain);
+    assert_ne!(found[0].confidence(), Confidence::Certain);
     // With udpu, the tool lists no links.
     assert!(text("Local node ID 2, transport udpu\n").is_empty());
     let status = "Local node ID 2, transport knet\nLINK ID 0 udp\n\taddr\t= 10.0.0.2\n\tstatus:\n\t\tnodeid:          1:\tconnected\n\t\t\
@@ -141,12 +141,12 @@ fn status_of_service_shows_how_it_ended() {
         (
             "inactive (dead) since Tue 2026-12-22 08:00:55 UTC; 3min ago",
             "",
-            "No fault: corosync was stopped in order on this node",
+            "corosync was stopped in order on this node",
         ),
         (
             "inactive (dead) since Tue 2026-12-22 08:00:55 UTC; 3min ago",
             log,
-            "No fault: corosync was stopped in order on db2.",
+            "corosync was stopped in order on db2.",
         ),
         (
             "failed (Result: signal) since Tue 2026-12-22 08:00:55 UTC\n   Main PID: 7 (code=killed, signal=KILL)",
@@ -166,7 +166,7 @@ fn status_of_service_shows_how_it_ended() {
         (
             "failed (Result: exit-code) since Tue 2026-12-22 08:00:55 UTC\n   Main PID: 7 (code=exited, status=8)",
             "",
-            "corosync exited with an error on this node",
+            "corosync has refused its corosync.conf or its key on this node",
         ),
         (
             "active (running) since Tue 2026-12-22 08:00:55 UTC; 3min ago",

@@ -23,7 +23,7 @@ fn check(fault: &str, ends: &[&str], wanted: &str, never: &str) {
     let found = explain(fault, ends);
     let rival = found
         .get(1)
-        .filter(|it| it.confidence == Confidence::Rival && it.cause.starts_with(wanted));
+        .filter(|it| it.confidence() == Confidence::Rival && it.cause.starts_with(wanted));
     let first = rival.or(found.first()).expect("an answer");
     assert!(
         first.cause.starts_with(wanted),
@@ -68,7 +68,7 @@ fn node_without_quorum_may_be_cut_off() {
         found[0].remedy.starts_with("Start or reconnect"),
         "{found:#?}"
     );
-    assert_eq!(found[0].confidence, Confidence::Likely);
+    assert_eq!(found[0].confidence(), Confidence::Likely);
     check("alone", ALL, "db2 was cut off from the network", "Start");
 }
 
@@ -310,8 +310,8 @@ fn port_of_sender_suggests_other_transport() {
         "authkey",
     );
     assert_eq!(
-        explain("transport-encrypted", ALL)[0].confidence,
-        Confidence::Likely
+        explain("transport-encrypted", ALL)[0].confidence(),
+        Confidence::Possible
     );
 }
 

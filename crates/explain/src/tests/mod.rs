@@ -1,5 +1,8 @@
 //! Faults of real clusters with the expected answers: three hosts with corosync 3.1.7, and messages of older versions.
 
+mod collected;
+mod damaged;
+mod fragments;
 mod journals;
 mod messages;
 mod misleading;
@@ -9,10 +12,11 @@ use std::path::{Path, PathBuf};
 use ringwright_config::lint::ClusterConfigs;
 
 use crate::answer::{Answer, Confidence};
+use crate::causes::OtherClaims;
 use crate::logs::{Input, read};
 
 fn answers(input: Input, cluster: &ClusterConfigs) -> Vec<Answer> {
-    crate::causes::in_logs(input, cluster, None).0
+    crate::causes::in_logs(input, cluster, None, &OtherClaims::default()).0
 }
 
 /// Recorded faults, each with the answers to all of its files, to the log of n1 alone, and to that of n3 alone.
@@ -202,7 +206,7 @@ fn excerpt_proves_nothing_that_it_lacks() {
     ] {
         let found = text(&log);
         assert!(first(&found).starts_with(wanted), "{log}{found:#?}");
-        assert_ne!(found[0].confidence, Confidence::Certain, "{log}");
+        assert_ne!(found[0].confidence(), Confidence::Certain, "{log}");
     }
 }
 
@@ -323,7 +327,7 @@ fn log_of_host_shows_cause() {
          Jun 10 08:00:05 a kernel: Out of memory: Killed process 7 (corosync) total-vm:1kB\n",
     );
     assert_eq!(
-        (found[0].confidence, first(&found)),
+        (found[0].confidence(), first(&found)),
         (
             Confidence::Certain,
             "corosync died on a: the kernel killed it, out of memory."
@@ -334,7 +338,10 @@ fn log_of_host_shows_cause() {
          Jun 10 08:00:01 a corosync[7]: error   [MAIN  ] parse error in config: No interfaces defined\n\
          Jun 10 08:00:01 a corosync[7]: error   [MAIN  ] Corosync Cluster Engine exiting with status 8 at main.c:1386.\n",
     );
-    assert_eq!(first(&found), "corosync does not start on a.");
+    assert_eq!(
+        first(&found),
+        "corosync does not start on a: it has an error in its corosync.conf."
+    );
     assert!(found[0].why.contains("No interfaces defined"), "{found:?}");
 }
 
@@ -437,6 +444,9 @@ fn failed_start_in_systemd_log_is_explained() {
          Dec 22 04:40:46 n1 corosync[7]: parser error: /etc/corosync/corosync.conf:40: Missing closing brace\n\
          Dec 22 04:40:46 n1 systemd[1]: corosync.service: Main process exited, code=exited, status=8/n/a\n",
     );
-    assert_eq!(first(&found), "corosync does not start on n1.");
+    assert_eq!(
+        first(&found),
+        "corosync does not start on n1: it has an error in its corosync.conf."
+    );
     assert!(found[0].why.contains("Missing closing brace"), "{found:?}");
 }

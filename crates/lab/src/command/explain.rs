@@ -12,13 +12,15 @@ use super::Outcome;
 /// The answer has five lines: the most likely cause, how to check it, what to do, how sure it is, and why. Unless it is certain, the
 /// check tells the cause from the next best. Logs are split into incidents, and the latest is explained.
 ///
-/// Give what you have, from one node or from all: corosync's log or journal, the output of `corosync-quorumtool`,
+/// Without files, it first gathers the evidence from all nodes, as `ringwright collect` does. That gives the best answers.
+///
+/// Otherwise, give what you have, from one node or from all: corosync's log or journal, the output of `corosync-quorumtool`,
 /// `corosync-cfgtool`, `corosync-cmapctl`, `crm_mon`, `pcs status` or `pvecm status`, a directory, or the archive of `crm report` or
 /// `sos report`. Each is recognised by itself, and one file may hold the output of several.
 ///
 /// From a corosync.conf alone, the cluster is simulated under every class of fault that is known to split clusters. Give one file,
 /// or those of all nodes: then each node uses its own, matched by `bindnetaddr`, by file name, or by position. The same question
-/// always has the same answer. The command doesn't resolve names or access any machine.
+/// always has the same answer. Given files, the command doesn't resolve names or access any machine.
 ///
 /// A symptom is one of alone=NODE, dead=NODE, apart, split-brain and no-quorum. NODE is a name, an address or an id; a name such
 /// as master2 that no node has means the second node. Symptoms are assumed to be intermittent, as they are in most splits that
@@ -32,6 +34,7 @@ Exit statuses:
   8  a file is refused: no node would start with it
 
 Examples:
+  ringwright explain
   journalctl | ringwright explain -
   ringwright explain --at 'Dec 20 08:07' n1.journal n2.journal
   ringwright explain n1.log n2.log quorumtool.txt
@@ -41,8 +44,8 @@ Examples:
   ringwright explain --capture split.pcap corosync.conf
   ringwright explain --capture split.pcap --key /etc/corosync/authkey")]
 pub(crate) struct Explain {
-    /// Logs, outputs, a capture, directories, archives, corosync.conf; `-` for standard input
-    #[arg(value_name = "FILE", required_unless_present_any = ["capture", "journal"])]
+    /// Logs, outputs, a capture, directories, archives, corosync.conf; `-` for standard input [default: collect from all nodes]
+    #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Explain the incident nearest to this time, not the latest: `Dec 20 08:07`, `2026-12-20 08:07` or `08:07`
     #[arg(long, value_name = "TIME")]
@@ -81,7 +84,14 @@ pub(crate) struct Explain {
 }
 
 impl Explain {
-    pub(crate) fn run(self) -> Outcome {
+    pub(crate) fn run(mut self) -> Outcome {
+        if self.files.is_empty() && self.capture.is_none() && self.journal.is_none() {
+            // The archive is kept, because the answer cites its files.
+            let archive = std::env::temp_dir().join(ringwright_collect::archive_name());
+            ringwright_collect::collect(&ringwright_collect::Options::default(), &archive)?;
+            anstream::eprintln!();
+            self.files.push(archive);
+        }
         ringwright_explain::run(ExplainArgs {
             files: self.files,
             at: self.at,

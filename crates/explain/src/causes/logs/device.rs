@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 
 use super::links::ping_command;
 use super::process::is_last_running;
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::{Case, Outage, TOGETHER, losses};
 use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
 use crate::logs::input::{Entry, Place};
+use crate::logs::known::KnownMessage;
 
 /// The daemon repeats its error within this many seconds while the server is unreachable.
 const RETRY_MAX: f64 = 120.0;
@@ -84,7 +85,7 @@ fn unplanned_outage(case: &Case) -> Option<&Outage> {
 }
 
 /// Two halves of the cluster lost each other, and the device gave quorum to one of them, as it should.
-pub(crate) fn device_chose_side(case: &Case) -> Option<Answer> {
+pub(crate) fn device_chose_side(case: &Case) -> Option<Claim> {
     let outage = unplanned_outage(case)
         .filter(|outage| outage.is_mutual && !is_last_running(case, outage))?;
     let (winner, place) = with_vote(case, true)?;
@@ -99,8 +100,8 @@ pub(crate) fn device_chose_side(case: &Case) -> Option<Answer> {
     let loser = losers.find(|host| device_votes_for(host).is_some_and(|(has_vote, _)| !has_vote));
     let error = loser.and_then(last_error);
     let is_cut_off = error.is_some_and(|error| error.event == LogEvent::DeviceUnreachable);
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: match (loser, won.len()) {
             (Some(_), 1) => {
                 format!("{one} and {other} lost each other; the quorum device voted for {one}.")
@@ -123,7 +124,7 @@ pub(crate) fn device_chose_side(case: &Case) -> Option<Answer> {
 }
 
 /// corosync-qdevice logs why it can't work.
-pub(crate) fn device_fails(case: &Case) -> Option<Answer> {
+pub(crate) fn device_fails(case: &Case) -> Option<Claim> {
     let (host, entry, error) = case.hosts.iter().find_map(|host| {
         let entry = last_error(host)?;
         match entry.event {
@@ -132,23 +133,23 @@ pub(crate) fn device_fails(case: &Case) -> Option<Answer> {
         }
     })?;
     let name = case.host_name(host);
-    Some(Answer {
+    Some(Claim {
         // The daemon doesn't log when it works again, so only the tool's output proves that the error persists.
-        confidence: if shown_vote(host).is_some() {
-            Confidence::Certain
+        support: if shown_vote(host).is_some() {
+            Support::Proof
         } else {
-            Confidence::Likely
+            Support::Inference
         },
-        cause: format!("The quorum device fails on {name}: {}.", error.cause),
-        check: error.check.replace("{}", &name),
-        remedy: error.remedy.replace("{}", &name),
+        cause: KnownMessage::fill(error.meaning, &name, ""),
+        check: KnownMessage::fill(error.check, &name, ""),
+        remedy: KnownMessage::fill(error.remedy, &name, ""),
         why: format!("corosync-qdevice says so ({}).", case.cite(entry.place)),
         more: "Without the device's vote, the quorum is lost with one node less.".to_owned(),
     })
 }
 
 /// The quorum device gives no vote.
-pub(crate) fn no_vote(case: &Case) -> Option<Answer> {
+pub(crate) fn no_vote(case: &Case) -> Option<Claim> {
     // The losing side of a split has no vote, by design.
     let is_outvoted = unplanned_outage(case).is_some() && with_vote(case, true).is_some();
     if is_outvoted || device_fails(case).is_some() {
@@ -162,7 +163,7 @@ pub(crate) fn no_vote(case: &Case) -> Option<Answer> {
 }
 
 /// The device's daemon doesn't reach its server.
-fn server_unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Answer {
+fn server_unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Claim {
     let name = case.host_name(host);
     let why = format!(
         "{name} doesn't reach the device's server ({}).",
@@ -178,8 +179,8 @@ fn server_unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Answer
     };
     // If the errors began together with the split, the host lost its whole network, and the device isn't at fault.
     if is_within(TOGETHER) > 0 && is_within(TOGETHER) == is_within(RETRY_MAX) {
-        return Answer {
-            confidence: Confidence::Likely,
+        return Claim {
+            support: Support::Inference,
             cause: format!("{name} was cut off: it lost the other side and the quorum device."),
             check: format!("ip -br link; ip -br addr  # on {name}"),
             remedy: "Repair its cable, switch port or interface. Don't force quorum.".to_owned(),
@@ -191,11 +192,11 @@ fn server_unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Answer
         Some((_, quorum)) => !quorum.quorate,
         None => device_votes_for(host).is_some_and(|(has_vote, _)| !has_vote),
     };
-    Answer {
-        confidence: if device_votes_for(host).is_some_and(|(has_vote, _)| !has_vote) {
-            Confidence::Certain
+    Claim {
+        support: if device_votes_for(host).is_some_and(|(has_vote, _)| !has_vote) {
+            Support::Proof
         } else {
-            Confidence::Likely
+            Support::Inference
         },
         cause: if is_stopped { LOST_FIRST } else { LOST }.to_owned(),
         check: "corosync-qdevice-tool -sv  # on each node".to_owned(),
@@ -211,7 +212,7 @@ fn server_unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Answer
 }
 
 /// The vote is missing, and the files lack the log of the device's daemon.
-fn vote_missing(case: &Case) -> Option<Answer> {
+fn vote_missing(case: &Case) -> Option<Claim> {
     let (host, place) = with_vote(case, false)?;
     let name = case.host_name(host);
     let quorum = host.last_quorum().map(|(_, quorum)| quorum);
@@ -236,8 +237,8 @@ fn vote_missing(case: &Case) -> Option<Answer> {
             "Repair the network between the nodes; if none has quorum, the device too.",
         )
     };
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: what,
         check: format!("journalctl -u corosync-qdevice -n 20  # on {name}"),
         remedy: remedy.to_owned(),

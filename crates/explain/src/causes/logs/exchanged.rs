@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::network::{never_heard, never_there};
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
@@ -54,7 +54,7 @@ fn swapped_pair(one: &HostEvidence, other: &HostEvidence) -> Option<(u8, u8, Pla
 }
 
 /// A node has the addresses of two links in the wrong order, and reaches nobody.
-pub(crate) fn swapped_links(case: &Case) -> Option<Answer> {
+pub(crate) fn swapped_links(case: &Case) -> Option<Claim> {
     if case.outage.is_none() && never_there(case).is_none() {
         return None;
     }
@@ -75,8 +75,8 @@ pub(crate) fn swapped_links(case: &Case) -> Option<Answer> {
         [other] => format!("{name} or {}", case.host_name(other)),
         _ => name,
     };
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: format!("The corosync.conf of {name} exchanges links {link} and {another}."),
         check: CHECK.to_owned(),
         remedy: REMEDY.to_owned(),
@@ -117,7 +117,7 @@ fn mismatched_senders<'a>(
 }
 
 /// A host rejects packets because their sender has swapped the networks of two links.
-pub(crate) fn rejected_for_swapped_links(case: &Case) -> Option<Answer> {
+pub(crate) fn rejected_for_swapped_links(case: &Case) -> Option<Claim> {
     let (host, (link, another), (sender, place)) = case.hosts.iter().find_map(|host| {
         let all = mismatched_senders(case, host);
         let mut both = all
@@ -135,8 +135,8 @@ pub(crate) fn rejected_for_swapped_links(case: &Case) -> Option<Answer> {
     } else {
         format!("{sender} or {}", case.host_name(host))
     };
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!("The corosync.conf of {name} exchanges links {link} and {another}."),
         check: CHECK.to_owned(),
         remedy: REMEDY.to_owned(),
@@ -157,14 +157,14 @@ fn only_host(case: &Case) -> Option<&HostEvidence> {
 }
 
 /// No link of a node has ever worked. Its log is the same whether they are exchanged, blocked or without addresses.
-pub(crate) fn own_links(case: &Case) -> Option<Answer> {
+pub(crate) fn own_links(case: &Case) -> Option<Claim> {
     let host = only_host(case)?;
     let alone = never_there(case)?;
     if host.has_event(|event| matches!(event, LogEvent::Link { up: true, .. })) {
         return None;
     }
     let name = case.host_name(host);
-    Some(Answer {
+    Some(Claim {
         cause: format!("No link of {name} works: they are exchanged, blocked, or lack addresses."),
         check: "grep ring._addr /etc/corosync/corosync.conf; ip -br addr  # on all".to_owned(),
         remedy: "Give each link one network on all nodes, and open its port.".to_owned(),
@@ -174,10 +174,10 @@ pub(crate) fn own_links(case: &Case) -> Option<Answer> {
 }
 
 /// A node has never been heard on any link, and its own log is missing.
-pub(crate) fn links_of_another(case: &Case) -> Option<Answer> {
+pub(crate) fn links_of_another(case: &Case) -> Option<Claim> {
     let unheard = only_host(case).and_then(|_| never_heard(case))?;
-    own_links(case).is_none().then(|| Answer {
-        confidence: Confidence::Possible,
+    own_links(case).is_none().then(|| Claim {
+        support: Support::Hint,
         cause: "The corosync.conf of the missing node exchanges its links.".to_owned(),
         check: CHECK.to_owned(),
         remedy: REMEDY.to_owned(),

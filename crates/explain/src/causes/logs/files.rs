@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use ringwright_config::Config;
 
 use super::split::{both_quorate, quorate_side};
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
@@ -16,7 +16,7 @@ use crate::logs::input::Place;
 const CONF: &str = "/etc/corosync/corosync.conf";
 
 /// A node exited because another has a newer `config_version`.
-pub(crate) fn outdated_config_version(case: &Case) -> Option<Answer> {
+pub(crate) fn outdated_config_version(case: &Case) -> Option<Claim> {
     let found = case.hosts.iter().find_map(|host| {
         let mut last = None;
         for entry in &host.log {
@@ -47,8 +47,8 @@ pub(crate) fn outdated_config_version(case: &Case) -> Option<Answer> {
             "",
         )
     };
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!("{name} has an outdated corosync.conf, so corosync exited there."),
         check: format!("grep config_version {CONF}  # on all nodes"),
         remedy,
@@ -61,7 +61,7 @@ pub(crate) fn outdated_config_version(case: &Case) -> Option<Answer> {
 }
 
 /// Infers an outdated file from the other nodes' logs: a node that joins and cleanly leaves within a second has exited by itself.
-fn outdated_as_others_see_it(case: &Case) -> Option<Answer> {
+fn outdated_as_others_see_it(case: &Case) -> Option<Claim> {
     let outage = case.outage.as_ref().filter(|outage| outage.orderly)?;
     let node = *outage
         .outside
@@ -79,8 +79,8 @@ fn outdated_as_others_see_it(case: &Case) -> Option<Answer> {
                 .is_some_and(|(left, joined)| (0.0..1.0).contains(&left.since(joined)))
     })?;
     let name = case.name(node);
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: format!("{name} has an outdated corosync.conf, so corosync exited there."),
         check: format!("journalctl -u corosync | grep 'config version'  # on {name}"),
         remedy: format!("Copy the file from a running node to {name}, start corosync there."),
@@ -128,7 +128,7 @@ fn votes_differ(files: &[Config]) -> bool {
 }
 
 /// Members expect different numbers of votes.
-pub(crate) fn other_votes(case: &Case) -> Option<Answer> {
+pub(crate) fn other_votes(case: &Case) -> Option<Claim> {
     let (few, many, place) = different_votes(case)?;
     // Without a nodelist, each file sets the number itself.
     if !case.lacks_nodelist() && !is_member(few, many) {
@@ -137,8 +137,8 @@ pub(crate) fn other_votes(case: &Case) -> Option<Answer> {
     let expected =
         |host: &HostEvidence| host.last_quorum().map_or(0, |(_, quorum)| quorum.expected);
     let (one, other) = (case.host_name(few), case.host_name(many));
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!(
             "{one} expects {} votes, and {other} {}.",
             expected(few),
@@ -218,7 +218,7 @@ pub(crate) fn explains_nodelist_difference(files: &[Config]) -> bool {
 }
 
 /// The newest file lacks a node that older ones list.
-fn removed_from_file(case: &Case, nodes: &BTreeSet<u32>) -> Answer {
+fn removed_from_file(case: &Case, nodes: &BTreeSet<u32>) -> Claim {
     let name = case.list(nodes.iter().copied());
     let runs = nodes
         .iter()
@@ -247,8 +247,8 @@ fn removed_from_file(case: &Case, nodes: &BTreeSet<u32>) -> Answer {
             format!("Copy that file to the others, `corosync-cfgtool -R`, then stop {name}."),
         )
     };
-    Answer {
-        confidence: Confidence::Certain,
+    Claim {
+        support: Support::Proof,
         cause: what,
         check: format!("grep -E 'version|nodeid' {CONF}  # on all nodes"),
         remedy,
@@ -258,7 +258,7 @@ fn removed_from_file(case: &Case, nodes: &BTreeSet<u32>) -> Answer {
 }
 
 /// Only some files list a node, and it wasn't removed, as far as their versions tell.
-fn missing_in_file(case: &Case, difference: &Difference) -> Answer {
+fn missing_in_file(case: &Case, difference: &Difference) -> Claim {
     let name = case.list(difference.nodes.iter().copied());
     let (remedy, why) = if difference.is_removal == Some(false) {
         (
@@ -271,8 +271,8 @@ fn missing_in_file(case: &Case, difference: &Difference) -> Answer {
             "The files show it; their `config_version` doesn't tell which is newer.",
         )
     };
-    Answer {
-        confidence: Confidence::Certain,
+    Claim {
+        support: Support::Proof,
         cause: format!("Only some corosync.conf files list {name}."),
         check: format!("grep -E 'version|nodeid' {CONF}  # on all nodes"),
         remedy: remedy.to_owned(),
@@ -282,7 +282,7 @@ fn missing_in_file(case: &Case, difference: &Difference) -> Answer {
 }
 
 /// A node was removed from the other nodes' nodelist, and still runs.
-pub(crate) fn removed(case: &Case) -> Option<Answer> {
+pub(crate) fn removed(case: &Case) -> Option<Claim> {
     if let Some(difference) = difference(&case.files) {
         return (difference.is_removal == Some(true))
             .then(|| removed_from_file(case, &difference.nodes));
@@ -311,11 +311,11 @@ pub(crate) fn removed(case: &Case) -> Option<Answer> {
         ),
         None => String::new(),
     };
-    Some(Answer {
-        confidence: if votes.is_some() {
-            Confidence::Certain
+    Some(Claim {
+        support: if votes.is_some() {
+            Support::Proof
         } else {
-            Confidence::Likely
+            Support::Inference
         },
         cause: format!("{name} was removed from the others' nodelist, and still runs."),
         check: "corosync-cmapctl nodelist.  # on all nodes".to_owned(),
@@ -331,9 +331,9 @@ fn has_quorum_with_others(host: &HostEvidence) -> bool {
 }
 
 /// One node lacks another in its nodelist, which others list.
-fn incomplete_nodelist(name: &str, listed: &str, why: String) -> Answer {
-    Answer {
-        confidence: Confidence::Likely,
+fn incomplete_nodelist(name: &str, listed: &str, why: String) -> Claim {
+    Claim {
+        support: Support::Inference,
         cause: format!("{name} lacks a node in its nodelist that other nodes list."),
         check: "corosync-cmapctl nodelist.  # on all nodes".to_owned(),
         remedy: format!(
@@ -347,7 +347,7 @@ fn incomplete_nodelist(name: &str, listed: &str, why: String) -> Answer {
 }
 
 /// A node isn't in the nodelist of other nodes, which silently drop its packets.
-pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
+pub(crate) fn unlisted(case: &Case) -> Option<Claim> {
     if let Some(difference) = difference(&case.files) {
         return (difference.is_removal != Some(true)).then(|| missing_in_file(case, &difference));
     }
@@ -359,9 +359,9 @@ pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
     {
         return None;
     }
-    let answer = |name: &str, confidence, why| {
-        Answer {
-        confidence,
+    let answer = |name: &str, support, why| {
+        Claim {
+        support,
         cause: format!("The other nodes do not have {name} in their nodelist."),
         check: "corosync-cmapctl nodelist.  # on all nodes".to_owned(),
         remedy: "If it was removed: stop its corosync. If it is new: copy its file to all.".to_owned(),
@@ -389,7 +389,7 @@ pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
         if has_quorum_with_others(many) {
             return Some(incomplete_nodelist(&other, &name, why));
         }
-        return Some(answer(&name, Confidence::Likely, why));
+        return Some(answer(&name, Support::Inference, why));
     }
     // Without the tools' output, compare the nodes that each daemon named at its start.
     let starts = |host: &&HostEvidence| host.has_event(|event| *event == LogEvent::Starts);
@@ -401,8 +401,12 @@ pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
         .collect();
     let (host, other) = started.iter().find_map(|host| {
         let is_missing = |other: &&&HostEvidence| {
-            host.id
-                .is_some_and(|id| !nodes_listed_by(other).contains(&id))
+            // An excerpt may lack a line of the start, so any later mention of the node counts too.
+            let is_linked =
+                |id| other.has_event(|it| matches!(it, LogEvent::Link { node, .. } if *node == id));
+            host.id.is_some_and(|id| {
+                other.id != Some(id) && !other.mentioned_nodes().contains(&id) && !is_linked(id)
+            })
         };
         let other = started.iter().find(is_missing)?;
         (nodes_listed_by(host).len() > 2).then_some((host, other))
@@ -414,11 +418,11 @@ pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
     {
         return Some(incomplete_nodelist(&case.host_name(other), &name, why));
     }
-    Some(answer(&name, Confidence::Likely, why))
+    Some(answer(&name, Support::Inference, why))
 }
 
 /// A node refused a reload and keeps its old settings.
-pub(crate) fn reload_refused(case: &Case) -> Option<Answer> {
+pub(crate) fn reload_refused(case: &Case) -> Option<Claim> {
     let (host, entry, text) = case.hosts.iter().find_map(|host| {
         let mut last = None;
         for entry in &host.log {
@@ -445,8 +449,8 @@ pub(crate) fn reload_refused(case: &Case) -> Option<Answer> {
             "The node that requested the reload gets no error: `corosync-cfgtool -R` prints `Done`.",
         )
     };
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!("{name} refused the last reload, and keeps its old settings."),
         check,
         remedy: "Fix its corosync.conf, then `corosync-cfgtool -R` again.".to_owned(),
@@ -460,7 +464,7 @@ pub(crate) fn reload_refused(case: &Case) -> Option<Answer> {
 }
 
 /// Returns the nodes that a host lists: at its start, knet names each of them.
-fn nodes_listed_by(host: &HostEvidence) -> BTreeSet<u32> {
+pub(super) fn nodes_listed_by(host: &HostEvidence) -> BTreeSet<u32> {
     let all = host
         .log
         .iter()

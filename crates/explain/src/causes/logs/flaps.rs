@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::clues::is_unsteady;
 use super::links::{AT_ONCE, are_at_once};
 use super::view::{clean_stops, time};
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
@@ -77,7 +77,7 @@ fn flaps(host: &HostEvidence) -> Vec<Flap<'_>> {
 }
 
 /// A link of one node was down for a while, and works again.
-pub(crate) fn link_was_down(case: &Case) -> Option<Answer> {
+pub(crate) fn link_was_down(case: &Case) -> Option<Claim> {
     if is_unsteady(case) || unstable_link(case).is_some() {
         return None;
     }
@@ -107,8 +107,8 @@ pub(crate) fn link_was_down(case: &Case) -> Option<Answer> {
         (false, true) => format!("of {peer}"),
         (false, false) => "of several nodes".to_owned(),
     };
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: format!(
             "Nothing has split, but link {} {whose} was down for {:.0} s.",
             flap.link, flap.seconds
@@ -124,7 +124,7 @@ pub(crate) fn link_was_down(case: &Case) -> Option<Answer> {
 }
 
 /// A link goes down and up again and again, and the token is never lost.
-pub(crate) fn unstable_link(case: &Case) -> Option<Answer> {
+pub(crate) fn unstable_link(case: &Case) -> Option<Claim> {
     if case.outage.is_some() || is_unsteady(case) || are_at_once(case) {
         return None;
     }
@@ -165,8 +165,8 @@ pub(crate) fn unstable_link(case: &Case) -> Option<Answer> {
     } else {
         case.name(*node)
     };
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: format!("Nothing has split, but link {link} of {name} is unstable."),
         check: format!("ip -s link; journalctl -k | grep -i link  # on {name}"),
         remedy: "Repair its cable, port or interface before another link fails.".to_owned(),

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use ringwright_config::Config;
 
-use crate::answer::Answer;
+use crate::claim::Claim;
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
@@ -72,14 +72,14 @@ pub(crate) fn is_port(case: &Case, port: u16) -> bool {
 }
 
 /// Replaces the default port in advice by the ports of all links.
-pub(crate) fn name_ports(case: &Case, answers: &mut [Answer]) {
+pub(crate) fn name_ports<'a>(case: &Case, claims: impl Iterator<Item = &'a mut Claim>) {
     let ports: Vec<String> = ports(case).values().map(u16::to_string).collect();
     if ports.is_empty() {
         return;
     }
     let ports = format!("{}/udp", ports.join(", "));
-    for answer in answers {
-        for text in [&mut answer.remedy, &mut answer.more] {
+    for claim in claims {
+        for text in [&mut claim.remedy, &mut claim.more] {
             *text = text.replace("5405/udp", &ports);
         }
     }

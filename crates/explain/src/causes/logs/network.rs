@@ -7,21 +7,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::clues::is_unsteady;
 use super::links::{LinkStates, links, ping_command, port};
 use super::path::no_link_between;
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
 use crate::logs::input::Place;
 
 /// corosync itself reports that it finds no other node.
-pub(crate) fn isolated(case: &Case) -> Option<Answer> {
+pub(crate) fn isolated(case: &Case) -> Option<Claim> {
     let (host, entry) = case.hosts.iter().find_map(|host| {
         let is_about = |event: &LogEvent| matches!(event, LogEvent::Isolated | LogEvent::Ready);
         let last = host.entries(is_about).next_back()?;
         (last.event == LogEvent::Isolated).then_some((host, last))
     })?;
     let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: format!("{name} can form no ring: a firewall on it or on another node."),
         check: "nft list ruleset; iptables -S  # on every node".to_owned(),
         remedy: "Open 5405/udp in both directions between all nodes.".to_owned(),
@@ -31,15 +31,15 @@ pub(crate) fn isolated(case: &Case) -> Option<Answer> {
 }
 
 /// The interface was taken away from a running corosync 2.x.
-pub(crate) fn interface_gone(case: &Case) -> Option<Answer> {
+pub(crate) fn interface_gone(case: &Case) -> Option<Claim> {
     let (host, entry) = case.hosts.iter().find_map(|host| {
         host.entries(|event| *event == LogEvent::InterfaceGone)
             .next_back()
             .map(|entry| (host, entry))
     })?;
     let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!("The interface of {name} was taken down under the running corosync."),
         check: format!("journalctl -u NetworkManager -u networking  # on {name}"),
         remedy: format!("Restart corosync on {name}, and give the interface a static address."),
@@ -50,7 +50,7 @@ pub(crate) fn interface_gone(case: &Case) -> Option<Answer> {
 }
 
 /// Two groups of several nodes lost each other.
-pub(crate) fn partition(case: &Case) -> Option<Answer> {
+pub(crate) fn partition(case: &Case) -> Option<Claim> {
     let outage = case
         .outage
         .as_ref()
@@ -97,8 +97,8 @@ pub(crate) fn partition(case: &Case) -> Option<Answer> {
     } else {
         return None;
     };
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: what,
         check: format!("{}  # on {}", ping_command(case, *there.first()?), case.name(*here.first()?)),
         remedy: remedy.to_owned(),
@@ -108,7 +108,7 @@ pub(crate) fn partition(case: &Case) -> Option<Answer> {
 }
 
 /// A node has been alone since its start.
-pub(crate) fn never_there(case: &Case) -> Option<Answer> {
+pub(crate) fn never_there(case: &Case) -> Option<Claim> {
     // Of two nodes, the other one may simply be off.
     if case.nodes.len() < 3 {
         return None;
@@ -134,8 +134,8 @@ pub(crate) fn never_there(case: &Case) -> Option<Answer> {
         .unwrap_or("its `ring0_addr`");
     let start = host.entries(|event| *event == LogEvent::Starts).next_back();
     let place = start.or(host.log.first())?.place;
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: format!("{name} does not have its address, {address}, or a firewall blocks it."),
         check: format!("ip -br addr; nft list ruleset  # on {name}"),
         remedy: "Bring the interface up; corosync joins by itself then.".to_owned(),
@@ -147,7 +147,7 @@ pub(crate) fn never_there(case: &Case) -> Option<Answer> {
 }
 
 /// One of several links is down, and nothing has split.
-pub(crate) fn one_link(case: &Case) -> Option<Answer> {
+pub(crate) fn one_link(case: &Case) -> Option<Claim> {
     if no_link_between(case).is_some() {
         return None;
     }
@@ -166,13 +166,14 @@ pub(crate) fn one_link(case: &Case) -> Option<Answer> {
             format!("Open {port}/udp in all firewalls, or repair the switch of that link."),
         ),
     };
-    Some(Answer {
-        confidence: if case.outage.is_some() {
-            Confidence::Possible
-        } else if is_everywhere {
-            Confidence::Likely
+    Some(Claim {
+        // A single report of a broken link fits either of its ends.
+        support: if case.outage.is_some() {
+            Support::Hint
+        } else if is_everywhere || links(case).values().filter(|(works, _)| !works).count() == 1 {
+            Support::Inference
         } else {
-            Confidence::Certain
+            Support::Comparison
         },
         cause: format!("Nothing has split, but {what}"),
         check,
@@ -260,7 +261,11 @@ fn broken_link(case: &Case) -> Option<(Option<String>, u8, Place)> {
 }
 
 /// knet has a link to a node, and doesn't use it.
-pub(crate) fn unused_link(case: &Case) -> Option<Answer> {
+pub(crate) fn unused_link(case: &Case) -> Option<Claim> {
+    // If links flap, the line between the two may only be missing from the excerpt.
+    if is_unsteady(case) {
+        return None;
+    }
     let (node, place) = case.hosts.iter().find_map(|host| {
         let is_about = |event: &LogEvent| {
             matches!(
@@ -279,8 +284,8 @@ pub(crate) fn unused_link(case: &Case) -> Option<Answer> {
         }
     })?;
     let name = case.name(node);
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: format!("The link to {name} is up, and yet knet doesn't use it."),
         check: "corosync-cfgtool -n  # is it `connected`, but not `reachable`?".to_owned(),
         remedy: "Restart corosync on this node, and upgrade libknet.".to_owned(),
@@ -293,7 +298,7 @@ pub(crate) fn unused_link(case: &Case) -> Option<Answer> {
 }
 
 /// `corosync-cfgtool -n` lists no other node, and nothing else shows why.
-pub(crate) fn lists_nobody(case: &Case) -> Option<Answer> {
+pub(crate) fn lists_nobody(case: &Case) -> Option<Claim> {
     let (host, place) = case.hosts.iter().find_map(|host| {
         let (place, links) = host.links.last()?;
         let is_all = host.log.is_empty() && host.quorum.is_empty();
@@ -303,8 +308,8 @@ pub(crate) fn lists_nobody(case: &Case) -> Option<Answer> {
         return None;
     }
     let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Possible,
+    Some(Claim {
+        support: Support::Hint,
         cause: format!("{name} reaches no other node: it is cut off, or they are off."),
         check: format!("corosync-cfgtool -s; ip -br addr; nft list ruleset  # on {name}"),
         remedy: "Repair its network or firewall, or start corosync on the others.".to_owned(),
@@ -317,7 +322,7 @@ pub(crate) fn lists_nobody(case: &Case) -> Option<Answer> {
 }
 
 /// A listed node has never been heard, and its own log is missing.
-pub(crate) fn never_heard(case: &Case) -> Option<Answer> {
+pub(crate) fn never_heard(case: &Case) -> Option<Claim> {
     if never_there(case).is_some() {
         return None;
     }
@@ -340,8 +345,8 @@ pub(crate) fn never_heard(case: &Case) -> Option<Answer> {
     })?;
     let name = case.name(node);
     let ping = ping_command(case, node);
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: format!("{name} has never been heard: it is off, or has no network."),
         check: format!("systemctl status corosync; ip -br addr  # on {name}"),
         remedy: format!("Start corosync on {name}, and give its interface its address."),
@@ -349,5 +354,26 @@ pub(crate) fn never_heard(case: &Case) -> Option<Answer> {
         more: format!(
             "If it runs: `{ping}` from here, and 5405/udp in the firewalls of both. Its own log says more."
         ),
+    })
+}
+
+/// `corosync-cfgtool` shows nodes as disconnected, and the excerpt shows no more than that.
+pub(crate) fn disconnected(case: &Case) -> Option<Claim> {
+    let (host, (place, links)) = case.hosts.iter().find_map(|host| {
+        Some((
+            host,
+            host.links
+                .last()
+                .filter(|(_, it)| it.is_knet && !it.unreachable_nodes().is_empty())?,
+        ))
+    })?;
+    let (name, others) = (case.host_name(host), case.list(links.unreachable_nodes()));
+    Some(Claim {
+        support: Support::Proof,
+        cause: format!("No link works between {name} and {others}."),
+        check: "systemctl status corosync; corosync-cfgtool -s  # on each node".to_owned(),
+        remedy: "Start corosync where it is off, or open 5405/udp between the nodes.".to_owned(),
+        why: format!("`corosync-cfgtool` shows it ({}).", case.cite(*place)),
+        more: String::new(),
     })
 }

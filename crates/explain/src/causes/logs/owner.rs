@@ -2,12 +2,12 @@
 //!
 //! The first is found by comparing `ip neigh` on one host with `ip link` on another, the second in the daemon's log.
 
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
 
 /// Another machine has the node's address.
-pub(crate) fn second_owner(case: &Case) -> Option<Answer> {
+pub(crate) fn second_owner(case: &Case) -> Option<Claim> {
     for host in &case.hosts {
         for (address, (hardware, place)) in &host.neighbours {
             let owner = case
@@ -23,8 +23,8 @@ pub(crate) fn second_owner(case: &Case) -> Option<Answer> {
                     case.cite(*place)
                 );
                 let name = case.name(node);
-                return Some(Answer {
-                    confidence: Confidence::Certain,
+                return Some(Claim {
+                    support: Support::Comparison,
                     cause: format!("Another machine has the address of {name}, {address}."),
                     check: format!("ip neigh show {address}  # elsewhere; `ip link` on {name}"),
                     remedy: "Take it from that machine, then `ip neigh flush all` on all nodes.".to_owned(),
@@ -39,7 +39,7 @@ pub(crate) fn second_owner(case: &Case) -> Option<Answer> {
 }
 
 /// The name of a node leads to its loopback interface.
-pub(crate) fn loopback(case: &Case) -> Option<Answer> {
+pub(crate) fn loopback(case: &Case) -> Option<Claim> {
     let (host, address, place) = case.hosts.iter().find_map(|host| {
         let own = host.entries(|event| matches!(event, LogEvent::OwnAddress { .. }));
         own.rev().find_map(|entry| match &entry.event {
@@ -50,8 +50,8 @@ pub(crate) fn loopback(case: &Case) -> Option<Answer> {
         })
     })?;
     let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!("{name} uses {address} as its address, which no other node reaches."),
         check: format!("getent ahosts {name}; grep -n 127 /etc/hosts  # on {name}"),
         remedy: "Remove its name from that line of /etc/hosts, then restart corosync.".to_owned(),

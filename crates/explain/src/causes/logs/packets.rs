@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::links::is_port;
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
@@ -126,7 +126,7 @@ fn outlier(case: &Case, all: &[DroppedPackets<'_>]) -> (Option<String>, bool) {
 }
 
 /// A node runs a version of corosync whose packets this one can't read.
-pub(crate) fn other_version(case: &Case) -> Option<Answer> {
+pub(crate) fn other_version(case: &Case) -> Option<Claim> {
     let (host, place, sender, guess) = case.hosts.iter().find_map(|host| {
         host.log.iter().rev().find_map(|entry| match &entry.event {
             LogEvent::OtherVersion { sender, guess } => {
@@ -143,8 +143,8 @@ pub(crate) fn other_version(case: &Case) -> Option<Answer> {
         sender.map_or_else(|| "Another node".to_owned(), name),
         case.host_name(host),
     );
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!("{sender} runs {guess}, which can't be in a ring with that of {host}."),
         check: "corosync -v  # on all nodes".to_owned(),
         remedy: "Upgrade all nodes to corosync 3, and restart them together.".to_owned(),
@@ -157,7 +157,7 @@ pub(crate) fn other_version(case: &Case) -> Option<Answer> {
 }
 
 /// A node and the others can't read each other's packets.
-pub(crate) fn unreadable_packets(case: &Case) -> Option<Answer> {
+pub(crate) fn unreadable_packets(case: &Case) -> Option<Claim> {
     let all = hosts_dropping_packets(case, |event| match event {
         LogEvent::Unreadable { sender, len, .. } => Some((sender.as_deref(), *len)),
         LogEvent::OtherTransport(sender) => Some((Some(sender), None)),
@@ -192,9 +192,9 @@ pub(crate) fn unreadable_packets(case: &Case) -> Option<Answer> {
         Difference::KeyOrHash => "/etc/corosync",
         _ => "corosync.conf",
     };
-    Some(Answer {
+    Some(Claim {
         // Not certain: address translation changes ports too, and packets without a known sender may be from another cluster or version.
-        confidence: if difference == Difference::Transport && !names_transport(&all) || !has_senders || outlier.is_none() && (all.len() == 1 || case.nodes.len() != 2) { Confidence::Likely } else { Confidence::Certain },
+        support: if difference == Difference::Transport && !names_transport(&all) || !has_senders || outlier.is_none() && (all.len() == 1 || case.nodes.len() != 2) { Support::Inference } else { Support::Comparison },
         cause: cause(difference, outlier.as_deref(), is_in_log),
         check: match difference {
             Difference::Key => "sha256sum /etc/corosync/authkey  # on all nodes".to_owned(),
@@ -292,7 +292,7 @@ fn cause(difference: Difference, outlier: Option<&str>, is_in_log: bool) -> Stri
 }
 
 /// Nodes have a wrong address or id for another node.
-pub(crate) fn other_sender(case: &Case) -> Option<Answer> {
+pub(crate) fn other_sender(case: &Case) -> Option<Claim> {
     let all = hosts_dropping_packets(case, |event| match event {
         LogEvent::OtherSender { address, .. } => Some((Some(address), None)),
         _ => None,
@@ -325,9 +325,9 @@ pub(crate) fn other_sender(case: &Case) -> Option<Answer> {
         ),
         _ => format!("The nodes do not agree on the address or `nodeid` of {outlier}."),
     };
-    Some(Answer {
+    Some(Claim {
         // A removed node that still runs, or another cluster, causes the same lines.
-confidence: if all.len() > 1 || ids.len() > 1 { Confidence::Certain } else { Confidence::Likely },
+support: if all.len() > 1 || ids.len() > 1 { Support::Proof } else { Support::Inference },
 cause: what,
         check: format!("corosync-cmapctl nodelist.; {lookup}  # on all nodes"),
         remedy: "Correct corosync.conf or /etc/hosts where it differs, restart corosync.".to_owned(),
@@ -339,7 +339,7 @@ cause: what,
 }
 
 /// The files are equal and have names instead of addresses, so a host resolves one wrongly.
-fn wrongly_resolved(case: &Case, all: &[DroppedPackets<'_>], why: &str) -> Option<Answer> {
+fn wrongly_resolved(case: &Case, all: &[DroppedPackets<'_>], why: &str) -> Option<Claim> {
     let lists = case.files.iter().map(|file| &file.nodes);
     let is_equal = case.files.len() > 1 && lists.clone().all(|nodes| *nodes == case.files[0].nodes);
     let is_name = |address: &String| address.parse::<IpAddr>().is_err();
@@ -358,8 +358,8 @@ fn wrongly_resolved(case: &Case, all: &[DroppedPackets<'_>], why: &str) -> Optio
     let name = case
         .node_of(address)
         .map_or_else(|| address.to_owned(), |node| case.name(node));
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!("{host} resolves the name of {name} to a wrong address."),
         check: format!("getent hosts {name}  # on each node: {address}?"),
         remedy: format!("Correct /etc/hosts or the DNS of {host}, restart corosync there."),
@@ -374,7 +374,7 @@ fn same_id(case: &Case, id: u32) -> bool {
 }
 
 /// A node uses another port.
-pub(crate) fn other_port(case: &Case) -> Option<Answer> {
+pub(crate) fn other_port(case: &Case) -> Option<Claim> {
     let mut ports: BTreeMap<u16, Vec<(&HostEvidence, Place)>> = BTreeMap::new();
     for host in &case.hosts {
         let own = host.entries(|event| matches!(event, LogEvent::OwnAddress { link: 0, .. }));
@@ -390,8 +390,8 @@ pub(crate) fn other_port(case: &Case) -> Option<Answer> {
     let (others, _) = ports.iter().find(|(other, _)| *other != port)?;
     let (host, place) = hosts.first()?;
     let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!("{name} uses UDP port {port}, and the others {others}."),
         check: "grep mcastport /etc/corosync/corosync.conf  # on all nodes".to_owned(),
         remedy: format!("Copy another node's corosync.conf to {name}, restart corosync there."),
@@ -401,19 +401,19 @@ pub(crate) fn other_port(case: &Case) -> Option<Answer> {
 }
 
 /// Another program has the port.
-pub(crate) fn port_taken(case: &Case) -> Option<Answer> {
+pub(crate) fn port_taken(case: &Case) -> Option<Claim> {
     let (host, entry) = case.hosts.iter().find_map(|host| {
         let is_about = |event: &LogEvent| matches!(event, LogEvent::PortTaken | LogEvent::Starts);
         let last = host.entries(is_about).next_back()?;
         (last.event == LogEvent::PortTaken).then_some((host, last))
     })?;
     let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!("Another program on {name} has corosync's UDP port."),
         check: format!("ss -lunp | grep 540  # on {name}"),
         remedy: "Stop that program, or set another `mcastport` on all nodes.".to_owned(),
         why: format!("Its log says so at its start ({}).", case.cite(entry.place)),
-        more: "corosync runs on without that link.".to_owned(),
+        more: "With knet, corosync runs on without that link; otherwise it exits.".to_owned(),
     })
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::clues::is_unsteady;
 use super::links::{LinkStates, links, ping_command};
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
@@ -19,7 +19,7 @@ const SAME_RINGS_MIN: usize = 3;
 const SILENCES_MIN: usize = 6;
 
 /// A node doesn't hear another one, but the rest hears both: the same nodes form ring after ring.
-pub(crate) fn no_path(case: &Case) -> Option<Answer> {
+pub(crate) fn no_path(case: &Case) -> Option<Claim> {
     if is_unsteady(case) {
         return None;
     }
@@ -60,7 +60,17 @@ pub(crate) fn no_path(case: &Case) -> Option<Answer> {
             format!("{one} and {other} have no path to each other; the others hear both."),
             format!("corosync-cfgtool -n  # on {one} and {other}: which is not `connected`"),
         ),
-        (None, [other]) => describe_unheard_node(case, *other),
+        // Without knet's links, the logs show neither the other end of the broken path nor its direction.
+        (None, [other]) => (
+            format!(
+                "{} has no path to some of the others, and they hear each other.",
+                case.name(*other)
+            ),
+            format!(
+                "tcpdump -ni any udp port 5405  # on each node: is {} missing?",
+                case.name(*other)
+            ),
+        ),
         (None, _) => {
             let name = case.host_name(host);
             (
@@ -72,11 +82,11 @@ pub(crate) fn no_path(case: &Case) -> Option<Answer> {
     // Random packet loss can also keep a node out of the ring. In that case links go down and up, or the log says nothing about links.
     let is_clear =
         has_ends && !outside.is_empty() && !case.is_truncated && !case.hosts.iter().any(came_back);
-    Some(Answer {
-        confidence: if is_clear {
-            Confidence::Certain
+    Some(Claim {
+        support: if is_clear {
+            Support::Proof
         } else {
-            Confidence::Likely
+            Support::Inference
         },
         cause: what,
         check,
@@ -206,54 +216,17 @@ fn lasting_silence(host: &HostEvidence) -> Option<&Entry> {
         .filter(|_| grows && last.len() >= SILENCES_MIN)
 }
 
-/// Returns the cause and the check for a `node` that is outside the ring, naming the node that doesn't hear it if the logs show that.
-fn describe_unheard_node(case: &Case, node: u32) -> (String, String) {
-    let name = case.name(node);
-    // The token goes from each node to the one with the next id. The first node to miss it has not heard the one before it.
-    let mut after = case.nodes.range(node + 1..);
-    let next = after
-        .next()
-        .or(case.nodes.first())
-        .filter(|next| **next != node);
-    let before = case.nodes.range(..node).next_back().or(case.nodes.last());
-    let missed = |node: &u32| {
-        case.host(*node)
-            .is_some_and(|host| host.has_event(|event| *event == LogEvent::TokenLost))
-    };
-    let ends = next
-        .filter(|it| missed(it))
-        .map(|receiver| (*receiver, node));
-    match ends.or_else(|| {
-        Some((
-            node,
-            *before.filter(|_| missed(&node) && next.is_some_and(|it| case.host(*it).is_some()))?,
-        ))
-    }) {
-        Some((receiver, name)) => {
-            let (receiver, name) = (case.name(receiver), case.name(name));
-            (
-                format!("{receiver} does not hear {name}; the others hear both."),
-                format!("tcpdump -ni any udp port 5405  # on {receiver}: is {name} missing?"),
-            )
-        }
-        None => (
-            format!("{name} is heard, but not by all of the others."),
-            "tcpdump -ni any udp port 5405  # on the others: is it missing?".to_owned(),
-        ),
-    }
-}
-
 /// Two nodes run and hear other nodes, but no link between them works.
-pub(crate) fn no_link_between(case: &Case) -> Option<Answer> {
+pub(crate) fn no_link_between(case: &Case) -> Option<Claim> {
     if is_unsteady(case) || no_path(case).is_some() {
         return None;
     }
     let in_logs = || unlinked_member(case).or_else(|| half_linked(case));
-    let (a, b, place, confidence) = disconnected_pair(case).or_else(in_logs)?;
+    let (a, b, place, support) = disconnected_pair(case).or_else(in_logs)?;
     let ping = ping_command(case, b);
     let (a, b) = (case.name(a), case.name(b));
-    Some(Answer {
-        confidence,
+    Some(Claim {
+        support,
         cause: format!("{a} and {b} have no path to each other; the others hear both."),
         check: format!("{ping}; nft list ruleset  # on {a}, then the reverse"),
         remedy: "Open 5405/udp in both directions, or repair the network between.".to_owned(),
@@ -267,7 +240,7 @@ pub(crate) fn no_link_between(case: &Case) -> Option<Answer> {
 }
 
 /// Finds two nodes that show each other's links as down, and both reach a third one.
-fn disconnected_pair(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
+fn disconnected_pair(case: &Case) -> Option<(u32, u32, Place, Support)> {
     let works = links(case);
     let ids: BTreeSet<u32> = case.hosts.iter().filter_map(|host| host.id).collect();
     let of = |by: u32| works.iter().filter(move |((from, ..), _)| *from == by);
@@ -295,16 +268,16 @@ fn disconnected_pair(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
             *b,
             *place,
             if is_shown {
-                Confidence::Certain
+                Support::Proof
             } else {
-                Confidence::Likely
+                Support::Inference
             },
         ))
     })
 }
 
 /// A host logs that no link to a node works, but both stay in the ring.
-fn unlinked_member(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
+fn unlinked_member(case: &Case) -> Option<(u32, u32, Place, Support)> {
     let works = links(case);
     case.hosts.iter().find_map(|host| {
         let is_about = |event: &LogEvent| {
@@ -320,12 +293,12 @@ fn unlinked_member(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
         let is_later = |entry: &Entry| entry.at.zip(lost.at).is_none_or(|(at, lost)| at.since(lost) > 0.0);
         let mut missed = case.hosts.iter().flat_map(|host| host.entries(|event| *event == LogEvent::TokenLost));
         let is_missed = missed.any(is_later) || is_lost_elsewhere(&works, host.id?, node);
-        (is_down && !is_missed && is_member(&members.event)).then_some((host.id?, node, lost.place, Confidence::Likely))
+        (is_down && !is_missed && is_member(&members.event)).then_some((host.id?, node, lost.place, Support::Inference))
     })
 }
 
 /// A host lost several nodes, but only its links to one of them are down: the others followed that node into another ring.
-fn half_linked(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
+fn half_linked(case: &Case) -> Option<(u32, u32, Place, Support)> {
     let works = links(case);
     case.hosts.iter().find_map(|host| {
         let id = host.id?;
@@ -339,6 +312,6 @@ fn half_linked(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
         let ((_, node, _), (_, place)) = down.first()?;
         let is_one = down.iter().all(|((_, other, _), _)| other == node)
             && !up.iter().any(|((_, other, _), _)| other == node);
-        (is_one && !up.is_empty()).then_some((id, *node, *place, Confidence::Likely))
+        (is_one && !up.is_empty()).then_some((id, *node, *place, Support::Inference))
     })
 }

@@ -4,11 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::answer::{Answer, Confidence};
+use super::view::time;
+use crate::claim::{Claim, Support};
 use crate::logs::case::{Case, Outage, losses};
 use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
 use crate::logs::input::{Entry, NO_SPACE, Place, RUNS_ALREADY};
+use crate::logs::known::{KnownMessage, Role};
 
 /// The columns available for the text of one part of an answer, beside its label.
 const TEXT_MAX: usize = 73;
@@ -35,7 +37,7 @@ fn last_lifecycle_entry(host: &HostEvidence) -> Option<&Entry> {
 }
 
 /// The host's log shows that the process died.
-pub(crate) fn died(case: &Case) -> Option<Answer> {
+pub(crate) fn died(case: &Case) -> Option<Claim> {
     let (host, entry, how) = case.hosts.iter().find_map(|host| {
         let is_recent = |entry: &&Entry| case.is_recent(entry.at, 60.0);
         let died = host.entries(|event| matches!(event, LogEvent::Died(_)));
@@ -57,11 +59,11 @@ pub(crate) fn died(case: &Case) -> Option<Answer> {
         Some((host, died, how))
     })?;
     let name = case.host_name(host);
-    Some(Answer {
-        confidence: if case.is_over(entry.at) {
-            Confidence::Possible
+    Some(Claim {
+        support: if case.is_over(entry.at) {
+            Support::Hint
         } else {
-            Confidence::Certain
+            Support::Proof
         },
         cause: format!("corosync died on {name}: {how}."),
         check: format!("journalctl -k; journalctl -u corosync  # on {name}"),
@@ -130,35 +132,27 @@ fn cleanly_departed(case: &Case) -> Vec<CleanStop> {
         .collect()
 }
 
-/// Returns whether the hosts that still run have quorum; `None` if their logs don't show it.
-fn have_quorum(case: &Case) -> Option<bool> {
-    let of_host = |host: &HostEvidence| {
+/// Returns true if a host that still runs has no quorum.
+fn lack_quorum(case: &Case) -> bool {
+    let mut running = case.hosts.iter().filter(|host| host.no_daemon.is_none());
+    running.any(|host| {
         if let Some((_, quorum)) = host.last_quorum().filter(|(_, quorum)| quorum.needed > 0) {
-            return Some(Some(quorum.quorate));
+            return !quorum.quorate;
         }
-        let ends = |event: &LogEvent| {
+        let is_about = |event: &LogEvent| {
             matches!(
                 event,
-                LogEvent::Stopped | LogEvent::Ended(_) | LogEvent::Died(_)
+                LogEvent::Stopped
+                    | LogEvent::Ended(_)
+                    | LogEvent::Died(_)
+                    | LogEvent::Quorate(_)
+                    | LogEvent::Starts
             )
         };
-        let is_about = |event: &LogEvent| {
-            ends(event) || matches!(event, LogEvent::Quorate(_) | LogEvent::Starts)
-        };
-        match host.entries(is_about).next_back().map(|entry| &entry.event) {
-            Some(LogEvent::Quorate(quorate)) => Some(Some(*quorate)),
-            Some(event) if ends(event) => None,
-            _ => (!host.log.is_empty()).then_some(None),
-        }
-    };
-    let running = case.hosts.iter().filter(|host| host.no_daemon.is_none());
-    let running: Vec<Option<bool>> = running.filter_map(of_host).collect();
-    if running.contains(&Some(false)) {
-        Some(false)
-    } else {
-        // If only the stopped node's log was given, assume that the others are healthy.
-        (running.is_empty() || running.contains(&Some(true))).then_some(true)
-    }
+        host.entries(is_about)
+            .next_back()
+            .is_some_and(|it| it.event == LogEvent::Quorate(false))
+    })
 }
 
 /// Returns true if the `stopped` node was already gone when other nodes lost each other, so that its stop doesn't explain the outage.
@@ -171,7 +165,7 @@ fn is_unrelated(case: &Case, stopped: u32) -> bool {
 }
 
 /// corosync was stopped properly.
-pub(crate) fn stopped(case: &Case) -> Option<Answer> {
+pub(crate) fn stopped(case: &Case) -> Option<Claim> {
     let mut stopped = stopped_hosts(case);
     let is_in_log = !stopped.is_empty();
     if !is_in_log {
@@ -189,12 +183,12 @@ pub(crate) fn stopped(case: &Case) -> Option<Answer> {
     let is_other = stopped.iter().all(is_unrelated);
     let names: BTreeSet<&str> = stopped.iter().map(|(_, name, _)| name.as_str()).collect();
     let names = names.into_iter().collect::<Vec<_>>().join(", ");
-    let quorate = have_quorum(case);
-    let is_blocked = quorate == Some(false);
-    let what = match quorate.filter(|_| !is_other) {
-        Some(false) => "No quorum: ",
-        Some(true) => "No fault: ",
-        None => "",
+    let is_blocked = lack_quorum(case);
+    // The opposite is never claimed: a daemon that refuses an outdated file also stops in order, and its message may be missing.
+    let what = if is_blocked && !is_other {
+        "No quorum: "
+    } else {
+        ""
     };
     let why = if is_in_log {
         "Its log shows a stop request"
@@ -203,11 +197,11 @@ pub(crate) fn stopped(case: &Case) -> Option<Answer> {
     } else {
         "It sent the others a leave message"
     };
-    Some(Answer {
-        confidence: match (is_other, is_in_log) {
-            (true, _) => Confidence::Possible,
-            (false, true) => Confidence::Certain,
-            (false, false) => Confidence::Likely,
+    Some(Claim {
+        support: match (is_other, is_in_log) {
+            (true, _) => Support::Hint,
+            (false, true) => Support::Proof,
+            (false, false) => Support::Inference,
         },
         cause: format!("{what}corosync was stopped in order on {names}."),
         check: if is_blocked {
@@ -228,13 +222,16 @@ pub(crate) fn stopped(case: &Case) -> Option<Answer> {
 }
 
 /// corosync was stopped properly, and is back.
-pub(crate) fn restarted(case: &Case) -> Option<Answer> {
-    let own = case.hosts.iter().find_map(|host| {
-        let stop = host
-            .entries(|event| *event == LogEvent::Stopped)
-            .next_back()?;
-        Some((case.host_name(host), stop.place))
+pub(crate) fn restarted(case: &Case) -> Option<Claim> {
+    let stops = case.hosts.iter().filter_map(|host| {
+        Some((
+            host,
+            host.entries(|event| *event == LogEvent::Stopped)
+                .next_back()?,
+        ))
     });
+    let latest = stops.max_by(|one, other| time(one.1).total_cmp(&time(other.1)));
+    let own = latest.map(|(host, stop)| (case.host_name(host), stop.place));
     let outage = case.outage.as_ref();
     let left = outage
         .filter(|it| it.orderly)
@@ -242,9 +239,9 @@ pub(crate) fn restarted(case: &Case) -> Option<Answer> {
     let (name, place) = own
         .or(left)
         .filter(|_| outage.is_none_or(|it| it.orderly) && stopped(case).is_none())?;
-    Some(Answer {
-        confidence: Confidence::Possible,
-        cause: format!("No fault: corosync was stopped in order on {name}, and started again."),
+    Some(Claim {
+        support: Support::Hint,
+        cause: format!("corosync was stopped in order on {name}, and started again."),
         check: format!("journalctl -u corosync; last -x | head  # on {name}"),
         remedy: "Nothing, if an upgrade, a reboot or an operator did that.".to_owned(),
         why: format!("It left the ring in order ({}).", case.cite(place)),
@@ -252,46 +249,45 @@ pub(crate) fn restarted(case: &Case) -> Option<Answer> {
     })
 }
 
-/// Errors that stop corosync at its start: part of the message, a check and a remedy. `{}` is the node's name.
-const REFUSALS: [(&str, &str, &str); 5] = [
-    (
-        NO_SPACE,
-        "df -h /var/lib/corosync /dev/shm  # on {}",
-        "Free space there, then start corosync on {}.",
-    ),
-    (
-        "No valid name found for local host",
-        "ip -br addr  # on {}: it has no address of the nodelist",
-        "Bring its interface up, and start corosync after network-online.target.",
-    ),
-    (
-        "Could not open /etc/corosync/authkey",
-        "ls -l /etc/corosync/authkey  # on {}",
-        "Copy another node's authkey to {}, and start corosync there.",
-    ),
-    (
-        "failed to parse bindnet address",
-        "getent ahosts NAME  # on {}",
-        "Write addresses into corosync.conf, or the names into its /etc/hosts.",
-    ),
-    (
-        "failed to parse node address",
-        "getent ahosts NAME  # on {}",
-        "Write addresses into corosync.conf, or the names into its /etc/hosts.",
-    ),
-];
+/// The command that finds the errors in a node's file.
+const CHECK_FILE: &str = "ringwright check /etc/corosync/corosync.conf  # on HOST";
 
 /// corosync refuses to start.
-pub(crate) fn does_not_start(case: &Case) -> Option<Answer> {
+pub(crate) fn does_not_start(case: &Case) -> Option<Claim> {
     let refused = case.hosts.iter().filter_map(|host| {
-        let last = last_lifecycle_entry(host)?;
-        if !matches!(last.event, LogEvent::Ended(Some(_))) {
+        // On some errors, corosync exits without logging its status.
+        let ends_with_error = host.no_daemon.is_some()
+            && host
+                .log
+                .last()
+                .is_some_and(|it| matches!(it.event, LogEvent::Error(_)));
+        if !ends_with_error
+            && !matches!(last_lifecycle_entry(host)?.event, LogEvent::Ended(Some(_)))
+        {
             return None;
         }
         // Syslog has no levels: the last message is the reason.
         let mut errors = host.entries(|event| matches!(event, LogEvent::Error(_)));
         let mut all = host.entries(|event| matches!(event, LogEvent::Message(_)));
-        let error = errors.next_back().or_else(|| all.next_back())?;
+        // The last error may only say that a part has failed, so the dictionary's specific entries come first.
+        let is_specific = |event: &LogEvent| {
+            let (LogEvent::Error(text) | LogEvent::Message(text)) = event else {
+                return false;
+            };
+            KnownMessage::matching(text, "corosync")
+                .is_some_and(|it| it.role == Role::Error && !it.meaning.contains("says why"))
+        };
+        let last_start = host
+            .log
+            .iter()
+            .rposition(|it| it.event == LogEvent::Starts)
+            .unwrap_or(0);
+        let specific = host.log[last_start..]
+            .iter()
+            .rfind(|it| is_specific(&it.event));
+        let error = specific
+            .or_else(|| errors.next_back())
+            .or_else(|| all.next_back())?;
         let (LogEvent::Error(text) | LogEvent::Message(text)) = &error.event else {
             return None;
         };
@@ -309,87 +305,101 @@ pub(crate) fn does_not_start(case: &Case) -> Option<Answer> {
     // corosync 3 finds its own address only in the nodelist.
     let needs_nodelist =
         case.lacks_nodelist() && text.contains("No valid name found for local host");
-    let known = REFUSALS
-        .iter()
-        .find(|(part, ..)| text.contains(part) && !needs_nodelist);
-    let (check, remedy) = if needs_nodelist {
-        (
-            "ringwright check /etc/corosync/corosync.conf  # on {}",
+    let known = KnownMessage::matching(text, "corosync")
+        .filter(|it| it.role == Role::Error && !needs_nodelist);
+    let fill = |part: &str, host: &str| {
+        KnownMessage::fill(
+            part,
+            host,
+            &known.map(|it| it.subjects(text)).unwrap_or_default(),
+        )
+    };
+    let (check, remedy) = match known {
+        Some(known) => (known.check, known.remedy),
+        None if needs_nodelist => (
+            CHECK_FILE,
             "Write a `nodelist` into corosync.conf: corosync 3 needs one.",
-        )
-    } else {
-        known.map_or(
-            (
-                "ringwright check /etc/corosync/corosync.conf  # on {}",
-                "Fix what the message names, then start corosync on {}.",
-            ),
-            |(_, check, remedy)| (*check, *remedy),
-        )
+        ),
+        None => (
+            CHECK_FILE,
+            "Fix what the message names, then start corosync on HOST.",
+        ),
     };
-    // The name becomes part of a command that the user will paste, so allow no shell syntax in it.
-    let is_name = |name: &&str| {
-        name.chars()
-            .all(|c| c.is_alphanumeric() || ".-_:".contains(c))
-    };
-    let quoted = text.split('\'').nth(1).filter(is_name);
+    let meaning = known.map_or("", |it| it.meaning);
     let place = case.cite(entry.place);
-    let (reason, more) = shorten_to_fit(
-        text.trim_end_matches('.'),
-        known.map(|(words, ..)| *words),
-        place.len(),
-    );
-    Some(Answer {
-        confidence: Confidence::Certain,
-        cause: format!("corosync does not start on {names}."),
-        check: check
-            .replace("NAME", quoted.unwrap_or("NAME"))
-            .replace("{}", &one),
-        remedy: remedy.replace("{}", &one),
-        why: format!("{reason} ({place})."),
-        more,
+    Some(Claim {
+        // Without a level or an entry in the dictionary, the last message needn't be the reason.
+        support: if known.is_some() || matches!(entry.event, LogEvent::Error(_)) {
+            Support::Proof
+        } else {
+            Support::Inference
+        },
+        cause: if meaning.starts_with("HOST ") && refused.len() == 1 {
+            format!(
+                "corosync does not start on {names}: {}",
+                fill(meaning, "it")
+            )
+        } else {
+            format!("corosync does not start on {names}.")
+        },
+        check: fill(check, &one),
+        remedy: fill(remedy, &one),
+        why: format!(
+            "{} ({place}).",
+            shortened(text.trim_end_matches('.'), place.len())
+        ),
+        more: format!(
+            "{text}. {}",
+            fill(meaning, &one).replace("PROGRAM", "corosync")
+        )
+        .trim_end()
+        .to_owned(),
     })
 }
 
-/// Fits a message into the line of an answer, beside a citation of `place` columns. Returns the text for that line and the details. If the
-/// message is too long, the line gets only the part that contains `words`, and the details get all of it.
-fn shorten_to_fit<'a>(text: &'a str, words: Option<&str>, place: usize) -> (&'a str, String) {
+/// Fits a message into the line of an answer, beside a citation of `place` columns, by leaving out a general part before or after it.
+fn shortened(text: &str, place: usize) -> &str {
     let is_long = text.len() + place + " ().".len() > TEXT_MAX;
-    let part = words.and_then(|words| text.split(": ").find(|part| part.contains(words)));
-    match part.filter(|_| is_long) {
-        Some(part) => (part, format!("{text}.")),
-        None => (text, String::new()),
-    }
+    let specific = text
+        .rsplit(": ")
+        .find(|part| !part.contains("error") && part.split(' ').count() > 4);
+    specific.filter(|_| is_long).unwrap_or(text)
 }
 
 /// corosync exited with an error, and the files lack the message that says why.
-pub(crate) fn exited(case: &Case) -> Option<Answer> {
+pub(crate) fn exited(case: &Case) -> Option<Claim> {
     if does_not_start(case).is_some() {
         return None;
     }
     let (host, entry, status) = case.hosts.iter().find_map(|host| {
         let last = last_lifecycle_entry(host)?;
         match last.event {
-            LogEvent::Ended(Some(status)) => Some((host, last, status)),
+            LogEvent::Ended(Some(status @ 1..)) => Some((host, last, status)),
             _ => None,
         }
     })?;
-    let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Likely,
-        cause: format!("corosync exited with an error on {name}."),
-        check: format!("journalctl -u corosync -n 30  # on {name}"),
-        remedy: format!("Fix what its last messages name, then start corosync on {name}."),
+    let (name, known) = (case.host_name(host), KnownMessage::of_exit_status(status));
+    Some(Claim {
+        support: Support::Named,
+        cause: KnownMessage::fill(known.meaning, &name, ""),
+        check: KnownMessage::fill(known.check, &name, ""),
+        remedy: KnownMessage::fill(known.remedy, &name, ""),
         why: format!("Its exit status was {status} ({}).", case.cite(entry.place)),
         more: String::new(),
     })
 }
 
 /// A second corosync was started beside the one that runs.
-pub(crate) fn runs_already(case: &Case) -> Option<Answer> {
+pub(crate) fn runs_already(case: &Case) -> Option<Claim> {
     let (host, entry) = case.last_with(RUNS_ALREADY)?;
     let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        // A refused second start takes no node out of a ring.
+        support: if case.outage.is_none() {
+            Support::Named
+        } else {
+            Support::Hint
+        },
         cause: format!("corosync runs on {name} already: a second start was refused."),
         check: format!("systemctl status corosync; pgrep -a corosync  # on {name}"),
         remedy: "Nothing, if systemd runs it. Otherwise stop that process first.".to_owned(),
@@ -399,15 +409,22 @@ pub(crate) fn runs_already(case: &Case) -> Option<Answer> {
 }
 
 /// Memory or the disk is full, but corosync still runs.
-pub(crate) fn no_space(case: &Case) -> Option<Answer> {
-    let (host, entry) = case.last_with(NO_SPACE)?;
+pub(crate) fn no_space(case: &Case) -> Option<Claim> {
+    let in_log = case
+        .last_with(NO_SPACE)
+        .map(|(host, entry)| (host, "/dev/shm or the disk".to_owned(), entry.place));
+    let in_tool = case.hosts.iter().find_map(|host| {
+        let (mount, place) = host.state.full.first_key_value()?;
+        Some((host, format!("The file system {mount}"), *place))
+    });
+    let (host, what, place) = in_tool.or(in_log)?;
     let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Likely,
-        cause: format!("/dev/shm or the disk is full on {name}."),
+    Some(Claim {
+        support: Support::Inference,
+        cause: format!("{what} is full on {name}."),
         check: format!("df -h /dev/shm /var/lib/corosync  # on {name}"),
         remedy: "Free space there. Restart corosync only if its tools still fail.".to_owned(),
-        why: format!("There was no space to write ({}).", case.cite(entry.place)),
+        why: format!("There is no space to write ({}).", case.cite(place)),
         more: "Without space in /dev/shm, neither Pacemaker nor the tools can reach corosync."
             .to_owned(),
     })
@@ -420,14 +437,14 @@ pub(crate) fn is_last_running(case: &Case, outage: &Outage) -> bool {
 }
 
 /// corosync runs, but Pacemaker doesn't.
-pub(crate) fn no_pacemaker(case: &Case) -> Option<Answer> {
+pub(crate) fn no_pacemaker(case: &Case) -> Option<Claim> {
     let (host, place) = case.hosts.iter().find_map(|host| {
         let runs = host.no_daemon.is_none() && !host.quorum.is_empty();
         Some((host, host.no_pacemaker.filter(|_| runs)?))
     })?;
     let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!("Pacemaker does not run on {name}; corosync does."),
         check: format!("systemctl status pacemaker  # on {name}"),
         remedy: format!("`systemctl enable --now pacemaker` on {name}."),
@@ -436,8 +453,78 @@ pub(crate) fn no_pacemaker(case: &Case) -> Option<Answer> {
     })
 }
 
+/// The daemon's process is stopped, or stuck in the kernel.
+pub(crate) fn frozen(case: &Case) -> Option<Claim> {
+    case.hosts.iter().find_map(|host| {
+        let (state, place) = host.state.daemon?;
+        let name = case.host_name(host);
+        let (what, remedy) = match state {
+            'T' | 't' => (
+                "was paused by a signal or a debugger, and still is",
+                "`pkill -CONT corosync` there, or end the debugger.",
+            ),
+            // Any process is in this state for a moment, so it only counts together with a tool that got no answer.
+            'D' if host.state.tool_timeout.is_some() => (
+                "hangs in the kernel, or is frozen",
+                "Repair its storage, or thaw its file systems or control group.",
+            ),
+            _ => return None,
+        };
+        Some(Claim {
+            support: Support::Proof,
+            cause: format!("The daemon of {name} {what}."),
+            check: format!("ps -o stat,wchan,comm -C corosync,ringwrightd  # on {name}"),
+            remedy: remedy.to_owned(),
+            why: format!("`ps` shows the state {state} ({}).", case.cite(place)),
+            more: String::new(),
+        })
+    })
+}
+
+/// A host has no daemon, and no log of one.
+pub(crate) fn never_started(case: &Case) -> Option<Claim> {
+    let idle = case.hosts.iter().filter(|host| {
+        host.state.processes.is_some() && host.state.daemon.is_none() && host.log.is_empty()
+    });
+    let (names, place) = (
+        idle.clone()
+            .map(|host| case.host_name(host))
+            .collect::<Vec<_>>()
+            .join(", "),
+        idle.clone().next()?.state.processes?,
+    );
+    Some(Claim {
+        support: Support::Proof,
+        cause: format!("corosync doesn't run on {names}, and has left no log there."),
+        check: format!("systemctl is-enabled corosync; corosync -t  # on {names}"),
+        remedy: format!("`systemctl enable --now corosync` on {names}."),
+        why: format!("`ps` finds no daemon ({}).", case.cite(place)),
+        more: String::new(),
+    })
+}
+
+/// The daemon runs, but its tools get no answer.
+pub(crate) fn does_not_answer(case: &Case) -> Option<Claim> {
+    let (host, place) = case
+        .hosts
+        .iter()
+        .find_map(|host| Some((host, host.state.tool_timeout?)))?;
+    let name = case.host_name(host);
+    Some(Claim {
+        support: Support::Inference,
+        cause: format!("The daemon of {name} runs, but doesn't answer."),
+        check: format!("top -b -n 1 | head -15; vmstat 1 5  # on {name}"),
+        remedy: "Give it processor time, or restart it.".to_owned(),
+        why: format!(
+            "Its tool was stopped at the time limit ({}).",
+            case.cite(place)
+        ),
+        more: String::new(),
+    })
+}
+
 /// The tools find no corosync, and there is no log.
-pub(crate) fn not_running(case: &Case) -> Option<Answer> {
+pub(crate) fn not_running(case: &Case) -> Option<Claim> {
     let (host, place) = case
         .hosts
         .iter()
@@ -448,8 +535,8 @@ pub(crate) fn not_running(case: &Case) -> Option<Answer> {
     } else {
         ("corosync", "corosync")
     };
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: format!("{who} does not answer on {name}."),
         check: format!("systemctl status {units}; df /dev/shm  # on {name}"),
         remedy: format!("`systemctl start {units}` on {name}; free space if that is full."),

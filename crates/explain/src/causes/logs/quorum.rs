@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 
 use super::files::removed;
 use super::links::ping_command;
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
 use crate::logs::input::Place;
 
 /// More votes are expected than the nodelist has.
-pub(crate) fn excess_votes(case: &Case) -> Option<Answer> {
+pub(crate) fn excess_votes(case: &Case) -> Option<Claim> {
     let listed = case
         .files
         .iter()
@@ -40,8 +40,8 @@ pub(crate) fn excess_votes(case: &Case) -> Option<Answer> {
             "`corosync-quorumtool -e` raised it, or the file was changed without a reload.",
         )
     };
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!(
             "No quorum: corosync expects {expected} votes, and the nodelist has {listed}."
         ),
@@ -58,7 +58,7 @@ pub(crate) fn excess_votes(case: &Case) -> Option<Answer> {
 }
 
 /// Votes are missing, but the others are enough.
-pub(crate) fn missing_votes(case: &Case) -> Option<Answer> {
+pub(crate) fn missing_votes(case: &Case) -> Option<Claim> {
     if case.outage.is_some() || case.has_device {
         return None;
     }
@@ -69,8 +69,8 @@ pub(crate) fn missing_votes(case: &Case) -> Option<Answer> {
             && (1..quorum.expected).contains(&quorum.total)
             && quorum.complete_members().is_some()
     })?;
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: "A vote is missing: a node is off or cut off, or a quorum device idle.".to_owned(),
         check: "corosync-cfgtool -s  # which node is `disconnected`?".to_owned(),
         remedy: "Start what is missing, or repair its network.".to_owned(),
@@ -85,7 +85,7 @@ pub(crate) fn missing_votes(case: &Case) -> Option<Answer> {
 }
 
 /// The quorum device is configured, but its daemon doesn't run.
-pub(crate) fn idle_device(case: &Case) -> Option<Answer> {
+pub(crate) fn idle_device(case: &Case) -> Option<Claim> {
     let shown = case
         .hosts
         .iter()
@@ -96,8 +96,8 @@ pub(crate) fn idle_device(case: &Case) -> Option<Answer> {
     let (_, (place, quorum)) = idle.first().filter(|_| case.has_device)?;
     let names: Vec<String> = idle.iter().map(|(host, _)| case.host_name(host)).collect();
     let votes = format!("{} of {} votes are there", quorum.total, quorum.expected);
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: "The configured quorum device is inactive: corosync-qdevice doesn't run.".to_owned(),
         check: format!("systemctl status corosync-qdevice  # on {}", names.join(", ")),
         remedy: "`systemctl enable --now corosync-qdevice` on every node.".to_owned(),
@@ -108,14 +108,14 @@ pub(crate) fn idle_device(case: &Case) -> Option<Answer> {
 }
 
 /// `two_node` was written into the file after corosync had read it.
-pub(crate) fn idle_two_node(case: &Case) -> Option<Answer> {
+pub(crate) fn idle_two_node(case: &Case) -> Option<Claim> {
     let mut shown = case.hosts.iter().filter_map(HostEvidence::last_quorum);
     let (place, _) = shown.find(|(_, quorum)| quorum.lacks("2Node") && quorum.expected == 2)?;
     if !case.has_two_node {
         return None;
     }
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: "`two_node: 1` is in corosync.conf, and corosync does not use it yet.".to_owned(),
         check: "corosync-quorumtool -s  # on both nodes: `Flags`".to_owned(),
         remedy: "`corosync-cfgtool -R` on one node, while both are up.".to_owned(),
@@ -170,7 +170,7 @@ fn waiting_for_all<'a>(case: &Case, host: &'a HostEvidence) -> Option<WaitingHos
 }
 
 /// After a cold start, two groups of nodes both run and wait for each other. `present` holds the members of the first host's ring.
-fn wait_apart(case: &Case, all: &[WaitingHost<'_>], present: &BTreeSet<u32>) -> Option<Answer> {
+fn wait_apart(case: &Case, all: &[WaitingHost<'_>], present: &BTreeSet<u32>) -> Option<Claim> {
     let one = all.first().filter(|_| !present.is_empty())?;
     let (other, members) = all.iter().find_map(|other| {
         let members = other
@@ -181,9 +181,9 @@ fn wait_apart(case: &Case, all: &[WaitingHost<'_>], present: &BTreeSet<u32>) -> 
     })?;
     let (a, b) = (case.host_name(one.host), case.host_name(other.host));
     let shown = |waiting: &WaitingHost<'_>| waiting.host.last_quorum().is_some();
-    Some(Answer {
+    Some(Claim {
         // The log of a killed process looks the same, so only the tools' output proves that both still run.
-        confidence: if shown(one) && shown(other) { Confidence::Certain } else { Confidence::Likely },
+        support: if shown(one) && shown(other) { Support::Proof } else { Support::Inference },
         cause: format!("{a} and {b} both run, but can't reach each other."),
         check: format!("{}; nft list ruleset  # on {a}, then the reverse", ping_command(case, *members.first()?)),
         remedy: "Open 5405/udp in both directions, or repair the network between.".to_owned(),
@@ -194,7 +194,7 @@ fn wait_apart(case: &Case, all: &[WaitingHost<'_>], present: &BTreeSet<u32>) -> 
 }
 
 /// A cold start waits for nodes that are off or unreachable.
-pub(crate) fn waits_for_all(case: &Case) -> Option<Answer> {
+pub(crate) fn waits_for_all(case: &Case) -> Option<Claim> {
     let mut all: Vec<_> = case
         .hosts
         .iter()
@@ -212,33 +212,43 @@ pub(crate) fn waits_for_all(case: &Case) -> Option<Answer> {
         return Some(answer);
     }
     let missing = case.others(&present);
+    // Ending the wait is only safe if no other part of the cluster runs, and only the missing nodes themselves can show that.
+    let is_down = |node: &u32| {
+        case.host(*node)
+            .is_some_and(|host| host.no_daemon.is_some())
+    };
+    let are_down = !present.is_empty() && !missing.is_empty() && missing.iter().all(is_down);
     let who = if present.is_empty() || missing.is_empty() {
         "the others".to_owned()
     } else {
         case.list(missing)
     };
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: "After a cold start, the cluster waits until all nodes have joined.".to_owned(),
         check: "corosync-quorumtool -s  # `Flags: WaitForAll`".to_owned(),
-        remedy: format!("Start {who}; if corosync runs there, open 5405/udp to it."),
+        remedy: if are_down {
+            format!("Start {who}, or `corosync-cmapctl -s quorum.cancel_wait_for_all u8 1`.")
+        } else {
+            format!("Start {who}; if corosync runs there, open 5405/udp to it.")
+        },
         why: format!("{votes} of {expected} votes are there ({}).", case.cite(place)),
-        more: "`two_node` switches `wait_for_all` on. If a node is gone for good, and no other part of the cluster runs: \
-               `corosync-cmapctl -s quorum.cancel_wait_for_all u8 1`."
+        more: "`two_node` switches `wait_for_all` on. Don't end the wait while another part of the cluster may run."
             .to_owned(),
     })
 }
 
 /// Too few votes are present, and nothing else explains it.
-pub(crate) fn too_few_votes(case: &Case) -> Option<Answer> {
+pub(crate) fn too_few_votes(case: &Case) -> Option<Claim> {
     if excess_votes(case).or_else(|| removed(case)).is_some() {
         return None;
     }
     let shown = || case.hosts.iter().filter_map(HostEvidence::last_quorum);
     let (place, quorum) = shown().max_by_key(|(_, quorum)| quorum.total)?;
     // An output that was cut off may be that of a side with quorum.
-    if shown().any(|(_, quorum)| quorum.quorate || quorum.needed == 0)
-        || quorum.total >= quorum.needed
+    if shown().any(|(_, quorum)| {
+        quorum.quorate || quorum.needed == 0 || quorum.total == 0 || quorum.expected == 0
+    }) || quorum.total >= quorum.needed
     {
         return None;
     }
@@ -253,16 +263,16 @@ pub(crate) fn too_few_votes(case: &Case) -> Option<Answer> {
         return Some(split);
     }
     let who = case.list(missing);
-    // The missing nodes may run, and have quorum.
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        // With more evidence than one node's tools, other rules may find out why the votes are missing.
+        support: if case.hosts.len() == 1 && case.hosts[0].log.is_empty() { Support::Proof } else { Support::Inference },
         cause: format!(
             "No quorum: {} of {} votes are there, and {} are needed.",
             quorum.total, quorum.expected, quorum.needed
         ),
         check: "ip -br link; corosync-cfgtool -s  # which nodes are `disconnected`?".to_owned(),
         remedy: if who.is_empty() {
-            "Start or reconnect the missing nodes; unlist any that are gone for good.".to_owned()
+            "Start or reconnect the missing nodes. Don't lower the expected votes.".to_owned()
         } else {
             format!("Start {who}, or repair the network to them.")
         },
@@ -281,13 +291,13 @@ pub(crate) fn too_few_votes(case: &Case) -> Option<Answer> {
 }
 
 /// Returns the answer for more than two separate rings; often each node is by itself.
-fn all_apart(case: &Case, sides: &BTreeSet<Vec<u32>>, place: Place) -> Answer {
+fn all_apart(case: &Case, sides: &BTreeSet<Vec<u32>>, place: Place) -> Claim {
     let sides: Vec<String> = sides
         .iter()
         .map(|side| case.list(side.iter().copied()))
         .collect();
-    Answer {
-        confidence: Confidence::Likely,
+    Claim {
+        support: Support::Inference,
         cause: format!("No quorum: {} run without each other.", sides.join(" | ")),
         check: "sha256sum /etc/corosync/*; nft list ruleset  # on every node".to_owned(),
         remedy: "Repair what they share: a switch, firewall rules, corosync.conf, the key.".to_owned(),
@@ -312,7 +322,7 @@ fn split_without_majority(
     present: &BTreeSet<u32>,
     missing: &[u32],
     place: Place,
-) -> Option<Answer> {
+) -> Option<Claim> {
     let here = case
         .hosts
         .iter()
@@ -349,11 +359,11 @@ fn split_without_majority(
             "Repair the network between them. Remove no node from the files.",
         )
     };
-    Some(Answer {
-        confidence: if is_reached {
-            Confidence::Likely
+    Some(Claim {
+        support: if is_reached {
+            Support::Inference
         } else {
-            Confidence::Certain
+            Support::Proof
         },
         cause: format!("No quorum: {a} on one side, {b} on the other."),
         check,
@@ -370,5 +380,37 @@ fn split_without_majority(
             )
         },
         more: "The logs of both sides say more.".to_owned(),
+    })
+}
+
+/// A node has no quorum, and the excerpt shows no more than that.
+pub(crate) fn no_quorum(case: &Case) -> Option<Claim> {
+    let (host, place) = case.hosts.iter().find_map(|host| {
+        let in_log = || {
+            host.log
+                .last()
+                .filter(|it| it.event == LogEvent::Quorate(false))
+                .map(|it| it.place)
+        };
+        let in_status = || {
+            host.resources
+                .last()
+                .filter(|(_, it)| it.quorate == Some(false))
+                .map(|it| it.0)
+        };
+        let in_tool = host
+            .last_quorum()
+            .filter(|(_, it)| it.is_blocked)
+            .map(|it| it.0);
+        Some((host, in_tool.or_else(in_status).or_else(in_log)?))
+    })?;
+    let name = case.host_name(host);
+    Some(Claim {
+        support: Support::Proof,
+        cause: format!("No quorum on {name}: it is in a ring with too few nodes."),
+        check: "corosync-quorumtool -s; corosync-cfgtool -s  # on each node".to_owned(),
+        remedy: "Start or reconnect the missing nodes. Don't lower the expected votes.".to_owned(),
+        why: format!("It says so ({}).", case.cite(place)),
+        more: String::new(),
     })
 }

@@ -4,8 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::split::{both_quorate, quorate_alone, two_clusters, two_node};
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
 use crate::logs::input::Place;
 use crate::logs::tools::Resources;
@@ -28,12 +27,12 @@ fn singular_or_plural<'a>(names: &BTreeSet<String>, one: &'a str, several: &'a s
 }
 
 /// Pacemaker starts nothing without a fence device.
-pub(crate) fn no_fence_device(case: &Case) -> Option<Answer> {
+pub(crate) fn no_fence_device(case: &Case) -> Option<Claim> {
     let (place, _) = find_in_status(case, |it| {
         it.lacks_device && !(it.stopped.is_empty() && it.unclean.is_empty())
     })?;
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: "Pacemaker starts nothing: fencing is on, and there is no fence device.".to_owned(),
         check: "pcs stonith status; pcs property config stonith-enabled".to_owned(),
         remedy: "Add a device that can switch each machine: `pcs stonith create`.".to_owned(),
@@ -45,10 +44,10 @@ pub(crate) fn no_fence_device(case: &Case) -> Option<Answer> {
 }
 
 /// Pacemaker's daemons have not found each other yet: all nodes look lost.
-pub(crate) fn no_coordinator(case: &Case) -> Option<Answer> {
+pub(crate) fn no_coordinator(case: &Case) -> Option<Claim> {
     let (place, _) = find_in_status(case, |it| it.lacks_coordinator)?;
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: "Pacemaker has only just started, or its nodes do not find each other.".to_owned(),
         check: "corosync-quorumtool -s; systemctl status pacemaker  # on each node".to_owned(),
         remedy: "Wait a minute. Then start what does not run.".to_owned(),
@@ -57,15 +56,50 @@ pub(crate) fn no_coordinator(case: &Case) -> Option<Answer> {
     })
 }
 
-/// A lost node wasn't fenced.
-pub(crate) fn unfenced(case: &Case) -> Option<Answer> {
-    let split = || both_quorate(case).or_else(|| quorate_alone(case));
-    // In a split brain the "lost" node still runs, so advising to confirm it as off would be dangerous.
-    if two_node(case)
-        .or_else(|| two_clusters(case))
-        .or_else(split)
-        .is_some()
-    {
+/// Two nodes each print a status that counts the other as lost, so both run.
+pub(crate) fn lost_each_other(case: &Case) -> Option<Claim> {
+    let all: Vec<_> = case.hosts.iter().flat_map(|host| &host.resources).collect();
+    // Two outputs that were pasted without their prompts are read as one, so an output is also compared with itself.
+    let (one, other, names) = all
+        .iter()
+        .flat_map(|one| all.iter().map(move |other| (one, other)))
+        .find_map(|(one, other)| {
+            let here = one.1.online.intersection(&other.1.offline).next()?;
+            let there = other
+                .1
+                .online
+                .intersection(&one.1.offline)
+                .find(|name| *name != here)?;
+            Some((one.0, other.0, (here, there)))
+        })?;
+    Some(Claim {
+        // Logs and corosync's tools show more than Pacemaker's status: which side is cut off.
+        support: if case.outage.is_none() {
+            Support::Proof
+        } else {
+            Support::Hint
+        },
+        cause: format!(
+            "{} and {} both run, but can't reach each other.",
+            names.0, names.1
+        ),
+        check: format!(
+            "corosync-cfgtool -s; nft list ruleset  # on {} and {}",
+            names.0, names.1
+        ),
+        remedy: "Open 5405/udp in both directions, or repair the network between.".to_owned(),
+        why: format!(
+            "Each counts the other as lost ({}, {}).",
+            case.cite(one),
+            case.cite(other)
+        ),
+        more: "Don't tell Pacemaker that either is off: both run.".to_owned(),
+    })
+}
+
+/// A lost node wasn't fenced. No status shows whether that node is off, so the remedy never tells Pacemaker that it is.
+pub(crate) fn unfenced(case: &Case) -> Option<Claim> {
+    if lost_each_other(case).is_some() {
         return None;
     }
     let is_lost = |it: &Resources| {
@@ -74,8 +108,8 @@ pub(crate) fn unfenced(case: &Case) -> Option<Answer> {
     let (place, resources) = find_in_status(case, is_lost)?;
     let names = list(&resources.unclean);
     let one = resources.unclean.first()?;
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!(
             "{names} {}",
             singular_or_plural(
@@ -85,14 +119,14 @@ pub(crate) fn unfenced(case: &Case) -> Option<Answer> {
             )
         ),
         check: format!("stonith_admin --history {one}; pcs stonith status"),
-        remedy: format!("Repair its fence device. If it is off: `pcs stonith confirm {one}`."),
+        remedy: format!("Find out whether {one} still runs; repair its network or fence device."),
         why: format!("It is UNCLEAN ({}).", case.cite(place)),
-        more: "No other node starts its services until it has certainly stopped. Confirm only what you have seen.".to_owned(),
+        more: "No other node starts its services until it has certainly stopped. It may only be cut off, and still run them.".to_owned(),
     })
 }
 
 /// An agent fails.
-pub(crate) fn agent_fails(case: &Case) -> Option<Answer> {
+pub(crate) fn agent_fails(case: &Case) -> Option<Claim> {
     let (place, resources) = find_in_status(case, |it| !it.failures.is_empty())?;
     let is_down = |resource: &str| resources.stopped.contains(resource);
     let first = resources.failures.iter().find(|it| is_down(&it.resource));
@@ -101,8 +135,13 @@ pub(crate) fn agent_fails(case: &Case) -> Option<Answer> {
     let failures = resources.failures.iter();
     let same = failures.filter(|it| (&it.resource, &it.action) == (resource, action));
     let nodes: BTreeSet<String> = same.map(|it| it.node.clone()).collect();
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        // While a node waits to be fenced, Pacemaker recovers nothing, so a failed action isn't why the resources stand still.
+        support: if resources.unclean.is_empty() {
+            Support::Proof
+        } else {
+            Support::Hint
+        },
         cause: format!(
             "The agent of {resource} fails to {action} it on {}.",
             list(&nodes)
@@ -119,10 +158,10 @@ pub(crate) fn agent_fails(case: &Case) -> Option<Answer> {
 }
 
 /// Pacemaker is in maintenance mode.
-pub(crate) fn maintenance(case: &Case) -> Option<Answer> {
+pub(crate) fn maintenance(case: &Case) -> Option<Claim> {
     let (place, _) = find_in_status(case, |it| it.is_idle)?;
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: "Maintenance mode is on: Pacemaker leaves everything as it is.".to_owned(),
         check: "pcs property config maintenance-mode".to_owned(),
         remedy: "`pcs property set maintenance-mode=false` when the work is done.".to_owned(),
@@ -132,15 +171,15 @@ pub(crate) fn maintenance(case: &Case) -> Option<Answer> {
 }
 
 /// Nodes are offline, and nothing else is known.
-pub(crate) fn offline(case: &Case) -> Option<Answer> {
+pub(crate) fn offline(case: &Case) -> Option<Claim> {
     let (place, resources) = find_in_status(case, |it| !it.offline.is_empty())?;
     if case.outage.is_some() || resources.offline == resources.unclean {
         return None;
     }
     let names = list(&resources.offline);
     let one = resources.offline.first()?;
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: format!(
             "{names} {}",
             singular_or_plural(

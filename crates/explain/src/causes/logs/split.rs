@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::links::ping_command;
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
@@ -24,7 +24,7 @@ fn remedy(case: &Case) -> String {
 }
 
 /// `two_node` makes one vote enough in a cluster of more than two nodes.
-pub(crate) fn two_node(case: &Case) -> Option<Answer> {
+pub(crate) fn two_node(case: &Case) -> Option<Claim> {
     let shown: Vec<_> = case
         .hosts
         .iter()
@@ -55,9 +55,9 @@ pub(crate) fn two_node(case: &Case) -> Option<Answer> {
         None => "corosync gives no warning, neither at its start nor at the split.".to_owned(),
     };
     let expected = flagged.map_or(case.nodes.len(), |(_, quorum)| quorum.expected as usize);
-    let (confidence, what, why) = if let Some((one, other)) = apart {
+    let (support, what, why) = if let Some((one, other)) = apart {
         (
-            Confidence::Certain,
+            Support::Proof,
             "Split brain: with `two_node: 1`, both sides have quorum.".to_owned(),
             format!(
                 "One of {expected} votes is enough ({}, {}).",
@@ -72,16 +72,16 @@ pub(crate) fn two_node(case: &Case) -> Option<Answer> {
         );
         (
             if case.outage.is_some() {
-                Confidence::Likely
+                Support::Inference
             } else {
-                Confidence::Certain
+                Support::Proof
             },
             format!("`two_node: 1` with {expected} nodes: a node that is cut off has quorum."),
             format!("One vote is enough ({place})."),
         )
     };
-    Some(Answer {
-        confidence,
+    Some(Claim {
+        support,
         cause: what,
         check: "corosync-quorumtool -s  # on both sides: `Quorate`, `Flags`".to_owned(),
         remedy: remedy(case),
@@ -91,7 +91,7 @@ pub(crate) fn two_node(case: &Case) -> Option<Answer> {
 }
 
 /// A node lost most of the others, and did not lose its quorum, or got it back alone.
-pub(crate) fn quorate_alone(case: &Case) -> Option<Answer> {
+pub(crate) fn quorate_alone(case: &Case) -> Option<Claim> {
     if two_node(case).or_else(|| both_quorate(case)).is_some() {
         return None;
     }
@@ -133,8 +133,8 @@ pub(crate) fn quorate_alone(case: &Case) -> Option<Answer> {
     } else {
         ("kept its quorum", "Its log has no line about lost quorum")
     };
-    Some(Answer {
-        confidence: Confidence::Likely,
+    Some(Claim {
+        support: Support::Inference,
         cause: format!("Split brain: {name} lost the others and {what}."),
         check: "corosync-quorumtool -s  # on both sides: `Expected votes`, `Flags`".to_owned(),
         remedy: if case.is_healed() {
@@ -164,14 +164,14 @@ fn quorate_from_start(host: &HostEvidence) -> Option<Place> {
 }
 
 /// A minority has quorum, because it expects too few votes.
-pub(crate) fn too_few_expected(case: &Case) -> Option<Answer> {
+pub(crate) fn too_few_expected(case: &Case) -> Option<Claim> {
     if case.has_device
         || case.has_two_node
         || two_node(case).or_else(|| both_quorate(case)).is_some()
     {
         return None;
     }
-    let (side, why, confidence) = case.hosts.iter().find_map(|host| {
+    let (side, why, support) = case.hosts.iter().find_map(|host| {
         let side = quorate_side(host).filter(|side| side.members.len() * 2 <= case.nodes.len())?;
         let Some((place, quorum)) = host.last_quorum() else {
             // Of two nodes, one may do that with `two_node`.
@@ -180,7 +180,7 @@ pub(crate) fn too_few_expected(case: &Case) -> Option<Answer> {
                 "It has had quorum alone since its start ({}).",
                 case.cite(place)
             );
-            return Some((side, why, Confidence::Likely));
+            return Some((side, why, Support::Inference));
         };
         // Logs also name nodes that have been removed.
         let linked = host
@@ -188,11 +188,11 @@ pub(crate) fn too_few_expected(case: &Case) -> Option<Answer> {
             .last()
             .map(|(_, links)| links.unreachable_nodes().len() + side.members.len());
         let listed = linked.or_else(|| case.files.iter().map(|file| file.nodes.len()).min());
-        let (listed, confidence) = match listed {
-            Some(listed) => (listed, Confidence::Certain),
+        let (listed, support) = match listed {
+            Some(listed) => (listed, Support::Proof),
             None => (
                 quorate_from_start(host).map(|_| case.nodes.len())?,
-                Confidence::Likely,
+                Support::Inference,
             ),
         };
         // Other flags mean options that lower the quorum on purpose.
@@ -206,7 +206,7 @@ pub(crate) fn too_few_expected(case: &Case) -> Option<Answer> {
             "`Expected votes` is {expected}, with {listed} nodes ({}).",
             case.cite(*place)
         );
-        (is_plain && (1..listed).contains(&(expected as usize))).then_some((side, why, confidence))
+        (is_plain && (1..listed).contains(&(expected as usize))).then_some((side, why, support))
     })?;
     let (inside, outside) = (
         case.list(side.members.clone()),
@@ -216,8 +216,8 @@ pub(crate) fn too_few_expected(case: &Case) -> Option<Answer> {
         .files
         .iter()
         .any(|file| file.quorum_options().expected_votes > 0);
-    Some(Answer {
-        confidence,
+    Some(Claim {
+        support,
         cause: format!("Risk of split brain: {inside} can have quorum without {outside}."),
         check: "grep -E 'expected_votes|two_node' /etc/corosync/corosync.conf  # on all".to_owned(),
         remedy: if is_in_file {
@@ -300,7 +300,7 @@ pub(crate) fn quorate_side(host: &HostEvidence) -> Option<Side> {
 }
 
 /// Two parts of the cluster run without each other, and both have quorum.
-pub(crate) fn both_quorate(case: &Case) -> Option<Answer> {
+pub(crate) fn both_quorate(case: &Case) -> Option<Claim> {
     if two_node(case).or_else(|| two_clusters(case)).is_some() {
         return None;
     }
@@ -335,11 +335,11 @@ pub(crate) fn both_quorate(case: &Case) -> Option<Answer> {
         }
         _ => String::new(),
     };
-    Some(Answer {
-        confidence: if votes.is_some() {
-            Confidence::Certain
+    Some(Claim {
+        support: if votes.is_some_and(|((_, one), (_, other))| one > 0 && other > 0) {
+            Support::Proof
         } else {
-            Confidence::Likely
+            Support::Inference
         },
         cause: format!("Split brain: {one} {run} without {other}, and both sides have quorum."),
         check: format!(
@@ -361,7 +361,7 @@ pub(crate) fn both_quorate(case: &Case) -> Option<Answer> {
 }
 
 /// Two nodes consider each other offline, and both go on.
-pub(crate) fn two_clusters(case: &Case) -> Option<Answer> {
+pub(crate) fn two_clusters(case: &Case) -> Option<Claim> {
     if two_node(case).is_some() {
         return None;
     }
@@ -380,8 +380,8 @@ pub(crate) fn two_clusters(case: &Case) -> Option<Answer> {
     })?;
     let names = |nodes: &BTreeSet<String>| nodes.iter().cloned().collect::<Vec<_>>().join(", ");
     let (a, b) = (names(&one.1.online), names(&other.1.online));
-    Some(Answer {
-        confidence: Confidence::Certain,
+    Some(Claim {
+        support: Support::Proof,
         cause: format!("Split brain: {a} and {b} run without each other, both with quorum."),
         check: format!("ping -c 3 {}; corosync-quorumtool -s  # on both sides", other.1.online.first()?),
         remedy: "Stop Pacemaker on one side, then repair the network between them.".to_owned(),

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::answer::{Answer, Confidence};
+use crate::claim::{Claim, Support};
 use crate::logs::case::{Case, TOGETHER};
 use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
@@ -13,11 +13,11 @@ use crate::logs::input::{Entry, Place};
 /// The number of switches between the two machines that is needed as evidence. A single one looks like a very quick restart.
 const CHANGES_MIN: usize = 2;
 
-fn answer(case: &Case, node: u32, confidence: Confidence, why: String) -> Answer {
+fn answer(case: &Case, node: u32, support: Support, why: String) -> Claim {
     let name = case.name(node);
     let address = case.address_of(node).unwrap_or("ITS_ADDRESS");
-    Answer {
-        confidence,
+    Claim {
+        support,
         cause: format!("Two machines run as {name}, with one address: one may be a clone."),
         check: format!("arping -D -I eth0 {address}  # on {name}: nobody should answer"),
         remedy: "Switch the copy off, then `ip neigh flush all` on all nodes.".to_owned(),
@@ -29,7 +29,7 @@ fn answer(case: &Case, node: u32, confidence: Confidence, why: String) -> Answer
 }
 
 /// A node is in two rings with the same sequence number. That is impossible for one daemon, whose ring numbers always increase.
-pub(crate) fn in_two_rings(case: &Case) -> Option<Answer> {
+pub(crate) fn in_two_rings(case: &Case) -> Option<Claim> {
     let mut seen: BTreeMap<(u32, &str), (&str, &Entry)> = BTreeMap::new();
     for host in &case.hosts {
         for entry in &host.log {
@@ -50,7 +50,7 @@ pub(crate) fn in_two_rings(case: &Case) -> Option<Answer> {
                 if other != id && is_together {
                     let (one, other) = (case.cite(first.place), case.cite(entry.place));
                     let why = format!("It is in two rings at once ({one}, {other}).");
-                    return Some(answer(case, node, Confidence::Certain, why));
+                    return Some(answer(case, node, Support::Proof, why));
                 }
             }
         }
@@ -59,7 +59,7 @@ pub(crate) fn in_two_rings(case: &Case) -> Option<Answer> {
 }
 
 /// A node drops out and is back at once, again and again, while knet's heartbeats are always answered.
-pub(crate) fn repeatedly_replaced(case: &Case) -> Option<Answer> {
+pub(crate) fn repeatedly_replaced(case: &Case) -> Option<Claim> {
     if in_two_rings(case).is_some() {
         return None;
     }
@@ -74,7 +74,7 @@ pub(crate) fn repeatedly_replaced(case: &Case) -> Option<Answer> {
         "It drops out repeatedly, yet its link stays up ({}).",
         case.cite(place)
     );
-    Some(answer(case, node, Confidence::Likely, why))
+    Some(answer(case, node, Support::Inference, why))
 }
 
 /// Returns a node that, in this host's log, repeatedly left the ring while its link stayed up, and the last line that shows it.

@@ -1,7 +1,7 @@
 //! Finds the most likely causes of problems in a running ring by weighing clues.
 //!
 //! For every pair of a candidate cause (from `suspects`) and a node, it adds up the weights of the clues that the logs show, and reports
-//! the best two. It also relates the messages of other programs, such as the kernel, to the start of the problem.
+//! the best two.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,22 +12,17 @@ use super::network::never_heard;
 use super::process::{is_last_running, not_running};
 use super::quorum::sides;
 use super::suspects::{Attribution, Detail, NODE_CLUES, SUSPECTS, Suspect};
-use super::view::{IncidentView, time};
-use crate::answer::{Answer, Confidence};
+use super::view::IncidentView;
+use crate::claim::{Claim, Support};
 use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
 use crate::logs::input::Place;
-use crate::logs::known::Role;
-use crate::logs::notes::Note;
 
-/// An answer is certain if its proof was found, and its weight exceeds that of every other cause by at least this much.
+/// A claim counts as proven if its proof was found, and its weight exceeds that of every other cause by at least this much.
 const LEAD_MIN: i32 = 3;
 
-/// An answer is likely if it has at least this weight, and a lead over the other causes.
+/// A claim counts as an inference if it has at least this weight, and a lead over the other causes.
 const LIKELY_MIN: i32 = 4;
-
-/// Another program's log line may explain a problem that begins up to `.0` seconds after the line, or up to `.1` seconds before it.
-const NOTE_SPAN: (f64, f64) = (60.0, 15.0);
 
 /// The node id that stands for "some node" in a hypothesis.
 const ANY: u32 = 0;
@@ -220,7 +215,7 @@ fn fill_placeholders(view: &IncidentView<'_>, it: &Hypothesis, text: &str) -> St
 }
 
 /// Converts a hypothesis to an answer. Its strongest clue becomes the evidence, and all clues go into the details.
-fn answer(view: &IncidentView<'_>, it: &Hypothesis, confidence: Confidence) -> Answer {
+fn answer(view: &IncidentView<'_>, it: &Hypothesis, support: Support) -> Claim {
     let line =
         |(_, says, place): &(i32, &str, Place)| format!("{says} ({}).", view.case.cite(*place));
     let list = |lead: &str, sign: i32| {
@@ -242,8 +237,8 @@ fn answer(view: &IncidentView<'_>, it: &Hypothesis, confidence: Confidence) -> A
         log.find(|event| *event == LogEvent::Unpinged(it.node))
             .is_some()
     }) && (clues::CAME_BACK.find)(view, it.node).is_some();
-    Answer {
-        confidence,
+    Claim {
+        support,
         cause: fill_placeholders(view, it, suspect.cause),
         check: fill_placeholders(view, it, suspect.check),
         remedy: if is_false_positive && suspect.detail != Detail::Nothing {
@@ -266,7 +261,7 @@ fn answer(view: &IncidentView<'_>, it: &Hypothesis, confidence: Confidence) -> A
 }
 
 /// Returns the best explanation of the problem in the ring. Unless that is certain, the second best follows as its rival.
-pub(crate) fn best_ring_answer(case: &Case) -> Vec<Answer> {
+pub(crate) fn best_ring_answer(case: &Case) -> Vec<Claim> {
     let view = IncidentView::new(case);
     let all = if has_trouble(&view) {
         hypotheses(&view)
@@ -283,21 +278,21 @@ pub(crate) fn best_ring_answer(case: &Case) -> Vec<Answer> {
         .find(|it| it.index != best.index || it.node != ANY)
         .map_or(i32::MAX, |it| best.weight - it.weight);
     if best.is_proven && lead >= LEAD_MIN {
-        return vec![answer(&view, best, Confidence::Certain)];
+        return vec![answer(&view, best, Support::Proof)];
     }
     let mut first = answer(
         &view,
         best,
         if best.weight >= LIKELY_MIN && lead >= 2 {
-            Confidence::Likely
+            Support::Inference
         } else {
-            Confidence::Possible
+            Support::Hint
         },
     );
     let Some(rival) = rival else {
         return vec![first];
     };
-    let second = answer(&view, rival, Confidence::Rival);
+    let second = answer(&view, rival, Support::Rival);
     // A cause's check only tells it from the causes after it in the list, so use the check of the earlier one.
     if rival.index < best.index {
         first.check.clone_from(&second.check);
@@ -305,124 +300,10 @@ pub(crate) fn best_ring_answer(case: &Case) -> Vec<Answer> {
     vec![first, second]
 }
 
-/// Converts a known line of another program to an answer.
-fn answer_from_note(case: &Case, note: &Note, confidence: Confidence, why: &str) -> Option<Answer> {
-    let known = note.known?;
-    Some(Answer {
-        confidence,
-        cause: case.fill_placeholders(note, known.meaning),
-        check: case.fill_placeholders(note, known.check),
-        remedy: case.fill_placeholders(note, known.remedy),
-        why: format!("{why} ({}).", case.cite(note.place)),
-        more: String::new(),
-    })
-}
-
-/// Returns answers for the lines with this role that other programs logged when the ring's problem began. If the ring shows no problem,
-/// lines at any time count.
-fn answers_from_other_programs(case: &Case, role: Role) -> Vec<Answer> {
-    if case.notes.timed.iter().all(|it| it.role() != Some(role)) {
-        return Vec::new();
-    }
-    let view = IncidentView::new(case);
-    let onset = view.onset().filter(|it| it.at.is_some()).map(time);
-    let all = hypotheses(&view);
-    let is_repaired = |note: &Note| {
-        let until = onset.map_or(f64::MAX, |at| at - NOTE_SPAN.1);
-        let mut later = case
-            .notes
-            .timed
-            .iter()
-            .filter(|it| it.place > note.place && it.at.is_none_or(|at| at.0 <= until));
-        later.any(|it| {
-            it.role() == Some(Role::Repair) && (&it.host, &it.text) == (&note.host, &note.text)
-        })
-    };
-    let is_timely = |note: &Note| {
-        note.at
-            .zip(onset)
-            .is_none_or(|(at, onset)| (-NOTE_SPAN.1..=NOTE_SPAN.0).contains(&(onset - at.0)))
-    };
-    let mut told = BTreeSet::new();
-    let notes = case
-        .notes
-        .timed
-        .iter()
-        .filter(|it| it.role() == Some(role) && is_timely(it));
-    let notes: Vec<_> = notes
-        .rev()
-        .filter(|it| told.insert((it.known.map(|it| it.meaning), &it.host, &it.text)))
-        .take(20)
-        .collect();
-    let mut answers = Vec::new();
-    for note in notes.into_iter().rev().filter(|it| !is_repaired(it)) {
-        let is_first = answers
-            .iter()
-            .all(|it: &Answer| it.confidence != Confidence::Certain);
-        answers.extend(rate_foreign_line(
-            &view,
-            all.first(),
-            note,
-            is_first && onset.is_some(),
-        ));
-    }
-    answers
-}
-
-/// Rates another program's line by whether it comes from the node that the `best` hypothesis suspects. `is_first` is true if no earlier
-/// line was rated as certain.
-fn rate_foreign_line(
-    view: &IncidentView<'_>,
-    best: Option<&Hypothesis>,
-    note: &Note,
-    is_first: bool,
-) -> Option<Answer> {
-    let case = view.case;
-    let writer = case
-        .host_that_logged(note)
-        .and_then(|host| view.logs.iter().find(|it| std::ptr::eq(it.host, host)))
-        .map(|it| it.id);
-    let is_suspected = best.is_some_and(|it| Some(it.node) == writer);
-    let is_other_suspected = best.is_some_and(|it| it.node != ANY) && !is_suspected;
-    // A line that also occurred long before, or a bond that has failed over, makes it doubtful that this line is the cause.
-    let is_doubt = |it: &Note| {
-        let is_earlier = it.text == note.text
-            && it.role() == note.role()
-            && it
-                .at
-                .zip(note.at)
-                .is_some_and(|(at, own)| own.since(at) > NOTE_SPAN.0 * 2.0);
-        it.host == note.host
-            && (is_earlier || it.role() == Some(Role::Repair) && it.text.is_empty())
-    };
-    let is_suspected = is_suspected && !case.notes.timed.iter().any(is_doubt);
-    let (confidence, why) = match note.role() {
-        // Of several faults, the first has probably caused the others.
-        Some(Role::Fault) if is_suspected && is_first => {
-            (Confidence::Certain, "Its log says so as the trouble begins")
-        }
-        Some(Role::Fault) if !is_other_suspected => (Confidence::Likely, "Its log says so"),
-        _ => (Confidence::Possible, "Its log says so"),
-    };
-    answer_from_note(case, note, confidence, why)
-}
-
-/// Another program reports a fault that is known to disturb a ring.
-pub(crate) fn reported_faults(case: &Case) -> Vec<Answer> {
-    answers_from_other_programs(case, Role::Fault)
-}
-
-/// Another program reports something that may disturb a ring.
-pub(crate) fn reported_suspicions(case: &Case) -> Vec<Answer> {
-    answers_from_other_programs(case, Role::Suspect)
-}
-
-/// A host was reset. That ends an incident, and is the answer if nothing shows how it began.
-pub(crate) fn reset(case: &Case) -> Option<Answer> {
-    let note = case
-        .notes
-        .timed
-        .iter()
-        .rfind(|it| it.role() == Some(Role::End))?;
-    answer_from_note(case, note, Confidence::Likely, "Its log says so")
+/// Returns the node that the best hypothesis blames, if it blames a particular node.
+pub(super) fn suspected_node(view: &IncidentView<'_>) -> Option<u32> {
+    hypotheses(view)
+        .first()
+        .map(|it| it.node)
+        .filter(|node| *node != ANY)
 }

@@ -134,7 +134,8 @@ fn requester(view: &IncidentView<'_>) -> Option<(u32, Place)> {
         None => lists.len() * 3 > most.len().min(30),
     });
     let next = match (&loud[..], &quiet[..]) {
-        ([(next, _)], []) if most.len() >= 5 => next,
+        // One log alone says nothing about a stuck message, because every node logs the requests for it.
+        ([(next, _)], []) if most.len() >= 5 && stuck.is_none() => next,
         ([(next, _)], [_, ..]) => next,
         // All nodes lack the messages of one sender, so each request travels around the ring until it reaches that sender.
         ([_, _, ..], [(next, _)]) if counts.len() == view.case.nodes.len() => next,

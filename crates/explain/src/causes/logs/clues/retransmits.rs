@@ -81,6 +81,7 @@ pub(in super::super) const REQUESTS: Clue =
                 .map(|three| three[0].0);
             often
                 .or(lists.first().filter(|_| is_beside).map(|it| it.0))
+                .or_else(|| log.find(|it| *it == LogEvent::PacketLoss))
                 .map(|it| it.place)
         })
     });

@@ -1,0 +1,139 @@
+//! Writes the archive: a gzipped tar file with a directory for each node.
+//!
+//! Each file but corosync.conf begins with a line that names its node, because cloned machines and containers log under the same host
+//! name. The outputs of commands follow their prompts, as in a terminal.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+
+use crate::script::{Kind, Script, TIMED_OUT};
+use crate::secrets;
+use crate::shell::Transcript;
+
+/// An archive that is being written.
+pub(crate) struct Archive {
+    /// The open file.
+    tar: tar::Builder<GzEncoder<File>>,
+    /// The directory in the archive that contains the nodes' directories.
+    directory: String,
+    /// The different digests of keys so far. The archive only has each key's position in this list.
+    digests: Vec<String>,
+}
+
+impl Archive {
+    /// Creates a new file. It never replaces a file, or follows a link that somebody else has left in a shared directory.
+    pub(crate) fn create(path: &Path) -> io::Result<Self> {
+        let file = File::options()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(path)?;
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let stem = name.split('.').next().filter(|it| !it.is_empty());
+        Ok(Self {
+            tar: tar::Builder::new(GzEncoder::new(file, Compression::default())),
+            directory: stem.unwrap_or("ringwright").to_owned(),
+            digests: Vec::new(),
+        })
+    }
+
+    /// Adds the files of one node.
+    pub(crate) fn add(
+        &mut self,
+        node: &str,
+        transcript: &Transcript,
+        script: &Script,
+    ) -> io::Result<()> {
+        let mut files: BTreeMap<&str, String> = BTreeMap::new();
+        let host = files.entry("host.txt").or_default();
+        for gap in transcript.gaps(script) {
+            let _ = writeln!(host, "# {gap}");
+        }
+        for output in &transcript.outputs {
+            let command = &script.commands[output.index];
+            // A part of a rule set or of a list of members would mislead, whereas a part of a log is useful.
+            let whole = if TIMED_OUT.contains(&output.status) {
+                "# no answer in time\n"
+            } else {
+                &output.text
+            };
+            let after_prompt = |text: &str| format!("{node}# {}\n{text}\n", command.title);
+            let (name, text) = match command.kind {
+                Kind::Host | Kind::User => ("host.txt", after_prompt(whole)),
+                Kind::Tool => ("tools.txt", after_prompt(whole)),
+                Kind::KeyDigest if output.status == 0 => (
+                    "host.txt",
+                    after_prompt(&format!(
+                        "This node has key number {}\n",
+                        self.key_number(&output.text)
+                    )),
+                ),
+                Kind::Log(name) => (name, output.text.clone()),
+                Kind::Journal(name) => (
+                    name,
+                    output
+                        .text
+                        .lines()
+                        .rev()
+                        .flat_map(|line| [line, "\n"])
+                        .collect(),
+                ),
+                Kind::Config | Kind::KeyDigest => continue,
+            };
+            if !text.trim().is_empty() {
+                files.entry(name).or_default().push_str(&text);
+            }
+        }
+        if let Some(text) = transcript.config(script) {
+            self.add_file(node, "corosync.conf", &secrets::removed_from_config(text))?;
+        }
+        for (name, text) in files {
+            self.add_file(
+                node,
+                name,
+                &format!(
+                    "# ringwright collect: node {node}\n{}",
+                    secrets::removed(&text)
+                ),
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Returns the number of a key, from 1. Nodes with the same key get the same number.
+    fn key_number(&mut self, digest: &str) -> usize {
+        let position = self
+            .digests
+            .iter()
+            .position(|it| it == digest)
+            .unwrap_or_else(|| {
+                self.digests.push(digest.to_owned());
+                self.digests.len() - 1
+            });
+        position + 1
+    }
+
+    fn add_file(&mut self, node: &str, name: &str, text: &str) -> io::Result<()> {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(text.len() as u64);
+        header.set_mode(0o600);
+        header.set_mtime(jiff::Timestamp::now().as_second().unsigned_abs());
+        self.tar.append_data(
+            &mut header,
+            format!("{}/{node}/{name}", self.directory),
+            text.as_bytes(),
+        )
+    }
+
+    /// Completes the file.
+    pub(crate) fn finish(self) -> io::Result<()> {
+        self.tar.into_inner()?.finish().map(drop)
+    }
+}

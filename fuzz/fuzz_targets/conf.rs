@@ -1,0 +1,8 @@
+//! Fuzzes the parser and the lints of corosync.conf.
+
+#![no_main]
+
+#[path = "../../crates/config/tests/fuzz/subject.rs"]
+mod subject;
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| subject::run(data));

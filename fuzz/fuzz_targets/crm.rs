@@ -1,0 +1,8 @@
+//! Fuzzes the reader of the syntax of `crm configure`.
+
+#![no_main]
+
+#[path = "../../crates/cib/tests/fuzz/subject.rs"]
+mod subject;
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| subject::run(data));

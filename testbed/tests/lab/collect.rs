@@ -1,0 +1,126 @@
+//! `ringwright collect` and `ringwright explain` without arguments, through a real sshd on each host.
+
+use std::fs;
+
+use ringwright_testbed::{Lab, RINGWRIGHT, program};
+
+/// Starts sshd on these hosts, and lets host 1 log in with its system-wide configuration of ssh.
+fn start_sshd(lab: &Lab, hosts: &[usize]) {
+    let directory = lab.dir(1).display().to_string();
+    let server = format!(
+        "HostKey {directory}/key\nAuthorizedKeysFile {directory}/key.pub\nStrictModes no\nPidFile none\n"
+    );
+    let client = format!(
+        "IdentityFile {directory}/key\nStrictHostKeyChecking no\nUserKnownHostsFile /dev/null\nLogLevel ERROR\n"
+    );
+    fs::write(lab.dir(1).join("server"), server).unwrap();
+    fs::write(lab.dir(1).join("client"), client).unwrap();
+    // The nodes' names aren't resolved, so `collect` has to fall back on their addresses.
+    lab.shell(1, &format!("cd {directory}; ssh-keygen -q -t ed25519 -N '' -f key && mount --bind client /etc/ssh/ssh_config"));
+    for &host in hosts {
+        lab.shell(host, "mkdir -p /run/sshd");
+        lab.launch(
+            host,
+            "sshd",
+            &[
+                "/usr/sbin/sshd",
+                "-D",
+                "-e",
+                "-f",
+                &format!("{directory}/server"),
+            ],
+        );
+        lab.until("sshd listens", || {
+            lab.output(host, "sshd").contains("listening").then_some(())
+        });
+    }
+}
+
+/// Runs `ringwright` on host 1, in its directory. Returns the standard error followed by the standard output.
+fn ringwright(lab: &Lab, arguments: &str) -> String {
+    let line = format!(
+        "cd {}; TMPDIR=$PWD {} {arguments} 2>&1",
+        lab.dir(1).display(),
+        program(RINGWRIGHT).display()
+    );
+    let output = lab.exec(1, &["sh", "-c", &line]);
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+#[test]
+#[ignore = "runs real daemons and sshd in network namespaces"]
+fn explain_collects_from_all_nodes_and_finds_the_firewall() {
+    let lab = Lab::up("collect", "CRC");
+    start_sshd(&lab, &[2, 3]);
+    lab.start_all();
+    lab.until_ring(&[1, 2, 3]);
+    lab.shell(
+        3,
+        "iptables -w -A INPUT ! -i lo -p udp --dport 5405 -j DROP",
+    );
+    lab.until_ring(&[3]);
+    let shown = ringwright(&lab, "explain");
+    for part in [
+        "Collected from 3 of 3 nodes",
+        "Cause  The firewall of n3 blocks packets from all other nodes.",
+        "Sure   certain",
+    ] {
+        assert!(shown.contains(part), "{shown}");
+    }
+}
+
+#[test]
+#[ignore = "runs real daemons and sshd in network namespaces"]
+fn the_archive_has_no_secrets_and_names_what_is_missing() {
+    let lab = Lab::up("secrets", "CCC");
+    // Host 3 has no sshd.
+    start_sshd(&lab, &[2]);
+    lab.start_all();
+    lab.until_ring(&[1, 2, 3]);
+    lab.configure(
+        1,
+        &lab.conf("").replace(
+            " version: 2\n",
+            &format!(" version: 2\n key: {}\n", "hunter2".repeat(20)),
+        ),
+    );
+    lab.shell(2, "yes hunter2 | head -c 256 >/etc/corosync/authkey");
+    lab.shell(2, "echo 'Dec 20 08:00:00 n2 fence_ipmilan[7]: error: login=admin passwd=hunter2' >/var/log/pacemaker/pacemaker.log");
+    // The tools of a stopped daemon wait for ever.
+    lab.signal(2, "STOP");
+    let shown = ringwright(&lab, "collect --timeout 8 --output out.tar.gz");
+    for part in [
+        "n2: `corosync-quorumtool -s` was stopped at the time limit",
+        "n3: not reached: ",
+        "Collected from 2 of 3 nodes",
+    ] {
+        assert!(shown.contains(part), "{shown}");
+    }
+    let archive = lab.dir(1).join("out.tar.gz").display().to_string();
+    assert_eq!(lab.shell(1, &format!("stat -c %a {archive}")), "600\n");
+    let content = lab.shell(1, &format!("tar xzOf {archive}"));
+    assert!(
+        content.contains("login=admin passwd= (removed)")
+            && content.contains("This node has key number 2"),
+        "{content}"
+    );
+    assert!(!content.contains("hunter2"), "{content}");
+    assert!(
+        ringwright(&lab, "explain out.tar.gz").starts_with("Cause  The daemon of n2 was paused")
+    );
+}
+
+#[test]
+#[ignore = "runs real daemons in network namespaces"]
+fn the_daemon_logs_packet_loss() {
+    let lab = Lab::up("losslog", "RRR");
+    lab.start_all();
+    lab.until_ring(&[1, 2, 3]);
+    lab.loss(3, 25);
+    lab.until("a node reports the loss", || {
+        lab.hosts()
+            .any(|host| lab.log(host).contains("packets get lost or are late"))
+            .then_some(())
+    });
+}
