@@ -58,9 +58,9 @@ fn packages() -> Vec<PathBuf> {
     packages
 }
 
-#[test]
-fn packages_have_only_allowed_dependencies() {
-    let arrows = BTreeMap::from([
+/// Returns the packages on which each package may depend.
+fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
+    BTreeMap::from([
         ("map", ""),
         ("totem", "map"),
         ("knet", "map totem"),
@@ -110,7 +110,12 @@ fn packages_have_only_allowed_dependencies() {
         ("demo", "totem config"),
         ("testbed", "faults"),
         ("xtask", ""),
-    ]);
+    ])
+}
+
+#[test]
+fn packages_have_only_allowed_dependencies() {
+    let arrows = allowed_dependencies();
     for package in packages() {
         let name = package.file_name().and_then(|name| name.to_str()).unwrap();
         let allowed = arrows.get(name).unwrap_or_else(|| {

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::fs::File;
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -17,10 +17,12 @@ use crate::script::{Kind, Script, TIMED_OUT};
 use crate::secrets;
 use crate::shell::Transcript;
 
-/// An archive that is being written.
+/// An archive that is being filled. It stays in memory until it is complete, so that Ctrl-C leaves no file behind.
 pub(crate) struct Archive {
-    /// The open file.
-    tar: tar::Builder<GzEncoder<File>>,
+    /// The path of its file.
+    path: PathBuf,
+    /// Its compressed content.
+    tar: tar::Builder<GzEncoder<Vec<u8>>>,
     /// The directory in the archive that contains the nodes' directories.
     directory: String,
     /// The different digests of keys so far. The archive only has each key's position in this list.
@@ -28,17 +30,15 @@ pub(crate) struct Archive {
 }
 
 impl Archive {
-    /// Creates a new file. It never replaces a file, or follows a link that somebody else has left in a shared directory.
+    /// Begins an archive. Fails if its file can't be created, so that the user doesn't wait in vain.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
-        let file = File::options()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(path)?;
+        new_file(path)?;
+        fs::remove_file(path)?;
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let stem = name.split('.').next().filter(|it| !it.is_empty());
         Ok(Self {
-            tar: tar::Builder::new(GzEncoder::new(file, Compression::default())),
+            tar: tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default())),
+            path: path.to_owned(),
             directory: stem.unwrap_or("ringwright").to_owned(),
             digests: Vec::new(),
         })
@@ -132,8 +132,17 @@ impl Archive {
         )
     }
 
-    /// Completes the file.
+    /// Writes the file.
     pub(crate) fn finish(self) -> io::Result<()> {
-        self.tar.into_inner()?.finish().map(drop)
+        new_file(&self.path)?.write_all(&self.tar.into_inner()?.finish()?)
     }
+}
+
+/// Creates a file that only its owner can read. It never replaces a file, or follows a link that somebody has left in a shared directory.
+fn new_file(path: &Path) -> io::Result<File> {
+    File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)
 }

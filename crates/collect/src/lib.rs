@@ -19,7 +19,7 @@ use std::thread;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
-use ringwright_term::{Failure, unusable, width, wrapped};
+use ringwright_term::{Failure, UNUSABLE, unusable, width, wrapped};
 
 use crate::archive::Archive;
 use crate::nodes::Target;
@@ -74,8 +74,8 @@ pub fn archive_name() -> String {
 ///
 /// # Errors
 ///
-/// Fails with status 2 if no hosts are given and corosync.conf can't be read, if a host's name has characters that no name has, or if the
-/// archive exists already or can't be written.
+/// Fails with status 2 if no hosts are given and corosync.conf can't be read, if a host's name has characters that no name has, if no node
+/// is reached, or if the archive exists already or can't be written.
 pub fn collect(options: &Options, path: &Path) -> Result<(), Failure> {
     let config = match fs::read(&options.config) {
         Ok(bytes) => ringwright_config::parse("corosync.conf", bytes).config,
@@ -92,7 +92,6 @@ pub fn collect(options: &Options, path: &Path) -> Result<(), Failure> {
     let mut waiting = nodes::targets(&config, &options.hosts)?;
     let script = Script::new(options, &config, random_token()?, &random_token()?);
     let not_written = |error| unusable(&path.display().to_string(), error);
-    // The archive is created first, so that a wrong path is reported at once.
     let mut archive = Archive::create(path).map_err(not_written)?;
     let (mut done, mut reached) = (Vec::<Target>::new(), 0);
     while !waiting.is_empty() {
@@ -118,6 +117,12 @@ pub fn collect(options: &Options, path: &Path) -> Result<(), Failure> {
                 );
             }
         }
+    }
+    if reached == 0 {
+        return Err(Failure::with_status(
+            UNUSABLE,
+            "no node was reached, so no archive was written",
+        ));
     }
     archive.finish().map_err(not_written)?;
     anstream::eprintln!(

@@ -92,16 +92,18 @@ impl Script {
         ));
         let mut text = format!(
             r#"export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin:/usr/local/sbin:/usr/local/bin" CONF={config}
-limit=; hung=
+limit=; skip_tools=
+if [ "$(id -u)" != 0 ]; then skip_tools=yes; fi
 if timeout -k 1 1 true </dev/null 2>/dev/null; then limit='timeout -k 1 {seconds}'; fi
 run() {{ $limit sh -c "$2" </dev/null 2>&1; status=$?; printf '\n{marker} %s %s\n' "$1" $status; }}
-ask() {{ if [ -z "$hung" ]; then run "$@"; if [ $status = 124 ]; then hung=yes; fi; fi; }}
+ask() {{ if [ -z "$skip_tools" ]; then run "$@"; if [ $status = 124 ]; then skip_tools=yes; fi; fi; }}
 "#,
             config = quoted(&options.config.to_string_lossy()),
             seconds = options.limit.as_secs().max(1),
         );
         for (index, command) in commands.iter().enumerate() {
-            // If the daemon doesn't answer one tool, waiting for the other tools would only cost time.
+            // If the daemon doesn't answer one tool, waiting for the other tools would only cost time. And it logs an error for each
+            // tool of a user other than root.
             let function = if command.kind == Kind::Tool {
                 "ask"
             } else {

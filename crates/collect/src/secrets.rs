@@ -11,7 +11,7 @@ use regex::Regex;
 const PLACEHOLDER: &str = "(removed)";
 
 /// Matches the names of secrets. `token` alone isn't among them, because that is corosync's timeout, and `authkey` is the key's file.
-const NAMES: &str = r"(?:pass(?:wd|word|phrase)|secret|credential|community|psk|(?:api|access|private|priv|app)[_-]?(?:key|token)|auth[_-](?:key|token))";
+const NAMES: &str = r"(?:pass(?:wd|word|phrase|\b)|pwd|secret|credential|community|psk|(?:api|access|private|priv|app)[_-]?(?:key|token)|auth[_-](?:key|token))";
 
 /// Matches text that a secret follows.
 static BEFORE_SECRET: LazyLock<Regex> = LazyLock::new(|| {
@@ -21,7 +21,8 @@ static BEFORE_SECRET: LazyLock<Regex> = LazyLock::new(|| {
         // `--password x`, and the options with which ipmitool, sshpass and the fence agents take a password.
         format!(r"--[\w-]*{NAMES}[\w-]*\s|\b(?:ipmitool|sshpass|fence_\w+)\b.*?\s-p"),
         // The key in corosync.conf and in cmap, and the commands of a quorum device's heuristics, which may have any secret in them.
-        r"^[\s#]*(?:key|exec_\S*)\s*:|\b(?:totem\.key|heuristics\.exec_\S*) \(\w+\) =".to_owned(),
+        r"^[\s#]*(?:\S+\.)?(?:key|exec_\S*)\s*:|\b(?:totem\.key|heuristics\.exec_\S*) \(\w+\) ="
+            .to_owned(),
         r"authorization:".to_owned(),
     ];
     Regex::new(&format!("(?i){}", forms.join("|"))).expect("a valid expression")
@@ -58,14 +59,15 @@ pub(crate) fn removed(text: &str) -> String {
 
 /// Returns a corosync.conf without its secrets. A key is replaced by a text that is long enough, so that the file stays valid.
 pub(crate) fn removed_from_config(text: &str) -> String {
-    static KEY: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"(?m)^(\s*key\s*:).*").expect("a valid expression"));
+    static KEY: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?m)^(\s*(?:totem\.)?key\s*:).*").expect("a valid expression")
+    });
     // A comment is free text, in which a password can be written in any way.
     static COMMENT: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(&format!(r"(?im)^([ \t]*#).*{NAMES}.*")).expect("a valid expression")
     });
     let text = removed(&COMMENT.replace_all(text, format!("$1 {PLACEHOLDER}")));
-    KEY.replace_all(&text, format!("$1 {}", PLACEHOLDER.repeat(15)))
+    KEY.replace_all(&text, format!("$1 {PLACEHOLDER:.<128}"))
         .into_owned()
 }
 
@@ -86,6 +88,9 @@ mod tests {
             "Executing: /usr/bin/ipmitool -H 192.0.2.1 -U admin -P hunter2 chassis power off",
             "fence_apc --ip 192.0.2.1 --password hunter2",
             "mirror https://admin:hunter2@web/file",
+            "db_pass=hunter2",
+            "PWD: hunter2",
+            "totem.key: hunter2",
             "Authorization: Bearer hunter2",
         ] {
             assert!(!removed(line).contains("hunter2"), "{}", removed(line));

@@ -18,6 +18,9 @@ const OUTPUT_MAX: u64 = 256 << 20;
 /// The maximum number of bytes that are read of the messages of `ssh`.
 const MESSAGES_MAX: u64 = 64 << 10;
 
+/// The number of characters that are shown of such a message.
+const MESSAGE_CHARS_MAX: usize = 300;
+
 /// The time that a machine gets beyond twice the limit of a command. The machine enforces that limit itself, but it may lose its network,
 /// lack the program `timeout`, or have a command that no signal ends.
 const GRACE: Duration = Duration::from_secs(2);
@@ -74,7 +77,7 @@ impl Transcript {
             // The login shell may have printed something before the first command.
             .is_some_and(|text| text.lines().last() != Some("0"))
         {
-            gaps.push("not root, so logs, filter rules and the daemon's state may be missing; try `--sudo`".into());
+            gaps.push("not root, so the daemon's state is missing, and perhaps logs and filter rules; try `--sudo`".into());
         }
         if self.config(script).is_none() {
             gaps.push("corosync.conf can't be read".into());
@@ -174,11 +177,14 @@ fn run_command(
         RecvTimeoutError::Timeout => format!("no answer within {} s", patience.as_secs()),
         RecvTimeoutError::Disconnected => {
             // The last line says why; a login banner may come before it.
-            let text = messages.recv_timeout(GRACE).unwrap_or_default();
+            let mut texts = [(); 2].map(|()| messages.recv_timeout(GRACE).unwrap_or_default());
+            // Standard output only matters if standard error is empty, as with a login that runs a fixed command.
+            texts.sort_by_key(|(is_error, _)| *is_error);
+            let text = texts.map(|(_, text)| text).join("\n");
             let last = text.lines().rfind(|it| !it.trim().is_empty());
             last.map_or_else(
                 || format!("`{}` has ended early", words[0]),
-                |it| it.trim().to_owned(),
+                |it| it.trim().chars().take(MESSAGE_CHARS_MAX).collect(),
             )
         }
     });
@@ -189,12 +195,13 @@ fn run_command(
 }
 
 /// Starts threads that feed a child its script and read its pipes. Returns the channels for the commands' outputs and the child's messages.
+/// There are two messages: its standard error, marked with true, and what it has printed after the last command.
 ///
 /// Nobody joins these threads, because a process that the child has started may keep a pipe open for ever.
 fn start_threads(
     child: &mut Child,
     script: &Script,
-) -> (mpsc::Receiver<Output>, mpsc::Receiver<String>) {
+) -> (mpsc::Receiver<Output>, mpsc::Receiver<(bool, String)>) {
     let pipes = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let (Some(mut stdin), Some(stdout), Some(stderr)) = pipes else {
         unreachable!("all three are pipes");
@@ -206,22 +213,26 @@ fn start_threads(
     );
     let ((send_output, outputs), (send_messages, messages)) = (mpsc::channel(), mpsc::channel());
     thread::spawn(move || stdin.write_all(text.as_bytes()));
-    thread::spawn(move || split(stdout.take(OUTPUT_MAX), &marker, count, &send_output));
+    let send_rest = send_messages.clone();
+    thread::spawn(move || {
+        let rest = split(stdout.take(OUTPUT_MAX), &marker, count, &send_output);
+        send_rest.send((false, rest.unwrap_or_default()))
+    });
     thread::spawn(move || {
         let mut bytes = Vec::new();
         let _ = stderr.take(MESSAGES_MAX).read_to_end(&mut bytes);
-        send_messages.send(String::from_utf8_lossy(&bytes).into_owned())
+        send_messages.send((true, String::from_utf8_lossy(&bytes).into_owned()))
     });
     (outputs, messages)
 }
 
-/// Splits what a script with `count` commands prints at the lines with the `marker`.
+/// Splits what a script with `count` commands prints at the lines with the `marker`. Returns the text after the last.
 fn split(
     printed: impl Read,
     marker: &str,
     count: usize,
     outputs: &mpsc::Sender<Output>,
-) -> io::Result<()> {
+) -> io::Result<String> {
     let (mut text, mut next) = (String::new(), 0);
     for line in BufReader::new(printed).split(b'\n') {
         let line = line?;
@@ -246,5 +257,5 @@ fn split(
             status,
         });
     }
-    Ok(())
+    Ok(text)
 }

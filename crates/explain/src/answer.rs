@@ -118,7 +118,7 @@ pub(crate) fn write_all(out: &mut dyn Write, answers: &[Answer], verbose: bool) 
 }
 
 /// The command that gets better evidence.
-const NEXT_COMMAND: &str = "ringwright collect  # on any node, then explain its archive";
+const NEXT_COMMAND: &str = "ringwright collect  # on any node, best while the fault lasts";
 
 /// Returns the command with which the output ends, unless its first answer is certain.
 pub(crate) fn next_command(answers: &[Answer]) -> Option<&'static str> {

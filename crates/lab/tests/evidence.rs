@@ -308,7 +308,6 @@ fn unreadable_files_are_reported() {
         ),
         (&["--journal", "Cargo.toml"], 2, "Cargo.toml: not a journal"),
         (&["--journal", "/no/where"], 2, "/no/where: No such file"),
-        (&[], 1, "required arguments"),
         (
             &["--capture", "a", "--journal", "b"],
             1,

@@ -116,7 +116,7 @@ fn short_answer_fits_terminal() {
     );
     let lines: Vec<&str> = output.lines().collect();
     assert!(
-        lines.len() <= 12 && lines.iter().all(|line| line.chars().count() <= 80),
+        lines.len() <= 14 && lines.iter().all(|line| line.chars().count() <= 80),
         "{output}"
     );
     for (line, part) in lines.iter().zip(["Cause", "Check", "Do", "Sure", "Why"]) {

@@ -175,7 +175,7 @@ fn compiled<const N: usize>(all: [(&str, EventBuilder); N]) -> Table {
 
 /// Messages of corosync and knet. Node ids of 2.x may be derived from the address.
 static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
-    let all: [(&str, EventBuilder); 38] = [
+    let all: [(&str, EventBuilder); 39] = [
         (
             r"^(?:corosync: )?\w+\.c:\d+: \w+: Assertion .* failed",
             |_| Some(LogEvent::Died("it aborted on a failed assertion".into())),
@@ -242,7 +242,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
         (r"host: (\d+) has no active links", |it| {
             Some(LogEvent::NoLinks(it[1].parse().ok()?))
         }),
-        (r"^Marking ringid (\d+) interface \S+ FAULTY", |it| {
+        (r"Marking ringid (\d+) interface \S+ FAULTY", |it| {
             Some(LogEvent::Interface {
                 ring: it[1].parse().ok()?,
                 up: false,
@@ -252,6 +252,14 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             Some(LogEvent::Interface {
                 ring: it[1].parse().ok()?,
                 up: true,
+            })
+        }),
+        // `corosync-cfgtool -s` shows an address on the loopback interface.
+        (r"^\s*(?:id|addr)\s+= (127\.[\d.]+)$", |it| {
+            Some(LogEvent::OwnAddress {
+                link: 0,
+                address: it[1].to_owned(),
+                port: None,
             })
         }),
         (r"^The network interface is down", |_| {

@@ -309,7 +309,7 @@ impl Firewall {
                         .filter(|_| *policy != "-"),
                     drops: (*policy == "DROP").then_some(place),
                     rules: Vec::new(),
-                })
+                });
             }
             (["-A", name, rest @ ..], Some(table)) => {
                 if let Some(chain) = table.chains.iter_mut().find(|it| it.name == *name) {
@@ -421,6 +421,18 @@ fn iptables_rule(words: &[&str], place: Place) -> Rule {
     rule
 }
 
+/// Returns the action with which these words of a rule of nftables begin, if they do.
+fn nft_action(words: &[&str]) -> Option<Action> {
+    Some(match words {
+        ["accept" | "vmap" | "queue", ..] | ["xt", "target", ..] => Action::Accept,
+        ["drop" | "reject", ..] => Action::Drop,
+        ["return", ..] => Action::Return,
+        ["jump", chain, ..] => Action::Jump((*chain).to_owned()),
+        ["goto", chain, ..] => Action::Goto((*chain).to_owned()),
+        _ => return None,
+    })
+}
+
 /// Parses the words of a rule of nftables.
 fn nft_rule(mut words: &[&str], place: Place) -> Rule {
     let mut rule = Rule {
@@ -439,38 +451,11 @@ fn nft_rule(mut words: &[&str], place: Place) -> Rule {
             rule.conditions
                 .push(Condition::new(Field::Protocol, protocol, false));
         }
+        if let Some(action) = nft_action(words) {
+            return Rule { action, ..rule };
+        }
         let (field, rest) = match words {
             [] | ["comment", ..] => return rule,
-            ["accept" | "vmap" | "queue", ..] | ["xt", "target", ..] => {
-                return Rule {
-                    action: Action::Accept,
-                    ..rule
-                };
-            }
-            ["drop" | "reject", ..] => {
-                return Rule {
-                    action: Action::Drop,
-                    ..rule
-                };
-            }
-            ["return", ..] => {
-                return Rule {
-                    action: Action::Return,
-                    ..rule
-                };
-            }
-            ["jump", chain, ..] => {
-                return Rule {
-                    action: Action::Jump((*chain).to_owned()),
-                    ..rule
-                };
-            }
-            ["goto", chain, ..] => {
-                return Rule {
-                    action: Action::Goto((*chain).to_owned()),
-                    ..rule
-                };
-            }
             [
                 "numgen",
                 "random",

@@ -237,20 +237,7 @@ pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<HostEviden
         if host.quorum.is_empty() && host.links.is_empty() {
             host.no_daemon = host.no_daemon.or(host.no_pacemaker);
         }
-        if let Some(name) = &host.name {
-            host.state = input.states.remove(name).unwrap_or_default();
-            let listed = names
-                .iter()
-                .find(|(_, listed)| *listed == name && input.collected.contains(name));
-            host.id = host.id.or(listed.map(|(id, _)| *id));
-        }
-        // The list of processes is better evidence than the tools, which also fail for a user without the right to connect.
-        if host.state.processes.is_some() {
-            host.no_daemon = host
-                .no_daemon
-                .or(host.state.processes)
-                .filter(|_| host.state.daemon.is_none());
-        }
+        add_state(&mut host, input, names);
         host.id = host.id.or_else(|| id_in_log(&host.log));
         let same = merged
             .iter_mut()
@@ -283,6 +270,24 @@ pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<HostEviden
     }
     align_clocks(&mut merged);
     merged
+}
+
+/// Gives a host the state that its commands have shown, and the id of its node if `ringwright collect` has named that node.
+fn add_state(host: &mut HostEvidence, input: &mut Input, names: &BTreeMap<u32, String>) {
+    if let Some(name) = &host.name {
+        host.state = input.states.remove(name).unwrap_or_default();
+        let listed = names
+            .iter()
+            .find(|(_, listed)| *listed == name && input.collected.contains(name));
+        host.id = host.id.or(listed.map(|(id, _)| *id));
+    }
+    // The list of processes is better evidence than the tools. They also fail if /dev/shm is full, or for a user without rights.
+    if host.state.processes.is_some() {
+        host.no_daemon = host
+            .no_daemon
+            .or(host.state.processes)
+            .filter(|_| host.state.daemon.is_none());
+    }
 }
 
 /// Corrects clocks and time zones that differ between hosts, by comparing the times at which they logged the same rings.

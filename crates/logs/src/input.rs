@@ -173,6 +173,10 @@ fn drop_last_start(entries: &mut Vec<Entry>, refused: Option<Moment>) {
 }
 
 /// Reads one file, line by line.
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent facts about the file"
+)]
 pub(crate) struct Reader<'a> {
     /// Receives the sections.
     input: &'a mut Input,
@@ -495,7 +499,7 @@ impl Reader<'_> {
             match event {
                 // Only the second daemon has ended, and the first still runs.
                 LogEvent::Ended(Some(RUNS_ALREADY_STATUS)) => {
-                    event = LogEvent::Message(RUNS_ALREADY.to_owned())
+                    event = LogEvent::Message(RUNS_ALREADY.to_owned());
                 }
                 LogEvent::Error(ref text) | LogEvent::Message(ref text)
                     if text.contains(RUNS_ALREADY) =>

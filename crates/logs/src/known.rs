@@ -214,7 +214,16 @@ impl KnownMessage {
             .find_map(|it| it.matching(line))
     }
 
+    /// Returns true if this kind of line only reports that something has failed, and another line gives the reason.
+    pub fn refers_to_another_line(&self) -> bool {
+        self.meaning.contains("says why") || self.meaning.contains("say why")
+    }
+
     /// Returns the entry for an exit status of corosync.
+    #[expect(
+        clippy::missing_panics_doc,
+        reason = "the dictionary has an entry for any status"
+    )]
     pub fn of_exit_status(status: u8) -> &'static Self {
         Self::matching(&format!("Engine exiting with status {}", status.max(1)), "")
             .expect("an entry for any status")
@@ -222,6 +231,10 @@ impl KnownMessage {
 
     /// Returns the subjects of a matching line, such as an interface, an address or a node, separated by spaces. Only harmless characters
     /// are kept, so that a subject is safe to paste into a shell command.
+    #[expect(
+        clippy::missing_panics_doc,
+        reason = "the chapter has compiled the same pattern"
+    )]
     pub fn subjects(&self, line: &str) -> String {
         if !self.meaning.contains('$') && self.role != Role::Repair {
             return String::new();

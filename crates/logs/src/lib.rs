@@ -28,6 +28,7 @@ pub mod incident;
 pub mod input;
 pub mod known;
 pub mod line;
+mod losses;
 mod merge;
 mod names;
 pub mod notes;

@@ -14,7 +14,7 @@ const TIMED_MAX: usize = 100_000;
 const KINDS_MAX: usize = 1000;
 
 /// The number of characters that are kept of a message.
-const TEXT_MAX: usize = 160;
+const TEXT_MAX: usize = 240;
 
 /// The prefixes of the names of the cluster's programs. Their unknown warnings are kept even from a long journal.
 const OF_THE_CLUSTER: [&str; 10] = [
@@ -55,7 +55,7 @@ impl Note {
     }
 }
 
-/// All lines with the same meaning, or all unknown warnings that differ only in their numbers.
+/// All warnings that differ only in their numbers, or all ordinary lines with the same meaning.
 #[derive(Clone, Debug)]
 pub struct NoteKind {
     /// The last of these lines.
@@ -84,7 +84,7 @@ pub struct Context {
 pub struct Notes {
     /// The known lines whose time matters, in the order in which they were read.
     pub timed: Vec<Note>,
-    /// Every kind of line in the whole input, by its meaning and subjects, or by its text without digits.
+    /// Every kind of line in the whole input, by its meaning, and by its words and subjects.
     pub kinds: BTreeMap<(&'static str, String), NoteKind>,
     /// The number of lines that are of none of these kinds, because there were more than `KINDS_MAX`.
     pub unlisted: usize,
@@ -140,11 +140,23 @@ impl Notes {
 
     /// Counts a line for its kind.
     fn count(&mut self, last: Note, line: &Line<'_>) {
-        let text: String = line.text.chars().take(TEXT_MAX).collect();
-        let key = match last.known {
-            Some(known) => (known.meaning, last.subjects.clone()),
-            None => ("", text.replace(|it: char| it.is_ascii_digit(), "")),
+        let mut text: String = line.text.chars().take(TEXT_MAX).collect();
+        if text.len() < line.text.len() {
+            text.push('…');
+        }
+        // Different warnings may have the same meaning, and each must be shown. Numbers, addresses and lists of them make no difference.
+        let is_number = |word: &str| {
+            word.contains(|it: char| it.is_ascii_digit())
+                || word.chars().all(|it| it.is_ascii_hexdigit() || it == '…')
         };
+        let is_ordinary = last.role() > Some(Role::Minor) && !line.is_warning;
+        let words = text
+            .split_whitespace()
+            .filter(|word| !is_ordinary && !is_number(word));
+        let key = (
+            last.known.map_or("", |it| it.meaning),
+            words.chain([last.subjects.as_str()]).collect(),
+        );
         let before = self.kinds.get(&key);
         if before.is_none() && self.kinds.len() >= KINDS_MAX {
             self.unlisted += 1;

@@ -91,10 +91,10 @@ impl HostState {
         match command.split_whitespace().collect::<Vec<_>>()[..] {
             // `getent` prints nothing for an unknown name.
             ["getent", "ahosts" | "hosts", name] => {
-                _ = self.resolved.insert(name.to_owned(), (Vec::new(), place))
+                _ = self.resolved.insert(name.to_owned(), (Vec::new(), place));
             }
             ["ip", "a" | "addr" | "address"] | ["ip", "a" | "addr" | "address", "show"] => {
-                self.interfaces.clear()
+                self.interfaces.clear();
             }
             _ => {}
         }
@@ -105,10 +105,10 @@ impl HostState {
         let words: Vec<&str> = line.split_whitespace().collect();
         match command.split_whitespace().collect::<Vec<_>>()[..] {
             ["ip", "a" | "addr" | "address"] | ["ip", "a" | "addr" | "address", "show"] => {
-                self.read_interface(place, &words)
+                self.read_interface(place, &words);
             }
             ["ip", "route", "get", to] if line.starts_with("RTNETLINK answers") => {
-                _ = self.unroutable.insert(to.to_owned(), place)
+                _ = self.unroutable.insert(to.to_owned(), place);
             }
             ["getent", "ahosts" | "hosts", name] => {
                 let address = words.first().and_then(|it| it.parse().ok());
@@ -125,14 +125,14 @@ impl HostState {
             ["compare", "keys"] => {
                 self.key = self
                     .key
-                    .or(words.last().and_then(|it| Some((it.parse().ok()?, place))))
+                    .or(words.last().and_then(|it| Some((it.parse().ok()?, place))));
             }
             ["ps", "-C", names, ..] if names.starts_with("corosync,ringwrightd") => match words[..]
             {
                 ["PID", "STAT", ..] => self.processes = Some(place),
                 // A zombie has ended, and only waits for its parent.
                 [_, state, .., "corosync" | "ringwrightd"] if !state.starts_with('Z') => {
-                    self.daemon = state.chars().next().zip(Some(place))
+                    self.daemon = state.chars().next().zip(Some(place));
                 }
                 _ => {}
             },
@@ -142,7 +142,7 @@ impl HostState {
                 }
             }
             ["corosync-quorumtool", ..] | ["ringwright", "quorum"] if line == TIMED_OUT => {
-                self.tool_timeout = Some(place)
+                self.tool_timeout = Some(place);
             }
             _ => {}
         }

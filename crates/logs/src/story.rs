@@ -51,6 +51,11 @@ pub struct Story {
     /// The known warnings as they were logged, except for those that the short timeline already tells.
     #[serde(skip)]
     quoted: Vec<Item>,
+    /// True if several different warnings have one meaning, so that `lines` alone would hide some of them.
+    #[serde(skip)]
+    has_similar_warnings: bool,
+    /// One row that says that the cluster has recovered, if `ringwright collect` has found it healthy after an incident.
+    recovery: Vec<Item>,
     /// The warnings that the dictionary doesn't know.
     unknown: Vec<Item>,
     /// What the evidence shows as a whole, for the case that no cause is found.
@@ -140,10 +145,20 @@ fn timeline(case: &Case) -> Vec<Item> {
 fn is_healthy(case: &Case) -> bool {
     let has_quorum =
         |host: &HostEvidence| host.last_quorum().is_some_and(|(_, quorum)| quorum.quorate);
-    case.is_collected
-        && case.covers_all_nodes()
-        && case.is_healed()
-        && case.hosts.iter().all(has_quorum)
+    case.is_collected && case.is_healed() && case.hosts.iter().all(has_quorum)
+}
+
+/// Returns the row that says that the last loss of a node is over, and when it happened.
+fn recovery(case: &Case) -> Option<Item> {
+    let lost = case.outage.as_ref().filter(|_| is_healthy(case))?.at?;
+    let text = format!(
+        "All nodes are in one ring with quorum. A node last left it on {}.",
+        lost.dated()
+    );
+    Some(Item {
+        lead: "whole".into(),
+        text,
+    })
 }
 
 /// Returns the message for the user if no cause is found. It never calls a cluster healthy just because an excerpt shows nothing.
@@ -156,8 +171,8 @@ fn summary(case: &Case) -> &'static str {
         .peekable();
     let has_warnings = warnings.peek().is_some();
     match (is_healthy(case), has_warnings) {
-        (true, true) => "All nodes are in one ring with quorum now, but their logs have warnings.",
-        (true, false) => "All nodes are in one ring with quorum, and their logs have no warnings.",
+        (true, true) => "All nodes are in one ring with quorum now. The logs have these warnings.",
+        (true, false) => "All nodes are in one ring with quorum, and the logs have no warnings.",
         (false, true) if warnings.all(|it| it.last.role() >= Some(Role::Minor)) => {
             "These files have warnings that are usually harmless, and don't show a cause."
         }
@@ -177,61 +192,14 @@ impl Story {
             chain: timeline(case),
             is_long,
             summary: summary(case),
+            recovery: Vec::from_iter(recovery(case)),
             ..Self::default()
         };
         let mut kinds: Vec<_> = case.notes.kinds.values().collect();
+        let mut told = BTreeSet::new();
         kinds.sort_by_key(|it| (it.last.role(), it.last.place));
-        for NoteKind {
-            last,
-            text,
-            count,
-            is_warning,
-        } in kinds
-        {
-            let repeats = if *count > 1 {
-                format!(", {count} lines")
-            } else {
-                String::new()
-            };
-            let place = case.cite(last.place);
-            let Some(known) = last.known else {
-                let program = if last.program.is_empty() {
-                    String::new()
-                } else {
-                    format!("{}: ", last.program)
-                };
-                story.unknown.push(Item {
-                    lead: place,
-                    text: format!("{program}{text}{repeats}"),
-                });
-                continue;
-            };
-            let meaning = case.fill_placeholders(last, known.meaning);
-            let lead = known.role.rating().to_owned();
-            if *is_warning
-                && story
-                    .shown_chain(false)
-                    .iter()
-                    .all(|step| step.text != meaning)
-            {
-                story.quoted.push(Item {
-                    lead: lead.clone(),
-                    text: format!("{text} ({place}{repeats})"),
-                });
-            }
-            let next = if known.check.is_empty() {
-                String::new()
-            } else {
-                format!("\nCheck: {}", case.fill_placeholders(last, known.check))
-            };
-            // Whole logs of all nodes have many ordinary lines, whereas a user who pastes one wants to know what it means.
-            if !is_warning && case.is_collected {
-                continue;
-            }
-            story.lines.push(Item {
-                lead,
-                text: format!("{meaning} ({place}{repeats}){next}"),
-            });
+        for kind in kinds {
+            story.add(case, kind, &mut told);
         }
         if case.notes.unlisted > 0 {
             let text = format!(
@@ -244,6 +212,63 @@ impl Story {
             });
         }
         story
+    }
+
+    /// Adds a kind of line to the lists. `told` has the meanings that were added before.
+    fn add(&mut self, case: &Case, kind: &NoteKind, told: &mut BTreeSet<String>) {
+        let NoteKind {
+            last,
+            text,
+            count,
+            is_warning,
+        } = kind;
+        let repeats = if *count > 1 {
+            format!(", {count} lines")
+        } else {
+            String::new()
+        };
+        let place = case.cite(last.place);
+        let Some(known) = last.known else {
+            let program = if last.program.is_empty() {
+                String::new()
+            } else {
+                format!("{}: ", last.program)
+            };
+            self.unknown.push(Item {
+                lead: place,
+                text: format!("{program}{text}{repeats}"),
+            });
+            return;
+        };
+        let meaning = case.fill_placeholders(last, known.meaning);
+        let lead = known.role.rating().to_owned();
+        let is_new = told.insert(meaning.clone());
+        self.has_similar_warnings |= *is_warning && !is_new;
+        if *is_warning
+            && !(is_new
+                && self
+                    .shown_chain(false)
+                    .iter()
+                    .any(|step| step.text == meaning))
+        {
+            self.quoted.push(Item {
+                lead: lead.clone(),
+                text: format!("{text} ({place}{repeats})"),
+            });
+        }
+        let next = if known.check.is_empty() {
+            String::new()
+        } else {
+            format!("\nCheck: {}", case.fill_placeholders(last, known.check))
+        };
+        // Whole logs of all nodes have many ordinary lines, whereas a user who pastes one wants to know what it means.
+        if !is_new || !is_warning && case.is_collected {
+            return;
+        }
+        self.lines.push(Item {
+            lead,
+            text: format!("{meaning} ({place}{repeats}){next}"),
+        });
     }
 
     /// Returns the message for the user if no cause was found.
@@ -276,14 +301,26 @@ impl Story {
         let incident = self.incident.as_deref().unwrap_or_default();
         let all = [
             ("How it went".into(), self.shown_chain(verbose)),
-            if has_answer && !verbose {
-                (
-                    "Warnings in these files, which `-v` explains".into(),
-                    &self.quoted[..],
-                )
-            } else {
-                ("What the lines mean".into(), &self.lines[..])
-            },
+            (
+                "The cluster now".into(),
+                if has_answer { &self.recovery[..] } else { &[] },
+            ),
+            (
+                "Warnings in these files".into(),
+                if has_answer || self.has_similar_warnings {
+                    &self.quoted[..]
+                } else {
+                    &[]
+                },
+            ),
+            (
+                "What the lines mean".into(),
+                if has_answer && !verbose {
+                    &[]
+                } else {
+                    &self.lines[..]
+                },
+            ),
             (
                 "Warnings that the dictionary doesn't know".into(),
                 &self.unknown[..],

@@ -22,7 +22,7 @@ use super::Outcome;
 Exit statuses:
   0  the archive was written, even if some nodes weren't reached
   1  the command line is wrong
-  2  corosync.conf can't be read, or the archive can't be written
+  2  corosync.conf can't be read, no node was reached, or the archive can't be written
 
 Examples:
   ringwright collect

@@ -188,29 +188,46 @@ fn explain(args: &ExplainArgs, input: Input, files: Vec<ringwright_term::File>) 
         show(args, &answers, &facts, &[], evidence.as_ref())?;
         return Ok(ExitCode::SUCCESS);
     }
+    simulate(
+        args,
+        &files,
+        &cluster,
+        evidence.as_ref(),
+        is_shown.then_some(&answers[..]),
+        &facts,
+    )
+}
+
+/// Runs the simulations, and shows their results. `observed` has the answers from logs, a capture or a journal, if there were any such files.
+fn simulate(
+    args: &ExplainArgs,
+    files: &[File],
+    cluster: &ClusterConfigs,
+    evidence: Option<&Evidence>,
+    observed: Option<&[Answer]>,
+    facts: &Facts,
+) -> Outcome {
     let implementations = args.implementations.list();
     if let ([implementation], false) = (&implementations[..], args.is_long()) {
-        let ranked = ask::rank(args, &files, &cluster, *implementation, evidence.as_ref())?;
+        let ranked = ask::rank(args, files, cluster, *implementation, evidence)?;
         if ranked.is_first_shown {
             let others = &ranked.answers[1..];
             answer::write_other_causes(&mut anstream::stdout().lock(), others, false)?;
         } else {
             show_answers(&ranked.answers, &Facts::default(), None, false)?;
         }
-        let first = if is_shown { &answers } else { &ranked.answers };
+        let first = observed.unwrap_or(&ranked.answers);
         answer::write_next_command(&mut anstream::stdout().lock(), first)?;
         return Ok(status(ranked.starts));
     }
-    let ask = |implementation| {
-        ask::full_answer(args, &files, &cluster, implementation, evidence.as_ref())
-    };
+    let ask = |implementation| ask::full_answer(args, files, cluster, implementation, evidence);
     let explained: Vec<Explanation> = implementations
         .into_iter()
         .map(ask)
         .collect::<Result<_, _>>()?;
     // Without logs, the terminal gives the answer of the simulations, and so does the page.
-    let observed = if is_shown { &answers[..] } else { &[] };
-    show(args, observed, &facts, &explained, evidence.as_ref())?;
+    let observed = observed.unwrap_or_default();
+    show(args, observed, facts, &explained, evidence)?;
     Ok(status(
         explained
             .iter()

@@ -7,73 +7,86 @@ use crate::answer::{Confidence, next_command};
 use crate::causes::{OtherClaims, in_logs};
 use crate::logs::Input;
 
-#[test]
-fn an_excerpt_gets_a_true_reading_and_a_command() {
-    for (excerpt, cause, check) in [
-        (
-            "Expected votes:   5\nTotal votes:      2\nQuorum:           3 Activity blocked\n",
-            "No quorum: 2 of 5 votes",
-            "corosync-cfgtool",
-        ),
-        (
-            "Quorate:          No\n",
-            "No quorum on this node",
-            "corosync-quorumtool",
-        ),
-        (
-            "\t\tnodeid:          2:\tdisconnected\n",
-            "No link works between this node and node 2",
-            "systemctl status",
-        ),
-        (
-            "systemd[1]: corosync.service: Main process exited, code=exited, status=18/n/a\n",
-            "corosync runs on this node already",
-            "pgrep",
-        ),
-        (
-            "corosync.service: Main process exited, code=exited, status=21/n/a\n",
-            "corosync can't store its ring's number",
-            "df -h",
-        ),
-        (
-            "corosync: totemsrp.c:2871: orf_token_rtr: Assertion `range < 16384' failed.\n",
-            "corosync died on this node: it aborted",
-            "journalctl",
-        ),
-        (
-            "corosync[423]: Apr 06 07:16:17 error   [SERV  ] Service engine 'corosync_quorum' failed to load for reason \
+/// Excerpts, each with the start of its cause and a part of its check.
+const EXCERPTS: &[(&str, &str, &str)] = &[
+    (
+        "Expected votes:   5\nTotal votes:      2\nQuorum:           3 Activity blocked\n",
+        "No quorum: 2 of 5 votes",
+        "corosync-cfgtool",
+    ),
+    (
+        "Quorate:          No\n",
+        "No quorum on this node",
+        "corosync-quorumtool",
+    ),
+    (
+        "\t\tnodeid:          2:\tdisconnected\n",
+        "No link works between this node and node 2",
+        "systemctl status",
+    ),
+    (
+        "systemd[1]: corosync.service: Main process exited, code=exited, status=18/n/a\n",
+        "corosync runs on this node already",
+        "pgrep",
+    ),
+    (
+        "corosync.service: Main process exited, code=exited, status=21/n/a\n",
+        "corosync can't store its ring's number",
+        "df -h",
+    ),
+    (
+        "corosync: totemsrp.c:2871: orf_token_rtr: Assertion `range < 16384' failed.\n",
+        "corosync died on this node: it aborted",
+        "journalctl",
+    ),
+    (
+        "corosync[423]: Apr 06 07:16:17 error   [SERV  ] Service engine 'corosync_quorum' failed to load for reason \
              'configuration error: nodelist or quorum.expected_votes must be configured!'\n\
              corosync[423]: Apr 06 07:16:17 error   [MAIN  ] Corosync Cluster Engine exiting with status 20 at service.c:356\n",
-            "corosync does not start on this node: it doesn't find itself",
-            "getent",
-        ),
-        (
-            "Could not open /etc/corosync/authkey: No such file or directory\n",
-            "This node has no usable key file",
-            "ls -l",
-        ),
-        (
-            "Cannot open watchdog device '/dev/watchdog': Device or resource busy\n",
-            "sbd can't use the watchdog",
-            "sbd query-watchdog",
-        ),
-        (
-            "[quorum] crit: quorum_initialize failed: 2\n",
-            "pmxcfs can't reach corosync",
-            "systemctl status corosync",
-        ),
-        (
-            "Mar 04 10:10:10 a1 pacemaker-execd[807]:  warning: db_stop_0[8237] timed out after 600000ms\n\
+        "corosync does not start on this node: it doesn't find itself",
+        "getent",
+    ),
+    (
+        "Could not open /etc/corosync/authkey: No such file or directory\n",
+        "This node has no usable key file",
+        "ls -l",
+    ),
+    (
+        "Cannot open watchdog device '/dev/watchdog': Device or resource busy\n",
+        "sbd can't use the watchdog",
+        "sbd query-watchdog",
+    ),
+    (
+        "RING ID 1\n\tid\t= 192.0.2.1\n\tstatus\t= Marking ringid 1 interface 192.0.2.1 FAULTY\n",
+        "Nothing has split, but link 1",
+        "corosync-cfgtool",
+    ),
+    (
+        "Printing ring status.\nLocal node ID 1\nRING ID 0\n\tid\t= 127.0.1.1\n",
+        "this node uses 127.0.1.1",
+        "/etc/hosts",
+    ),
+    (
+        "[quorum] crit: quorum_initialize failed: 2\n",
+        "pmxcfs can't reach corosync",
+        "systemctl status corosync",
+    ),
+    (
+        "Mar 04 10:10:10 a1 pacemaker-execd[807]:  warning: db_stop_0[8237] timed out after 600000ms\n\
              Mar 04 10:10:10 a1 pacemaker-controld[809]: notice: Requesting fencing (reboot) of node a1\n",
-            "The stop of db on a1 timed out",
-            "pcs resource config db",
-        ),
-        (
-            "warning: Cluster node a2 will be fenced: peer process is no longer available\n",
-            "Pacemaker fences a2, as Pacemaker has died",
-            "on a2",
-        ),
-    ] {
+        "The stop of db on a1 timed out",
+        "pcs resource config db",
+    ),
+    (
+        "warning: Cluster node a2 will be fenced: peer process is no longer available\n",
+        "Pacemaker fences a2, as Pacemaker has died",
+        "on a2",
+    ),
+];
+
+#[test]
+fn an_excerpt_gets_a_true_reading_and_a_command() {
+    for (excerpt, cause, check) in EXCERPTS {
         let found = text(excerpt);
         assert!(
             first(&found).starts_with(cause) && found[0].check.contains(check),

@@ -134,7 +134,7 @@ pub(crate) fn wrong_address(case: &Case) -> Option<Claim> {
         let (_, host, listed) = wrong.first()?;
         let (hosts, name) = (case.list(wrong.iter().map(|it| it.0)), listed.text);
         let place = host.state.resolved.get(name).map_or(owner.state.interfaces[0].place, |it| it.1);
-        let (cause, why) = match listed.address {
+        let (what, why) = match listed.address {
             None => (format!("The name {name} is unknown on {hosts}."), "It resolves to nothing".to_owned()),
             Some(address) if listed.is_name() => {
                 (format!("The name {name} resolves to a wrong address on {hosts}."), format!("Others can't reach {} at {address}", case.name(node)))
@@ -151,7 +151,7 @@ pub(crate) fn wrong_address(case: &Case) -> Option<Claim> {
         let involved: Vec<u32> = wrong.iter().map(|it| it.0).chain([node]).collect();
         Some(Claim {
             support: support_if_missing(case, &involved),
-            cause,
+            cause: what,
             check,
             remedy,
             why: format!("{why} ({}).", case.cite(place)),
@@ -166,9 +166,9 @@ fn interface_fault(case: &Case, node: u32, host: &HostEvidence, link: u8) -> Opt
     let address = listed_address(case, host, node, link)?
         .address
         .filter(|it| !it.is_loopback())?;
-    let claim = |cause, check: &str, remedy: &str, place| Claim {
+    let claim = |what, check: &str, remedy: &str, place| Claim {
         support: Support::Proof,
-        cause,
+        cause: what,
         check: format!("{check}  # on {name}"),
         remedy: remedy.to_owned(),
         why: format!("`ip` shows it ({}).", case.cite(place)),
@@ -195,9 +195,9 @@ fn interface_fault(case: &Case, node: u32, host: &HostEvidence, link: u8) -> Opt
         ));
     }
     if !interface.has_carrier {
-        let cause = format!("The interface {device} of {name} has no carrier.");
+        let what = format!("The interface {device} of {name} has no carrier.");
         return Some(claim(
-            cause,
+            what,
             "ip -br link",
             "Repair its cable, or its port of the switch.",
             place,
@@ -210,12 +210,12 @@ fn interface_fault(case: &Case, node: u32, host: &HostEvidence, link: u8) -> Opt
         .filter_map(|it| Some((it, *state.unroutable.get(it.text)?)))
         .collect();
     let (peer, place) = unroutable.first()?;
-    let cause = format!(
+    let what = format!(
         "{name} has no route to {}.",
         case.list(unroutable.iter().map(|it| it.0.node))
     );
     Some(claim(
-        cause,
+        what,
         &format!("ip route get {}; ip -br addr", peer.address?),
         "Correct its netmask or its routes.",
         *place,

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use super::view::{IncidentView, time};
+use super::view::{IncidentView, has_ring_trouble, time};
 use super::weigh::suspected_node;
 use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
-use crate::logs::known::Role;
+use crate::logs::known::{KnownMessage, Role};
 use crate::logs::notes::Note;
 
 /// Another program's log line may explain a problem that begins up to `.0` seconds after the line, or up to `.1` seconds before it.
@@ -189,33 +189,42 @@ pub(crate) fn reported_error(case: &Case) -> Option<Claim> {
     let errors = errors.filter(|it| !has_exited(it));
     // An exit status, or the failure of a whole part, follows from the error that was logged just before it.
     let is_vague = |note: &Note| {
-        note.program == "systemd" || note.known.is_some_and(|it| it.meaning.contains("says why"))
+        note.program == "systemd" || note.known.is_some_and(KnownMessage::refers_to_another_line)
     };
     let note = errors.max_by_key(|it| (!has_recovered(case, it), !is_vague(it)))?;
     let support = if has_recovered(case, note) {
         Support::Hint
-    } else {
+    } else if has_ring_trouble(case) {
+        // The error may be a consequence of that trouble.
         Support::Inference
+    } else {
+        Support::Named
     };
     claim_from_note(case, note, support, "Its log says so")
 }
 
 /// Returns the claim for the most serious symptom, unless the logs show a working ring, in which such lines come and go.
 pub(crate) fn reported_symptom(case: &Case) -> Option<Claim> {
-    if case.is_collected
-        || case
-            .hosts
-            .iter()
-            .any(|host| host.has_event(|it| *it == LogEvent::Ready))
-    {
+    let is_working = |event: &LogEvent| matches!(event, LogEvent::Ready | LogEvent::Quorate(true));
+    if case.is_collected || case.hosts.iter().any(|host| host.has_event(is_working)) {
         return None;
     }
+    // A program that logs its ordinary work again has recovered.
+    let is_over = |note: &Note| {
+        let mut later = case
+            .notes
+            .kinds
+            .values()
+            .map(|it| &it.last)
+            .filter(|it| it.place > note.place);
+        later.any(|it| it.role() == Some(Role::Harmless) && it.program == note.program)
+    };
     let notes = case
         .notes
         .kinds
         .values()
         .map(|it| &it.last)
-        .filter(|it| !it.is_event);
+        .filter(|it| !it.is_event && !is_over(it));
     let note = notes
         .filter(|it| matches!(it.role(), Some(Role::Effect | Role::Warning)))
         .min_by_key(|it| (it.role(), it.place))?;

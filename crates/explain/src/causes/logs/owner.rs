@@ -53,9 +53,9 @@ pub(crate) fn loopback(case: &Case) -> Option<Claim> {
     Some(Claim {
         support: Support::Proof,
         cause: format!("{name} uses {address} as its address, which no other node reaches."),
-        check: format!("getent ahosts {name}; grep -n 127 /etc/hosts  # on {name}"),
+        check: format!("getent ahosts $(hostname); grep -n 127 /etc/hosts  # on {name}"),
         remedy: "Remove its name from that line of /etc/hosts, then restart corosync.".to_owned(),
-        why: format!("Its log says so ({}).", case.cite(place)),
+        why: format!("It says so itself ({}).", case.cite(place)),
         more: "Debian's installer writes `127.0.1.1 NAME`. Addresses instead of names in corosync.conf prevent this.".to_owned(),
     })
 }

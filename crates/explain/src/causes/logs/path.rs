@@ -61,18 +61,12 @@ pub(crate) fn no_path(case: &Case) -> Option<Claim> {
             format!("corosync-cfgtool -n  # on {one} and {other}: which is not `connected`"),
         ),
         // Without knet's links, the logs show neither the other end of the broken path nor its direction.
-        (None, [other]) => (
-            format!(
-                "{} has no path to some of the others, and they hear each other.",
-                case.name(*other)
-            ),
-            format!(
-                "tcpdump -ni any udp port 5405  # on each node: is {} missing?",
-                case.name(*other)
-            ),
-        ),
-        (None, _) => {
-            let name = case.host_name(host);
+        (None, nodes) => {
+            let name = if let [node] = nodes {
+                case.name(*node)
+            } else {
+                case.host_name(host)
+            };
             (
                 format!("{name} has no path to some of the others, and they hear each other."),
                 format!("tcpdump -ni any udp port 5405  # on the others: is {name} missing?"),
@@ -255,7 +249,7 @@ fn disconnected_pair(case: &Case) -> Option<(u32, u32, Place, Support)> {
             .any(|third| hears(a, *third) && hears(b, *third))
     };
     ids.iter().find_map(|a| {
-        let b = ids.range(a + 1..).find(|b| {
+        let b = ids.range(a..).skip(1).find(|b| {
             let (a, b) = (*a, **b);
             names(a, b) && names(b, a) && !hears(a, b) && !hears(b, a) && is_bridged(a, b)
         })?;

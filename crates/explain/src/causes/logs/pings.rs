@@ -8,8 +8,10 @@ use std::net::IpAddr;
 
 use super::addresses::{inspected_hosts, link_numbers, listed_address, listed_addresses};
 use super::links::{address_or_placeholder, links};
+use super::view::has_ring_trouble;
 use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
+use crate::logs::host::HostEvidence;
 use crate::logs::input::Place;
 use crate::logs::state::Ping;
 
@@ -123,13 +125,21 @@ pub(crate) fn long_pings_lost(case: &Case) -> Option<Claim> {
             .iter()
             .find(|(_, mtu)| mtus.get(&node).is_some_and(|own| own != *mtu));
         Some(Claim {
-            support: Support::Named,
+            // A filter may drop only long pings, which does the ring no harm.
+            support: if other.is_some() || has_ring_trouble(case) {
+                Support::Named
+            } else {
+                Support::Hint
+            },
             cause: format!(
                 "Long packets {place} get lost{}, and short ones pass.",
                 on_link(case, link)
             ),
             check: format!(
-                "ping -M do -s 1472 {}; ip link  # on the other nodes",
+                "ping -M do -s {} {}  # between those nodes: no answer",
+                mtus.values()
+                    .max()
+                    .map_or(1472, |mtu| mtu.saturating_sub(28)),
                 address_or_placeholder(case, Some(node))
             ),
             remedy: match other {
@@ -187,7 +197,7 @@ pub(crate) fn some_pings_lost(case: &Case) -> Option<Claim> {
 fn have_lost_each_other(case: &Case, (one, other): Pair) -> bool {
     let lacks = |node, peer| {
         case.host(node)
-            .and_then(|host| host.members())
+            .and_then(HostEvidence::members)
             .is_some_and(|members| !members.contains(&peer))
     };
     let is_down = links(case).iter().any(|((by, peer, _), (works, _))| {
@@ -220,7 +230,7 @@ pub(crate) fn all_pings_lost(case: &Case) -> Option<Claim> {
         return None;
     }
     let (&(one, other), first) = silent.iter().next()?;
-    let (cause, node) = match common_node(&silent) {
+    let (what, node) = match common_node(&silent) {
         Some(node) if silent.len() + 1 == case.nodes.len() => (
             format!(
                 "{} was cut off from the network, beyond its own interface.",
@@ -240,7 +250,7 @@ pub(crate) fn all_pings_lost(case: &Case) -> Option<Claim> {
     };
     Some(Claim {
         support: Support::Named,
-        cause,
+        cause: what,
         check: format!(
             "ping -c 3 {}  # on each other node",
             address_or_placeholder(case, Some(node))
@@ -284,8 +294,8 @@ fn was_tried_elsewhere(case: &Case, node: u32, messages: &str) -> bool {
             .any(|addresses| !addresses.is_empty() && addresses.iter().all(|it| !own.contains(it)))
 }
 
-/// Nodes answer neither ping nor ssh.
-pub(crate) fn unreachable_nodes(case: &Case) -> Option<Claim> {
+/// Returns the nodes that are in no ring, and answer neither ping nor ssh.
+fn silent_nodes(case: &Case) -> BTreeSet<u32> {
     let pings: Vec<_> = link_numbers(case)
         .into_iter()
         .flat_map(|link| tallies(case, link, false))
@@ -311,7 +321,12 @@ pub(crate) fn unreachable_nodes(case: &Case) -> Option<Claim> {
             && is_missing
             && own.all(|(_, it)| it.received == 0)
     };
-    let silent: BTreeSet<u32> = case.nodes.iter().copied().filter(is_silent).collect();
+    case.nodes.iter().copied().filter(is_silent).collect()
+}
+
+/// Nodes answer neither ping nor ssh.
+pub(crate) fn unreachable_nodes(case: &Case) -> Option<Claim> {
+    let silent = silent_nodes(case);
     let first = case.name(*silent.first()?);
     let (messages, place) = &case.unreached[&first];
     // Two networks seldom fail at once, and for only one node.
@@ -328,7 +343,7 @@ pub(crate) fn unreachable_nodes(case: &Case) -> Option<Claim> {
             more: STILL_RUNS.to_owned(),
         });
     }
-    let (cause, check) = match case
+    let (what, check) = match case
         .hosts
         .first()
         .filter(|_| silent.len() > 1 && silent.len() + 1 == case.nodes.len())
@@ -351,7 +366,7 @@ pub(crate) fn unreachable_nodes(case: &Case) -> Option<Claim> {
     };
     Some(Claim {
         support: Support::Proof,
-        cause,
+        cause: what,
         check,
         remedy: "Switch on what is off, or repair its cable or switch port.".to_owned(),
         why: format!(

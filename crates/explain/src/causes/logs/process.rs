@@ -209,7 +209,7 @@ pub(crate) fn stopped(case: &Case) -> Option<Claim> {
         } else {
             format!("journalctl -u corosync; last -x | head  # on {names}")
         },
-        remedy: format!("`systemctl enable --now corosync` on {names}."),
+        remedy: "Unless that was intended: `systemctl enable --now corosync` there.".to_owned(),
         why: format!("{why} ({}).", case.cite(place)),
         more: if is_ended {
             "With an outdated corosync.conf it exits in the same way: `journalctl -u corosync | grep 'config version'`.".to_owned()
@@ -252,49 +252,53 @@ pub(crate) fn restarted(case: &Case) -> Option<Claim> {
 /// The command that finds the errors in a node's file.
 const CHECK_FILE: &str = "ringwright check /etc/corosync/corosync.conf  # on HOST";
 
+/// Returns the message with which a host's corosync has exited, and its text.
+fn fatal_error(host: &HostEvidence) -> Option<(&HostEvidence, &Entry, &String)> {
+    // On some errors, corosync exits without logging its status.
+    let ends_with_error = host.no_daemon.is_some()
+        && host
+            .log
+            .last()
+            .is_some_and(|it| matches!(it.event, LogEvent::Error(_)));
+    if !ends_with_error && !matches!(last_lifecycle_entry(host)?.event, LogEvent::Ended(Some(_))) {
+        return None;
+    }
+    let mut errors = host.entries(|event| matches!(event, LogEvent::Error(_)));
+    let mut all = host.entries(|event| matches!(event, LogEvent::Message(_)));
+    // The last error may only say that a part has failed, so the dictionary's specific entries come first. Syslog has no
+    // levels, so the last message of all is the last resort.
+    let is_specific = |event: &LogEvent| {
+        let (LogEvent::Error(text) | LogEvent::Message(text)) = event else {
+            return false;
+        };
+        KnownMessage::matching(text, "corosync")
+            .is_some_and(|it| it.role == Role::Error && !it.refers_to_another_line())
+    };
+    let last_start = host
+        .log
+        .iter()
+        .rposition(|it| it.event == LogEvent::Starts)
+        .unwrap_or(0);
+    let specific = host.log[last_start..]
+        .iter()
+        .rfind(|it| is_specific(&it.event));
+    let error = specific
+        .or_else(|| errors.next_back())
+        .or_else(|| all.next_back())?;
+    let (LogEvent::Error(text) | LogEvent::Message(text)) = &error.event else {
+        return None;
+    };
+    // A refused second start is no fault, because the first daemon still runs.
+    (!text.contains(RUNS_ALREADY)).then_some((host, error, text))
+}
+
 /// corosync refuses to start.
 pub(crate) fn does_not_start(case: &Case) -> Option<Claim> {
-    let refused = case.hosts.iter().filter_map(|host| {
-        // On some errors, corosync exits without logging its status.
-        let ends_with_error = host.no_daemon.is_some()
-            && host
-                .log
-                .last()
-                .is_some_and(|it| matches!(it.event, LogEvent::Error(_)));
-        if !ends_with_error
-            && !matches!(last_lifecycle_entry(host)?.event, LogEvent::Ended(Some(_)))
-        {
-            return None;
-        }
-        // Syslog has no levels: the last message is the reason.
-        let mut errors = host.entries(|event| matches!(event, LogEvent::Error(_)));
-        let mut all = host.entries(|event| matches!(event, LogEvent::Message(_)));
-        // The last error may only say that a part has failed, so the dictionary's specific entries come first.
-        let is_specific = |event: &LogEvent| {
-            let (LogEvent::Error(text) | LogEvent::Message(text)) = event else {
-                return false;
-            };
-            KnownMessage::matching(text, "corosync")
-                .is_some_and(|it| it.role == Role::Error && !it.meaning.contains("says why"))
-        };
-        let last_start = host
-            .log
-            .iter()
-            .rposition(|it| it.event == LogEvent::Starts)
-            .unwrap_or(0);
-        let specific = host.log[last_start..]
-            .iter()
-            .rfind(|it| is_specific(&it.event));
-        let error = specific
-            .or_else(|| errors.next_back())
-            .or_else(|| all.next_back())?;
-        let (LogEvent::Error(text) | LogEvent::Message(text)) = &error.event else {
-            return None;
-        };
-        // A refused second start is no fault, because the first daemon still runs.
-        (!text.contains(RUNS_ALREADY)).then_some((host, error, text))
-    });
-    let refused: Vec<_> = refused.collect();
+    let refused = case
+        .hosts
+        .iter()
+        .filter_map(fatal_error)
+        .collect::<Vec<_>>();
     let (host, entry, text) = refused.first()?;
     let names: Vec<String> = refused
         .iter()

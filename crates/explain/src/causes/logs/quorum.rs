@@ -17,7 +17,12 @@ pub(crate) fn excess_votes(case: &Case) -> Option<Claim> {
     let listed = case
         .files
         .iter()
-        .map(|file| file.nodes.iter().map(|node| node.votes).sum::<u32>())
+        .map(|file| {
+            file.nodes
+                .iter()
+                .map(|node| node.votes)
+                .fold(0, u32::saturating_add)
+        })
         .max()?;
     let mut shown = case.hosts.iter().filter_map(HostEvidence::last_quorum);
     let (place, quorum) = shown.find(|(_, quorum)| !quorum.quorate && quorum.expected > listed)?;

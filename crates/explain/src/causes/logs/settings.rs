@@ -93,7 +93,7 @@ pub(crate) fn differing_setting(case: &Case) -> Option<Claim> {
             return None;
         };
         let (names, others) = (case.list(few.clone()), case.list(many.clone()));
-        let (cause, remedy) = if few.len() < many.len() {
+        let (what, remedy) = if few.len() < many.len() {
             let has = if few.len() == 1 { "has" } else { "have" };
             (
                 format!("{names} {has} another {setting} than the other nodes."),
@@ -107,7 +107,7 @@ pub(crate) fn differing_setting(case: &Case) -> Option<Claim> {
         };
         Some(Claim {
             support: support_if_missing(case, few),
-            cause,
+            cause: what,
             check: format!("sha256sum /etc/corosync/{file}  # on all nodes"),
             remedy,
             why: format!("Their files show it: {own} on {names}, {usual} on {others}."),

@@ -136,8 +136,8 @@ pub(super) const SUSPECTS: &[Suspect] = &[
     },
     Suspect {
         cause: "Long packets to NODE get lost, and short ones pass.",
-        check: "ping -M do -s 1472 ADDRESS  # no answer; with -s 1000 there is",
-        remedy: "Repair the MTU of the VPN or tunnel, or set `MTU_KEY: 1100` everywhere.",
+        check: "ping -M do -s 1472 ADDRESS  # no answer; -s 8972 for jumbo frames",
+        remedy: "Repair the MTU of switch, VPN or tunnel, or lower `MTU_KEY` everywhere.",
         attribution: Attribution::NodeOrAny,
         needs: &[UNANSWERED, REPEATED, GAVE_UP, KNET_SUSPECTS, HANGS],
         clues: &[

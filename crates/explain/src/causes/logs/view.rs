@@ -18,6 +18,15 @@ pub(super) fn time(entry: &Entry) -> f64 {
     entry.at.unwrap_or_default().0
 }
 
+/// Returns true if a node was lost, or any log has an event that never occurs in a healthy ring.
+pub(super) fn has_ring_trouble(case: &Case) -> bool {
+    case.outage.is_some()
+        || case
+            .hosts
+            .iter()
+            .any(|host| host.has_event(LogEvent::is_trouble))
+}
+
 /// The events of one host.
 pub(super) struct HostLog<'a> {
     /// The host's node id. If that is unknown, a unique number near `u32::MAX` stands in for it.
