@@ -25,7 +25,7 @@ FAULTS = {
     "paused": (2, r"was paused"),
     "starved": (2, r"too little processor"),
     "cable": (2, r"has no carrier"),
-    "interface-off": (2, r"is switched off"),
+    "interface-off": (2, r"is switched off|was taken down"),
     "address-lost": (2, r"does not have its address"),
     "route": (2, r"has no route"),
     "firewall": (2, r"firewall of \S+ blocks"),
@@ -49,7 +49,7 @@ MISTAKES = {
     "outdated": (2, r"outdated corosync.conf"),
     "syntax": (2, r"error in its corosync.conf"),
     "loopback": (2, r"resolves to a wrong address|127\.0\.1\.1"),
-    "wrong-name": (2, r"resolves to a wrong address"),
+    "wrong-name": (2, r"resolves (the name of \S+ )?to a wrong address"),
     "unknown-name": (2, r"is unknown on|can't resolve"),
     "wrong-address": (2, r"has a wrong address"),
     "not-reloaded": (3, r"never reloaded"),
@@ -92,7 +92,8 @@ class CollectedLab(Lab):
         self.files = self.parent / "ssh"
         self.files.mkdir()
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.files / "key"], check=True)
-        (self.files / "server").write_text(f"HostKey {self.files}/key\nAuthorizedKeysFile {self.files}/key.pub\nStrictModes no\nPidFile none\n")
+        (self.files / "server").write_text(
+            f"HostKey {self.files}/key\nAuthorizedKeysFile {self.files}/key.pub\nStrictModes no\nPidFile none\n")
         aliases = "".join(f"Host n{it}\nHostName 10.9.0.{it}\n" for it in self.all if case["has_management"])
         (self.files / "client").write_text(
             f"{aliases}Host *\nIdentityFile {self.files}/key\nStrictHostKeyChecking no\nUserKnownHostsFile /dev/null\nLogLevel ERROR\n")
@@ -185,7 +186,8 @@ class CollectedLab(Lab):
             return lambda: self.shell(victim, "nft flush ruleset")
         if kind == "address-twice":
             # The switch itself plays the other machine. It answers ARP, and announces itself by pinging the nodes.
-            self.shell("hub", f"ip address add {own} dev br0; for it in {' '.join(map(address, self.all))}; do ping -c 1 -W 1 $it || true; done")
+            pings = "".join(f"; ping -c 1 -W 1 {address(it)} || true" for it in self.all)
+            self.shell("hub", f"ip address add {own} dev br0{pings}")
             return lambda: self.shell("hub", f"ip address del {own} dev br0")
         if kind in ("stopped", "killed", "cable", "starved"):
             heals = case["heals"]
@@ -289,7 +291,7 @@ def verdict(case, cause):
     """Returns `right` if the answer names the fault and its node, `vague` if it is true but leaves the cause open, and else `wrong`."""
     kind, victims = case["kind"], set(case["victims"])
     named = {int(it) for it in re.findall(r"\b(?:n|node )(\d)\b", cause)}
-    # An answer about a name, an address or a path may also name the node at the other end. Of two nodes, either may be the one that differs.
+    # An answer about a name, an address or a path may also name the node at the other end. Of two nodes, either may differ.
     has_other_end = kind in ("wrong-name", "unknown-name", "wrong-address", "not-reloaded", "route", "netmask", "firewall", "closed-port")
     has_nodes = named == victims or named > victims and (has_other_end or case["nodes"] == 2) or kind in ("partition", "switch")
     words = KINDS[kind][1] + f"|{CUT_OFF}" * (case["heals"] and kind in CUTS)
@@ -308,7 +310,8 @@ def report(folder, verbose):
         sure, cause = (causes[0]["sure"], causes[0]["cause"]) if causes else ("no cause", os.fsdecode(result.stderr)[-200:])
         rows.append((sure, verdict(case, cause)))
         if verbose and rows[-1][1] != "right":
-            print(case["seed"], case["kind"], case["victims"], f"of {case['nodes']}", case["transport"], "healed" * case["heals"], *rows[-1], cause)
+            print(case["seed"], case["kind"], case["victims"], f"of {case['nodes']}", case["transport"], "healed" * case["heals"],
+                  *rows[-1], cause)
     print(f"\n| {len(rows)} faults | right | only \"off or cut off\" | wrong |\n|---|---|---|---|")
     for sure in ("certain", "likely", "possible", "no cause"):
         print(f"| {sure} | " + " | ".join(str(rows.count((sure, it))) for it in ("right", "vague", "wrong")) + " |")

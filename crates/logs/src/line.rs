@@ -132,7 +132,9 @@ impl<'a> Line<'a> {
         loop {
             head = head.trim_start();
             // If corosync writes to standard error under systemd, its own time follows the journal's prefix.
-            if let Some((at, rest)) = Moment::parse(head) {
+            if head.matches(':').count() >= 2
+                && let Some((at, rest)) = Moment::parse(head)
+            {
                 (self.at, head) = (self.at.or(Some(at)), rest);
             }
             let Some(word) = head.split_whitespace().next() else {

@@ -4,7 +4,8 @@
 //! with such a word go to the [`Reader`].
 
 use std::io::{self, Read};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, mpsc};
+use std::thread;
 
 use memchr::{memchr, memchr_iter, memrchr};
 use regex::bytes::Regex;
@@ -19,6 +20,12 @@ const CHUNK: usize = 256 << 10;
 /// The maximum number of bytes of a line that are parsed.
 const LINE_MAX: usize = 8 << 10;
 
+/// The maximum number of batches that wait for the parser.
+const BATCHES_MAX: usize = 16;
+
+/// Lines, each with its number.
+type Batch = Vec<(usize, String)>;
+
 /// Matches every journal line that can be an event or an entry of the dictionary. A new pattern there may need a new word here.
 static WORDS: LazyLock<Regex> = LazyLock::new(|| {
     let words = "corosync|Corosync|ringwright|pacemaker|crmd|stonith|pengine|pmxcfs|pve-cluster|pve-ha|watchdog|sbd\\[|dlm_|kernel|Network|network|firewall|\
@@ -27,7 +34,26 @@ static WORDS: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Gives the reader the lines of `all` that may matter. `head` is a copy of its beginning, from which the format is detected.
-pub(super) fn read(mut reader: Reader<'_>, head: &[u8], mut all: impl Read) -> io::Result<()> {
+pub(super) fn read(mut reader: Reader<'_>, head: &[u8], all: impl Read) -> io::Result<()> {
+    // Parsing the selected lines takes about as long as finding them, so it runs on a second thread.
+    thread::scope(|scope| {
+        let (sender, receiver) = mpsc::sync_channel::<Batch>(BATCHES_MAX);
+        scope.spawn(move || {
+            for (number, line) in receiver.iter().flatten() {
+                reader.read(number, &paste::unquoted(line.trim_end()));
+            }
+            reader.finish();
+        });
+        select_lines(head, all, &sender)
+    })
+}
+
+/// Sends the lines of `all` that may matter, in a batch for each chunk.
+fn select_lines(
+    head: &[u8],
+    mut all: impl Read,
+    sender: &mpsc::SyncSender<Batch>,
+) -> io::Result<()> {
     // In ringwright's own log file, the lines don't name the program and may have none of the words, so all are read.
     let head = String::from_utf8_lossy(head);
     let is_own = head
@@ -47,7 +73,7 @@ pub(super) fn read(mut reader: Reader<'_>, head: &[u8], mut all: impl Read) -> i
             None if len > 0 && filled < CHUNK => continue,
             _ => filled,
         };
-        let mut rest = &buffer[..whole];
+        let (mut rest, mut batch) = (&buffer[..whole], Batch::new());
         while let Some(at) = if is_own {
             rest.first().map(|_| 0)
         } else {
@@ -57,15 +83,15 @@ pub(super) fn read(mut reader: Reader<'_>, head: &[u8], mut all: impl Read) -> i
             let end = memchr(b'\n', &rest[at..]).map_or(rest.len(), |it| at + it + 1);
             number += memchr_iter(b'\n', &rest[..start]).count();
             let line = String::from_utf8_lossy(&rest[start..end.min(start + LINE_MAX)]);
-            reader.read(number, &paste::unquoted(line.trim_end()));
+            batch.push((number, line.into_owned()));
             number += usize::from(rest[end - 1] == b'\n');
             rest = &rest[end..];
         }
         number += memchr_iter(b'\n', rest).count();
         buffer.copy_within(whole..filled, 0);
         filled -= whole;
-        if len == 0 {
-            reader.finish();
+        // Sending only fails if the parser has panicked, and the end of its scope passes that on.
+        if sender.send(batch).is_err() || len == 0 {
             return Ok(());
         }
     }

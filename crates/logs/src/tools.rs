@@ -39,6 +39,12 @@ const NO_DAEMON: [(&str, Daemon); 7] = [
 
 /// Returns the daemon that a tool could not find, according to this line.
 pub fn missing_daemon(line: &str) -> Option<Daemon> {
+    static ANY: LazyLock<Regex> =
+        LazyLock::new(|| pattern(&NO_DAEMON.map(|(text, _)| regex::escape(text)).join("|")));
+    // Every line of a large journal comes here, and one search is faster than seven.
+    if !ANY.is_match(line) {
+        return None;
+    }
     let mut all = NO_DAEMON.iter();
     let (_, daemon) = all.find(|(text, _)| line.contains(text))?;
     Some(*daemon)

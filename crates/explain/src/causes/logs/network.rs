@@ -167,7 +167,6 @@ pub(crate) fn one_link(case: &Case) -> Option<Claim> {
         ),
     };
     Some(Claim {
-        // A single report of a broken link fits either of its ends.
         support: if case.outage.is_some() {
             Support::Hint
         } else if is_everywhere || links(case).values().filter(|(works, _)| !works).count() == 1 {
@@ -257,7 +256,12 @@ fn broken_link(case: &Case) -> Option<(Option<String>, u8, Place)> {
             .find(|node| !by.contains(node))
             .unwrap_or(outlier[0]),
     };
-    Some((Some(case.name(outlier)), *link, *place))
+    // A single report of a broken link fits either of its ends.
+    let name = match down[..] {
+        [((by, node, _), _)] => format!("{} or {}", case.name(*by), case.name(*node)),
+        _ => case.name(outlier),
+    };
+    Some((Some(name), *link, *place))
 }
 
 /// knet has a link to a node, and doesn't use it.

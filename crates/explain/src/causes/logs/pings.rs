@@ -206,7 +206,7 @@ fn have_lost_each_other(case: &Case, (one, other): Pair) -> bool {
     is_down || lacks(one, other) || lacks(other, one)
 }
 
-/// A node, or a pair of nodes, answers no pings on any link, while the other nodes answer each other.
+/// No pings are answered on any link: by one node, between a pair of nodes, or between any nodes.
 pub(crate) fn all_pings_lost(case: &Case) -> Option<Claim> {
     let by_link: Vec<_> = link_numbers(case)
         .into_iter()
@@ -223,7 +223,10 @@ pub(crate) fn all_pings_lost(case: &Case) -> Option<Claim> {
         case.host(node)
             .is_some_and(|host| host.no_daemon.is_none() && host.state.tool_timeout.is_none())
     };
-    if silent.len() == count
+    // If no ping at all is answered, pings may only be filtered. That is ruled out if no two nodes have a ring either.
+    let is_everywhere = silent.len() == count;
+    if is_everywhere
+        && (case.nodes.len() < 3 || !silent.keys().all(|pair| have_lost_each_other(case, *pair)))
         || !silent.keys().all(|pair| runs(pair.0) && runs(pair.1))
         || !silent.keys().any(|pair| have_lost_each_other(case, *pair))
     {
@@ -231,6 +234,10 @@ pub(crate) fn all_pings_lost(case: &Case) -> Option<Claim> {
     }
     let (&(one, other), first) = silent.iter().next()?;
     let (what, node) = match common_node(&silent) {
+        None if is_everywhere && count > 1 => (
+            "All nodes lost one another at once: what they share has failed.".to_owned(),
+            other,
+        ),
         Some(node) if silent.len() + 1 == case.nodes.len() => (
             format!(
                 "{} was cut off from the network, beyond its own interface.",
