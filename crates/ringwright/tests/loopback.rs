@@ -2,15 +2,17 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Context, Waker};
 
 use crate::common::{
     Disk, Flaky, LoopbackCluster, ReceiveBlocker, TIME_LIMIT, group, in_ring_of, members, messages,
 };
 use bytes::Bytes;
 use ringwright::{
-    Batch, Counters, Driver, Ended, MemoryStore, Node, NodeEvent, Refused, SESSION_EVENTS_MAX,
-    SendError, SessionEnded, Socket, Transport,
+    Batch, Counters, Driver, Ended, MemoryStore, Node, NodeEvent, Refused, SendError, SessionEnded,
+    Socket, Transport,
 };
 use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_node::{
@@ -19,6 +21,7 @@ use ringwright_node::{
 };
 use tokio::net::UdpSocket;
 use tokio::sync::{Notify, watch};
+use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
 use tokio::time::timeout;
 
@@ -249,28 +252,22 @@ async fn a_session_that_does_not_read_is_removed() {
     .await;
 }
 
-/// tokio gives each task a budget of operations per poll. A task that sends without a pause spends all of it on sending, and must still be
-/// able to receive.
+/// tokio gives each task a budget of operations per poll. A task that sends without a pause spends all of it on sending. It must still be
+/// able to receive, or its events pile up until it is removed from the group.
 #[tokio::test]
-async fn a_task_that_sends_and_receives_stays_in_its_group() {
+async fn a_task_without_budget_still_receives() {
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(18);
         let node = cluster.start(1);
         let mut session = node.join(group()).await.unwrap();
-        members(&mut session, 1).await;
-        let sender = session.sender().clone();
-        let sending = async {
-            loop {
-                if let Err(error) = sender.send("small").await {
-                    return error;
-                }
-            }
-        };
-        tokio::select! {
-            biased;
-            error = sending => panic!("{error}"),
-            _ = messages(&mut session, 4 * SESSION_EVENTS_MAX) => {}
-        }
+        let mut witness = node.join(group()).await.unwrap();
+        members(&mut session, 2).await;
+        session.send("small").await.unwrap();
+        // Both sessions get a message in the same turn of the node's loop.
+        messages(&mut witness, 1).await;
+        let mut context = Context::from_waker(Waker::noop());
+        while pin!(consume_budget()).poll(&mut context).is_ready() {}
+        assert!(pin!(session.recv()).poll(&mut context).is_ready());
     })
     .await;
 }
