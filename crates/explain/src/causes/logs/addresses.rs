@@ -5,6 +5,8 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use ringwright_config::Config;
+
 use super::settings::support_if_missing;
 use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
@@ -29,9 +31,14 @@ impl ListedAddress<'_> {
     }
 }
 
+/// Returns the corosync.conf of a host, or the first corosync.conf of the input if the host's own file is missing.
+pub(super) fn assumed_config<'a>(case: &'a Case, host: &HostEvidence) -> Option<&'a Config> {
+    case.config_of(host).or(case.files.first())
+}
+
 /// Returns the addresses of all nodes on all links, as a host sees them.
 pub(super) fn listed_addresses<'a>(case: &'a Case, host: &HostEvidence) -> Vec<ListedAddress<'a>> {
-    let Some(config) = case.config_of(host).or(case.files.first()) else {
+    let Some(config) = assumed_config(case, host) else {
         return Vec::new();
     };
     let mut all = Vec::new();
@@ -115,12 +122,10 @@ fn real_address(case: &Case, owner: &HostEvidence, link: u8) -> Option<IpAddr> {
 
 /// Some hosts have a wrong address for a node, in their files or from their name resolution.
 pub(crate) fn wrong_address(case: &Case) -> Option<Claim> {
-    let pairs = inspected_hosts(case).flat_map(|owner| {
-        link_numbers(case)
-            .into_iter()
-            .map(move |link| (owner, link))
-    });
-    pairs.into_iter().find_map(|((node, owner), link)| {
+    let links = link_numbers(case);
+    let mut pairs =
+        inspected_hosts(case).flat_map(|owner| links.iter().map(move |link| (owner, *link)));
+    pairs.find_map(|((node, owner), link)| {
         let wrong = inspected_hosts(case).filter_map(|(id, host)| {
             let listed = listed_address(case, host, node, link)?;
             let is_wrong = match listed.address {

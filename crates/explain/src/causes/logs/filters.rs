@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ringwright_config::Transport;
 
-use super::addresses::{inspected_hosts, link_numbers, listed_address, listed_addresses};
+use super::addresses::{assumed_config, inspected_hosts, link_numbers, listed_addresses};
 use super::links::{links, port};
 use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
@@ -37,18 +37,21 @@ struct Blocked {
 
 /// Returns what the firewall of a host drops.
 fn blocked(case: &Case, node: u32, host: &HostEvidence) -> BTreeMap<Share, Blocked> {
-    let is_symmetric = case
-        .config_of(host)
-        .or(case.files.first())
-        .is_some_and(|it| it.totem.transport == Transport::Knet);
+    let is_symmetric =
+        assumed_config(case, host).is_some_and(|it| it.totem.transport == Transport::Knet);
     let works = links(case);
     let mut all = BTreeMap::new();
-    for peer in listed_addresses(case, host)
-        .into_iter()
-        .filter(|it| it.node != node)
-    {
-        let own = listed_address(case, host, node, peer.link).and_then(|it| it.address);
-        let Some((own, other)) = own.zip(peer.address) else {
+    let listed = listed_addresses(case, host);
+    // Finding a port searches all logs, so it is done once for each link.
+    let own_ends: BTreeMap<u8, _> = listed
+        .iter()
+        .filter(|it| it.node == node)
+        .rev()
+        .map(|it| (it.link, (it.address, port(case, it.link))))
+        .collect();
+    for peer in listed.iter().filter(|it| it.node != node) {
+        let (Some(&(Some(own), port)), Some(other)) = (own_ends.get(&peer.link), peer.address)
+        else {
             continue;
         };
         let interface = host.state.interface_with(own).map(|it| it.name.as_str());
@@ -56,7 +59,7 @@ fn blocked(case: &Case, node: u32, host: &HostEvidence) -> BTreeMap<Share, Block
             let packet = |length| Packet {
                 from,
                 to,
-                port: port(case, peer.link),
+                port,
                 is_incoming,
                 interface,
                 is_symmetric,

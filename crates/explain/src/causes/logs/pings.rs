@@ -38,13 +38,14 @@ type Pair = (u32, u32);
 /// Returns the short or the long pings between each pair of nodes on a link.
 fn tallies(case: &Case, link: u8, is_long: bool) -> BTreeMap<Pair, Tally> {
     let mut all = BTreeMap::new();
-    for (node, host) in inspected_hosts(case) {
+    let hosts: Vec<_> = inspected_hosts(case).collect();
+    for &(node, host) in &hosts {
         for peer in listed_addresses(case, host)
             .into_iter()
             .filter(|it| it.link == link && it.node != node)
         {
             // Pings to a wrong address say nothing about the network.
-            let owner = inspected_hosts(case).find(|(id, _)| *id == peer.node);
+            let owner = hosts.iter().find(|(id, _)| *id == peer.node);
             if owner
                 .zip(peer.address)
                 .is_some_and(|((_, owner), address)| owner.state.interface_with(address).is_none())
