@@ -10,7 +10,7 @@ use ringwright_term::{Failure, unusable};
 /// A machine to collect from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Target {
-    /// The name of its directory in the archive: the node's name, if it has one.
+    /// The name of the machine's directory in the archive. This is the node's name, unless the nodelist gives the node no name.
     pub(crate) name: String,
     /// The names and addresses that `ssh` tries, in order. It is empty for this machine.
     pub(crate) destinations: Vec<String>,
@@ -106,7 +106,7 @@ pub(crate) fn addresses(config: &Config) -> Vec<&str> {
         .collect()
 }
 
-/// Returns the names in the nodelist: those of the nodes, and those that stand for their addresses.
+/// Returns all host names in the nodelist: each node's `name`, and each `ringX_addr` that is a name instead of an IP address.
 pub(crate) fn names(config: &Config) -> BTreeSet<&str> {
     let all = config
         .nodes

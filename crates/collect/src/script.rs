@@ -9,7 +9,7 @@ use ringwright_config::Config;
 
 use crate::{Options, nodes};
 
-/// The exit status of `timeout` for a command that it has stopped, and for one that it had to kill.
+/// The exit statuses of `timeout`: 124 if it has stopped a command with SIGTERM, and 137 if it had to use SIGKILL.
 pub(crate) const TIMED_OUT: [i32; 2] = [124, 137];
 
 /// The exit status of a command that isn't installed, or that doesn't apply to a node.

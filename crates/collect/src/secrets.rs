@@ -1,7 +1,8 @@
 //! Removes keys and passwords from what the nodes have sent.
 //!
-//! The script reads neither key files nor Pacemaker's configuration. But corosync.conf may contain the key, and a log may quote the
-//! parameters of a fence device. This module recognises such values by the names next to them, and removes rather too much than too little.
+//! The script only sends a salted digest of the key file, and doesn't read Pacemaker's configuration. But corosync.conf may contain the
+//! key, and a log may quote the parameters of a fence device. This module recognises such values by the names next to them, and removes
+//! rather too much than too little.
 
 use std::sync::LazyLock;
 

@@ -248,7 +248,7 @@ fn split(
             continue;
         };
         next = index + 1;
-        // The script prints a line break before the marker, in case the output doesn't end with one.
+        // The script prints a line break before the marker, in case the output doesn't end with a line break.
         text.pop();
         // The caller may have given up.
         let _ = outputs.send(Output {

@@ -1,7 +1,7 @@
 //! The answer that `explain` gives, and how it is printed.
 //!
-//! The module `ranking` turns the claims of the rules into answers, and nothing else can create an [`Answer`]. It is printed as five lines: the cause, how to check it, what to do, how certain it is,
-//! and the evidence.
+//! The module `ranking` turns the claims of the rules into answers, and nothing else can create an [`Answer`]. An answer is printed
+//! as five lines: the cause, how to check it, what to do, how certain it is, and the evidence.
 
 mod ranking;
 
@@ -128,7 +128,7 @@ pub(crate) fn next_command(answers: &[Answer]) -> Option<&'static str> {
         .then_some(NEXT_COMMAND)
 }
 
-/// Writes that command, if there is one.
+/// Writes the command that [`next_command`] recommends, or nothing if it recommends no command.
 pub(crate) fn write_next_command(out: &mut dyn Write, answers: &[Answer]) -> io::Result<()> {
     next_command(answers).map_or(Ok(()), |command| {
         writeln!(out)?;

@@ -109,7 +109,7 @@ pub(super) fn inspected_hosts(case: &Case) -> impl Iterator<Item = (u32, &HostEv
     hosts.filter_map(move |host| Some((host.id.filter(is_unique)?, host)))
 }
 
-/// Returns the address that a node really has on a link, among those that any host lists for it.
+/// Returns the address of `owner` on a link: the first address that some host lists for `owner`, and that `owner` really has.
 fn real_address(case: &Case, owner: &HostEvidence, link: u8) -> Option<IpAddr> {
     let listed = case
         .hosts
@@ -129,7 +129,7 @@ pub(crate) fn wrong_address(case: &Case) -> Option<Claim> {
         let wrong = inspected_hosts(case).filter_map(|(id, host)| {
             let listed = listed_address(case, host, node, link)?;
             let is_wrong = match listed.address {
-                // If nobody lists an address that the node has, the node lacks its address: `interface_fault` reports that.
+                // If nobody lists an address that the node has, the node lacks its address. `interface_fault` reports this fault.
                 Some(address) => address.is_loopback() || owner.state.interface_with(address).is_none() && real_address(case, owner, link).is_some(),
                 None => host.state.resolved.contains_key(listed.text),
             };

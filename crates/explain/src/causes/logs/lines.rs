@@ -172,7 +172,7 @@ fn has_recovered(case: &Case, note: &Note) -> bool {
     })
 }
 
-/// Returns the claim for the error that says most, among those that no other rule evaluates.
+/// Returns a claim for the most informative error in the logs. Errors that another rule evaluates are left out.
 pub(crate) fn reported_error(case: &Case) -> Option<Claim> {
     let errors = case
         .notes
