@@ -119,7 +119,7 @@ pub enum LogEvent {
     HalfHeard(u32),
     /// The node's link has its carrier and address again.
     Plugged,
-    /// The given node has sent a leave message. [`RingChange`] consumes this event.
+    /// The given node has announced that it shuts down.
     Leaves(u32),
     /// Another program is already using the daemon's port.
     PortTaken,
@@ -175,7 +175,7 @@ fn compiled<const N: usize>(all: [(&str, EventBuilder); N]) -> Table {
 
 /// Messages of corosync and knet. Node ids of 2.x may be derived from the address.
 static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
-    let all: [(&str, EventBuilder); 39] = [
+    let all: [(&str, EventBuilder); 40] = [
         (
             r"^(?:corosync: )?\w+\.c:\d+: \w+: Assertion .* failed",
             |_| Some(LogEvent::Died("it aborted on a failed assertion".into())),
@@ -220,6 +220,9 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             r"^Failed to receive the leave message(?:\. failed: ([\d ]+))?",
             |it| Some(LogEvent::Vanished(nodes(it, 1))),
         ),
+        (r"^Node (\d+) was shut down by sysadmin", |it| {
+            Some(LogEvent::Leaves(it[1].parse().ok()?))
+        }),
         (r"^Completed service synchronization", |_| {
             Some(LogEvent::Ready)
         }),
@@ -557,7 +560,10 @@ impl RingChange {
     /// Returns the events to keep for a line. Those that only prepare the next ring are remembered, and not returned.
     pub fn events_to_keep(&mut self, mut events: Vec<LogEvent>) -> Vec<LogEvent> {
         match &mut events[..] {
-            [LogEvent::Leaves(node)] => _ = self.in_order.insert(*node),
+            [LogEvent::Leaves(node)] => {
+                self.in_order.insert(*node);
+                return events;
+            }
             [LogEvent::Ring { id, left, .. }] if id.is_empty() => self.left.append(left),
             [LogEvent::Members(_), LogEvent::Ring { left, .. }] => {
                 *left = std::mem::take(&mut self.left);

@@ -273,8 +273,9 @@ impl KnownMessage {
 pub fn is_alarming(text: &str) -> bool {
     static WORDS: LazyLock<Regex> = LazyLock::new(|| {
         let words = "warn(?:ing)?|error|crit|emerg|fatal|fail(?:ed|ures?|s)?|unable|cannot|can'?t|could not|couldn't|invalid|denied|refused|\
-                     timed out|unhandled|unexpected|unknown|unsupported|not supported|too (?:long|short|many)";
-        RegexBuilder::new(&format!(r"\b(?:{words})\b"))
+                     timed out|unhandled|unexpected|unsupported|not supported|too (?:long|short|many)";
+        // Pacemaker's routine notices contain `previous=unknown`.
+        RegexBuilder::new(&format!(r"\b(?:{words})\b|(?:^|[^=])\bunknown\b"))
             .unicode(false)
             .case_insensitive(true)
             .build()
@@ -314,6 +315,14 @@ mod tests {
             let filled = KnownMessage::fill(known.meaning, "n1", &known.subjects(example));
             assert!(!filled.contains("  ") && !filled.contains(" ."), "{filled}");
         }
+    }
+
+    #[test]
+    fn an_unknown_value_of_a_field_is_no_warning() {
+        assert!(!is_alarming(
+            "notice: Node n2 state is now member | nodeid=2 previous=unknown"
+        ));
+        assert!(is_alarming("Unknown option") && is_alarming("got an unknown option"));
     }
 
     #[test]

@@ -28,6 +28,8 @@ pub fn losses(host: &HostEvidence) -> Vec<Loss<'_>> {
     let mut losses: Vec<Loss<'_>> = Vec::new();
     let mut members = BTreeSet::new();
     let mut token_lost = false;
+    // The nodes that have announced their shutdown, and have not left the ring yet.
+    let mut announced = BTreeSet::new();
     let lists_members = host.has_event(|event| matches!(event, LogEvent::Members(_)));
     let is_whole = host.has_event(|event| *event == LogEvent::Ready);
     let is_excerpt = !host.has_event(shows_departures);
@@ -40,6 +42,7 @@ pub fn losses(host: &HostEvidence) -> Vec<Loss<'_>> {
                     last.members.clone_from(now);
                 }
             }
+            LogEvent::Leaves(node) => _ = announced.insert(*node),
             LogEvent::TokenLost => token_lost = true,
             // A complete log reports a missing leave message explicitly, so a token warning only counts in an excerpt.
             LogEvent::NoToken(_) => token_lost |= !is_whole,
@@ -57,12 +60,14 @@ pub fn losses(host: &HostEvidence) -> Vec<Loss<'_>> {
                 }
                 if !left.is_empty() {
                     let is_orderly = !token_lost && joined.is_disjoint(left);
+                    let lacks_proof = is_excerpt && !left.is_subset(&announced);
+                    announced.retain(|node| !left.contains(node));
                     losses.push(Loss {
                         entry,
                         members: members.difference(left).copied().collect(),
                         left: left.clone(),
-                        orderly: is_orderly && !is_excerpt,
-                        is_unclear: is_orderly && is_excerpt,
+                        orderly: is_orderly && !lacks_proof,
+                        is_unclear: is_orderly && lacks_proof,
                         are_back: left.is_subset(joined),
                     });
                 }
@@ -100,5 +105,6 @@ fn shows_departures(event: &LogEvent) -> bool {
             | LogEvent::Quorate(_)
             | LogEvent::Link { .. }
             | LogEvent::NoLinks(_)
+            | LogEvent::Leaves(_)
     )
 }

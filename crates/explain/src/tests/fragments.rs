@@ -218,3 +218,36 @@ fn loss_that_ringwright_reports_is_explained() {
         "The network of some node loses packets randomly."
     );
 }
+
+#[test]
+fn an_announced_shutdown_is_no_failure() {
+    let after_shutdown_of = |node: u32| {
+        text(&format!(
+            "corosync[3]: [CFG   ] Node {node} was shut down by sysadmin\n\
+             corosync[3]: [TOTEM ] A new membership (1.2c) was formed. Members left: 2\n"
+        ))
+    };
+    let found = after_shutdown_of(2);
+    assert!(first(&found).contains("stopped"), "{}", first(&found));
+    let found = after_shutdown_of(3);
+    assert!(!first(&found).contains("stopped"), "{}", first(&found));
+}
+
+#[test]
+fn an_error_of_the_scheduler_is_over_once_all_resources_run() {
+    let blames_fencing = |state: &str| {
+        let found = text(&format!(
+            "# ringwright collect: node n1\n\
+             Jan 01 01:33:27 n1 pacemaker-schedulerd[9]: error: Resource start-up disabled since no STONITH resources have been defined\n\
+             n1# crm_mon -1 -r\n\
+             Cluster Summary:\n  * Current DC: n1 (version 2.1.5) - partition with quorum\n\
+             Node List:\n  * Online: [ n1 ]\n\
+             Full List of Resources:\n  * d\t(ocf:pacemaker:Dummy):\t {state}\n"
+        ));
+        found
+            .iter()
+            .any(|it| first(std::slice::from_ref(it)).contains("no fence device"))
+    };
+    assert!(blames_fencing("Stopped"));
+    assert!(!blames_fencing("Started n1"));
+}

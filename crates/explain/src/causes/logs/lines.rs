@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::resources::find_in_status;
 use super::view::{IncidentView, has_ring_trouble, time};
 use super::weigh::suspected_node;
 use crate::claim::{Claim, Support};
@@ -12,6 +13,7 @@ use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
 use crate::logs::known::{KnownMessage, Role};
 use crate::logs::notes::Note;
+use crate::logs::tools::Resources;
 
 /// Another program's log line may explain a problem that begins up to `.0` seconds after the line, or up to `.1` seconds before it.
 const NOTE_SPAN: (f64, f64) = (60.0, 15.0);
@@ -186,7 +188,18 @@ pub(crate) fn reported_error(case: &Case) -> Option<Claim> {
                 .host_that_logged(note)
                 .is_some_and(|host| host.has_event(|it| matches!(it, LogEvent::Ended(Some(_)))))
     };
-    let errors = errors.filter(|it| !has_exited(it));
+    // `collect` asks for the status after the logged errors. If all resources run then, the scheduler's errors are over.
+    let all_run = |it: &Resources| {
+        !it.runs.is_empty()
+            && it.stopped.is_empty()
+            && it.unclean.is_empty()
+            && it.failures.is_empty()
+    };
+    let scheduler_is_well = case.is_collected
+        && find_in_status(case, all_run).is_some()
+        && find_in_status(case, |it| !all_run(it)).is_none();
+    let is_over = |note: &Note| scheduler_is_well && note.program == "pacemaker-schedulerd";
+    let errors = errors.filter(|it| !has_exited(it) && !is_over(it));
     // An exit status, or the failure of a whole part, follows from the error that was logged just before it.
     let is_vague = |note: &Note| {
         note.program == "systemd" || note.known.is_some_and(KnownMessage::refers_to_another_line)

@@ -10,7 +10,10 @@ use crate::logs::input::Place;
 use crate::logs::tools::Resources;
 
 /// Looks at the last status output of each host, and returns the first for which `is` holds.
-fn find_in_status(case: &Case, is: impl Fn(&Resources) -> bool) -> Option<(Place, &Resources)> {
+pub(super) fn find_in_status(
+    case: &Case,
+    is: impl Fn(&Resources) -> bool,
+) -> Option<(Place, &Resources)> {
     let mut last = case.hosts.iter().filter_map(|host| host.resources.last());
     let (place, resources) = last.find(|(_, resources)| is(resources))?;
     Some((*place, resources))
