@@ -11,6 +11,7 @@ mod embedded_search;
 mod embedding;
 mod fuzz_corpus;
 mod large;
+mod ledger;
 mod links;
 mod master1;
 mod membership;

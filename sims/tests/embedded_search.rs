@@ -8,14 +8,15 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::replica::OpenError;
-use ringwright::{ClusterError, Node, State};
+use ringwright::{ClusterError, Node, Replica};
 use ringwright_turmoil::{FaultKind, Roster, Search, Trial};
-use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::util::SubscriberInitExt;
 use turmoil::Sim;
+
+use crate::ledger::{Audit, Command, Ledger, now};
 
 /// The longest time without progress on a healthy host, if the network and the disks are fast.
 const STANDSTILL_MAX: Duration = Duration::from_secs(12);
@@ -23,23 +24,6 @@ const STANDSTILL_MAX: Duration = Duration::from_secs(12);
 const ROTATIONS: u32 = 40;
 /// The disk syncs that are added to that limit.
 const SYNCS: u32 = 20;
-
-/// A replicated counter, with some padding that makes its snapshots slow to transfer.
-#[derive(Serialize, Deserialize)]
-struct Ledger {
-    count: u64,
-    load: String,
-}
-
-impl State for Ledger {
-    type Command = ();
-    type Reply = u64;
-
-    fn apply(&mut self, (): ()) -> u64 {
-        self.count += 1;
-        self.count
-    }
-}
 
 /// What the applications have observed, for the checks.
 #[derive(Debug, Default)]
@@ -58,10 +42,8 @@ struct Observations {
     is_founded: bool,
     /// The hosts whose replicas have had their votes, each with the last number of voters.
     voting: BTreeMap<String, usize>,
-}
-
-fn now() -> Duration {
-    turmoil::sim_elapsed().unwrap()
+    /// What the applications have observed of retries, changes and the agreed time.
+    audit: Rc<RefCell<Audit>>,
 }
 
 fn id(name: &str) -> u32 {
@@ -96,7 +78,7 @@ impl Program {
             if let Ok(node) = builder.start().await {
                 tokio::select! {
                     biased;
-                    () = self.count(&node) => {}
+                    () = self.use_ledger(&node) => {}
                     _ = self.own(&node) => {}
                     _ = self.operate(&node) => {}
                 }
@@ -106,10 +88,11 @@ impl Program {
         }
     }
 
-    async fn count(&self, node: &Node) {
-        let (count, load) = (0, "x".repeat(self.load));
+    async fn use_ledger(&self, node: &Node) {
         // The backup only exists after the first command, and the setting stays in place from then on.
-        let opening = node.replica("ledger", Ledger { count, load });
+        // The history is short, so that readers fall behind.
+        let open = || node.replica("ledger", Ledger::new(self.load)).history(2000);
+        let opening = open();
         let has_backup = self
             .notes
             .borrow()
@@ -125,15 +108,23 @@ impl Program {
             Ok(ledger) => ledger,
             // A fault may damage the backup too, which is an error of the operator's.
             Err(OpenError::Store(..)) if has_backup => {
-                let (count, load) = (0, "x".repeat(self.load));
-                let Ok(ledger) = node.replica("ledger", Ledger { count, load }).await else {
+                let Ok(ledger) = open().await else {
                     return;
                 };
                 ledger
             }
             Err(_) => return,
         };
-        let mut needs_backup = !has_backup && self.load == 0;
+        let audit = self.notes.borrow().audit.clone();
+        tokio::join!(
+            biased;
+            self.count(&ledger, !has_backup && self.load == 0),
+            Audit::repeat_requests(&audit, &ledger),
+            Audit::follow_changes(&audit, &ledger),
+        );
+    }
+
+    async fn count(&self, ledger: &Replica<Ledger>, mut needs_backup: bool) {
         for turn in 0.. {
             let called = now();
             let is_dropped = self.drops_futures && turn % 3 == 1;
@@ -142,7 +133,7 @@ impl Program {
             } else {
                 Duration::from_hours(1)
             };
-            if let Ok(Ok(number)) = timeout(patience, ledger.apply(())).await {
+            if let Ok(Ok(number)) = timeout(patience, ledger.apply(Command::Count(called))).await {
                 let entry = (number, self.name.clone(), called..now());
                 self.notes.borrow_mut().issued.push(entry);
                 if let Some(status) = ledger.status().await.ok().filter(|it| it.has_vote) {
@@ -248,6 +239,7 @@ impl Observations {
                 return Err(format!("{host} has issued number {number} after {higher}"));
             }
         }
+        self.audit.borrow().check()?;
         self.mistake.clone().map_or(Ok(()), Err)
     }
 
@@ -349,7 +341,21 @@ fn trial(trial: &mut Trial) -> turmoil::Result {
         .filter(|it| !has_foreign_disk(it))
         .collect();
     until_all_serve(&mut sim, &notes, &others, limit)?;
+    let audit = notes.borrow().audit.clone();
+    until_woken(&mut sim, &audit, limit)?;
     Ok(notes.borrow().check_safety()?)
+}
+
+/// Runs until the ledger's timer has gone off once more.
+fn until_woken(sim: &mut Sim<'_>, audit: &RefCell<Audit>, limit: Duration) -> turmoil::Result {
+    let (start, wakeups) = (sim.elapsed(), audit.borrow().wakeups);
+    while audit.borrow().wakeups == wakeups {
+        if sim.elapsed() > start + limit {
+            return Err(format!("the ledger isn't woken after {start:?}").into());
+        }
+        sim.step()?;
+    }
+    Ok(())
 }
 
 /// Runs until the replicas of this many hosts all vote.

@@ -5,12 +5,13 @@
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::log::Entry;
 use crate::sessions::{Answer, Sessions};
-use crate::{CommandExcerpt, Failure, State};
+use crate::{CommandExcerpt, Failure, State, Timer};
 
 /// The number of bytes at the start of a command that are kept, to identify the command in a log line.
 const EXCERPT: usize = 32;
@@ -65,6 +66,8 @@ pub struct Applied {
     pub(crate) answers: Vec<(u64, Answer)>,
     /// The digest of the state, if it was wanted and the state has one.
     pub(crate) digest: Option<u64>,
+    /// The state's timer after these commands; `None` also after a failure.
+    pub(crate) timer: Option<Timer>,
 }
 
 /// A command that the state has applied, with a digest of its reply. Replicas compare these digests to find an `apply` that isn't
@@ -118,6 +121,10 @@ impl State for GuardedState<'_> {
         }
         self.0.apply(index, command)
     }
+
+    fn set_time(&mut self, now: Duration) {
+        self.0.set_time(now);
+    }
 }
 
 impl Apply {
@@ -131,9 +138,11 @@ impl Apply {
             failure: None,
             answers: Vec::new(),
             digest: None,
+            timer: None,
         };
         let mut guarded = GuardedState(state, self.panicked);
         'entries: for entry in &self.entries {
+            applied.sessions.time = entry.time;
             for command in entry.commands() {
                 let index = applied.sessions.commands + 1;
                 let payload = command.payload.unwrap_or_default();
@@ -150,8 +159,10 @@ impl Apply {
             applied.bytes += entry.size();
         }
         applied.answers = self.own.answers(&applied.sessions).collect();
-        if self.wants_digest && applied.failure.is_none() {
-            applied.digest = state.digest();
+        // A panic may have left the state half changed.
+        if applied.failure.is_none() {
+            applied.timer = state.timer();
+            applied.digest = self.wants_digest.then(|| state.digest()).flatten();
         }
         applied
     }
@@ -170,6 +181,11 @@ impl Applied {
     /// on at once. Answers that aren't taken come as [`Output::Answer`](crate::Output::Answer).
     pub fn take_answers(&mut self) -> Vec<(u64, Answer)> {
         core::mem::take(&mut self.answers)
+    }
+
+    /// Returns the index of the last command that the state has taken or skipped.
+    pub fn commands(&self) -> u64 {
+        self.sessions.commands
     }
 
     /// Returns why the state has stopped in front of a command, if it has.

@@ -2,17 +2,19 @@
 
 use alloc::vec::Vec;
 use core::mem::take;
+use core::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The byte that marks a fence in front of a payload. No encoded payload begins with this byte.
-const FENCED: u8 = 2;
+use crate::RequestId;
+
+/// The byte that marks a condition in front of a payload. No encoded payload begins with this byte.
+const CONDITIONAL: u8 = 2;
 
 /// A fencing token, which shows the right to issue commands, such as a leader's right. A command is refused once a command with the same
 /// name and a higher token has been committed.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fence {
     /// The name of the leadership or shard. A replica remembers each name permanently.
     pub name: Vec<u8>,
@@ -20,8 +22,24 @@ pub struct Fence {
     pub token: u64,
 }
 
+/// What must hold for a committed command to be applied. All replicas come to the same result, without asking the state.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Condition {
+    /// No command with a higher token of this fence came first. Otherwise the answer is [`Answer::Deposed`](crate::Answer::Deposed).
+    Fence(Fence),
+    /// No command with this id came first. Otherwise the answer is the answer to the first command.
+    Once {
+        /// The id.
+        id: RequestId,
+        /// A digest of the command, which shows if the id is used for another command by mistake.
+        digest: u64,
+    },
+    /// This agreed time has been reached. Otherwise the answer is [`Answer::Unknown`](crate::Answer::Unknown).
+    NotBefore(Duration),
+}
+
 /// A client's command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Command<'a> {
     /// The node of the process that issued the command.
     pub(crate) node: u32,
@@ -33,8 +51,8 @@ pub(crate) struct Command<'a> {
     pub(crate) awaited: u64,
     /// The command's bytes; `None` if the command was withdrawn, or only carries a fence.
     pub(crate) payload: Option<&'a [u8]>,
-    /// The name and the token of its [`Fence`].
-    pub(crate) fence: Option<(&'a [u8], u64)>,
+    /// What must hold for the command to be applied.
+    pub(crate) condition: Option<Condition>,
 }
 
 /// Consecutive commands of one process.
@@ -61,9 +79,9 @@ pub(crate) fn push(payloads: &mut Vec<u8>, payload: Option<&[u8]>) {
     payloads.extend_from_slice(payload.unwrap_or_default());
 }
 
-/// Appends the fence of the next payload.
-pub(crate) fn push_fence(payloads: &mut Vec<u8>, fence: &Fence) {
-    let pushed = postcard::to_extend(&(FENCED, &fence.name, fence.token), take(payloads));
+/// Appends the condition of the next payload.
+pub(crate) fn push_condition(payloads: &mut Vec<u8>, condition: &Condition) {
+    let pushed = postcard::to_extend(&(CONDITIONAL, condition), take(payloads));
     *payloads = pushed.expect("serialization to a vector never fails");
 }
 
@@ -72,10 +90,10 @@ impl Batch {
     pub(crate) fn commands(&self) -> impl Iterator<Item = Command<'_>> {
         let mut rest = &self.payloads[..];
         (self.first..u64::MAX).map_while(move |number| {
-            let mut fence = None;
-            if let [FENCED, after @ ..] = rest {
+            let mut condition = None;
+            if let [CONDITIONAL, after @ ..] = rest {
                 let (found, after) = postcard::take_from_bytes(after).ok()?;
-                (fence, rest) = (Some(found), after);
+                (condition, rest) = (Some(found), after);
             }
             let payload;
             (payload, rest) = postcard::take_from_bytes(rest).ok()?;
@@ -85,7 +103,7 @@ impl Batch {
                 number,
                 awaited: self.awaited,
                 payload,
-                fence,
+                condition,
             })
         })
     }

@@ -38,6 +38,8 @@ pub struct Config {
     pub(crate) has_own_store: bool,
     /// See [`Config::with_commands`].
     pub(crate) commands: u64,
+    /// See [`Config::with_time`].
+    pub(crate) time: Duration,
     /// See [`Config::with_consent`].
     pub(crate) consent: Consent,
     /// See [`Config::with_recorded_creation`].
@@ -64,6 +66,7 @@ impl Config {
             is_volatile: false,
             has_own_store: false,
             commands: 0,
+            time: Duration::ZERO,
             consent: Consent::Given,
             needs_creation: false,
             creation: None,
@@ -105,14 +108,15 @@ impl Config {
 
     /// Sets how many bytes of entries may wait for the disk. As many bytes again may wait in memory behind those. A replica whose disk
     /// falls further behind drops committed entries, and fetches them later. The sequencer also keeps this many bytes for each follower
-    /// whose link is behind. Default: 6 MiB.
+    /// whose link is behind, and each member keeps as many of the entries that its snapshot has replaced. Default: 6 MiB.
     #[must_use]
     pub fn with_buffer_bytes(mut self, bytes: usize) -> Self {
         self.buffer_bytes = bytes;
         self
     }
 
-    /// Sets how many bytes a replica fetches at a time while commands arrive; otherwise it is up to eight times as many. Default: 32 KiB.
+    /// Sets how many bytes a replica fetches at a time while a few commands arrive. With no commands, or with very many, it is up to eight
+    /// times as many. Default: 32 KiB.
     #[must_use]
     pub fn with_part_bytes(mut self, bytes: usize) -> Self {
         self.part_bytes = bytes.max(1);
@@ -147,6 +151,13 @@ impl Config {
     #[must_use]
     pub fn with_commands(mut self, commands: u64) -> Self {
         self.commands = commands;
+        self
+    }
+
+    /// Sets the agreed time that the initial state has already seen, as after a restore. Default: zero.
+    #[must_use]
+    pub fn with_time(mut self, time: Duration) -> Self {
+        self.time = time;
         self
     }
 }

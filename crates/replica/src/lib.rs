@@ -31,6 +31,7 @@ extern crate std;
 
 mod apply;
 mod batch;
+mod clock;
 mod config;
 mod election;
 mod following;
@@ -42,6 +43,7 @@ mod message;
 mod output;
 mod probes;
 mod replica;
+mod requests;
 mod sequencer;
 mod sessions;
 mod stream;
@@ -49,27 +51,40 @@ mod tail;
 mod voter;
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 pub use apply::{Applied, Apply};
-pub use batch::Fence;
+pub use batch::{Condition, Fence};
+pub use clock::Timer;
 pub use config::Config;
 pub use election::UnavailabilityReason;
 pub use founding::{Consent, Creation};
 pub use log::{Log, LogCondition, Record, SnapshotFile};
 pub use output::{CommandExcerpt, Output, Part, Stop};
 pub use replica::{Compaction, Replica, Status};
+pub use requests::{ParseRequestIdError, RequestId};
 pub use sessions::Answer;
 pub use voter::{DiskId, Generation, Identity, Voter, Voters};
 
 /// State that is the same on every replica. Its snapshots are the caller's: see [`Output::Compact`] and [`Output::Load`].
 pub trait State {
-    /// Applies a command and returns its reply. Both must depend only on the state and the command: not on a clock, randomness or the
-    /// node. `index` counts the commands from 1. A state that is stored by itself, and already has this command, returns `None`.
+    /// Applies a command and returns its reply. Both must depend only on the state, the command and the agreed time: not on a clock,
+    /// randomness or the node. `index` counts the commands from 1. A state that is stored by itself, and already has this command, returns `None`.
     ///
     /// # Errors
     ///
     /// Returns a [`Failure`] if the command could not be applied. The variant tells the replica how to go on.
     fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure>;
+
+    /// Gives the state the agreed time of the command that is applied next. That time is the same on all replicas, never goes back, and
+    /// never runs faster than real time.
+    fn set_time(&mut self, _now: Duration) {}
+
+    /// Returns a command that the replica is to issue once a deadline has passed. This is asked after each batch of commands. The command
+    /// takes a number and gets an answer, like the caller's commands. It may be applied twice, or after the timer has changed.
+    fn timer(&self) -> Option<Timer> {
+        None
+    }
 
     /// Returns a number that is the same for equal states, if that takes little time.
     fn digest(&mut self) -> Option<u64> {

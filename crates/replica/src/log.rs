@@ -6,6 +6,7 @@
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -72,12 +73,14 @@ pub enum LogCondition {
     /// The log has everything.
     Sound,
 }
-/// One entry of the log.
 
+/// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Entry {
     /// The term in which the entry was appended.
     pub(crate) term: Term,
+    /// The [agreed time](crate::clock) at which the entry was appended.
+    pub(crate) time: Duration,
     /// The entry's content.
     pub(crate) kind: EntryKind,
 }
@@ -108,8 +111,8 @@ impl Entry {
         }
     }
 }
-/// The content of an entry.
 
+/// The content of an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum EntryKind {
     /// Commands for the state.
@@ -172,8 +175,8 @@ pub struct Log {
 /// A change of a [`Log`]. Storing all records in order stores the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Record(pub(crate) Change);
-/// The kinds of [`Record`].
 
+/// The kinds of [`Record`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Change {
     /// The log has this identity.
@@ -306,6 +309,12 @@ impl Log {
         self.position(index).unwrap_or_default()
     }
 
+    /// Returns the agreed time of the last entry, even if the snapshot has replaced it; `None` without a snapshot.
+    pub(crate) fn last_time(&self) -> Option<Duration> {
+        let base = self.base.as_ref()?.sessions.time;
+        Some(self.entries.back().map_or(base, |it| it.time))
+    }
+
     /// Returns the position of an entry, or of the snapshot's last one.
     pub(crate) fn position(&self, index: u64) -> Option<Position> {
         let base = self.base.as_ref()?.last;
@@ -405,6 +414,9 @@ impl Log {
         let terms = self.entries.iter().map(|it| it.term);
         let first = self.base.iter().map(|base| base.last.term);
         assert!(first.chain(terms).is_sorted(), "terms go back in the log");
+        let first = self.base.iter().map(|base| base.sessions.time);
+        let times = first.chain(self.entries.iter().map(|it| it.time));
+        assert!(times.is_sorted(), "the time goes back in the log");
         let bytes: usize = self.entries.iter().map(Entry::size).sum();
         assert_eq!(bytes, self.bytes, "the log's size is miscounted");
     }
@@ -437,7 +449,8 @@ mod tests {
         log.rebase(Some(Snapshot::default()));
         for &number in terms {
             let (term, kind) = (at(number, 0).term, EntryKind::Skip(0));
-            log.replay(Record(Change::Append(Entry { term, kind })));
+            let time = Duration::ZERO;
+            log.replay(Record(Change::Append(Entry { term, time, kind })));
         }
         log
     }

@@ -5,6 +5,7 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
+use crate::clock::Reading;
 use crate::lease::Grants;
 use crate::message::Proposal;
 use crate::tail::Tail;
@@ -88,6 +89,8 @@ impl Writers {
 pub(crate) struct Sequencer {
     /// The proposal that a majority has agreed to.
     pub(crate) proposal: Proposal,
+    /// The reading of the clock from which the times of this term's entries are computed.
+    pub(crate) start: Reading,
     /// The other members that follow the term, by node id.
     pub(crate) followers: VecMap<u32, Follower>,
     /// The nodes that were dropped for their silence. They don't count as members, even while the ring still has them.

@@ -1,21 +1,23 @@
 //! Client sessions, as in Raft: each command is applied once, however often it was sent. A command's reply is kept until the process that
-//! issued the command has it. The sessions are part of the replicated state, and also hold the highest fencing token of each fence.
+//! issued the command has it. The sessions are part of the replicated state, and also hold the highest fencing token of each fence,
+//! the request ids and the agreed time.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
-use crate::batch::Command;
+use crate::batch::{Command, Condition};
+use crate::requests::Requests;
 use crate::{Failure, State};
 
 /// The number of skipped commands that are remembered.
 const SKIPPED_MAX: usize = 1024;
 
 /// What has come of a command.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Answer {
     /// The command was applied, and this is the result of [`State::apply`].
     Reply(Vec<u8>),
@@ -23,6 +25,12 @@ pub enum Answer {
     Panicked,
     /// The command wasn't applied, because a command with a higher [fencing token](crate::Fence) came first.
     Deposed,
+    /// The command wasn't applied now, because its [request id](crate::RequestId) is too old to tell whether it was applied before.
+    RequestExpired,
+    /// The command wasn't applied, because another command has used its request id.
+    RequestReused,
+    /// The command was applied before under its request id, but this replica doesn't have the reply.
+    ReplyForgotten,
     /// There is no reply: the command had no payload, or the replica has lost track of it. It may have been applied.
     Unknown,
 }
@@ -38,37 +46,43 @@ pub(crate) struct Sessions {
     skipped: BTreeSet<u64>,
     /// The highest token of each fence.
     fences: VecMap<Vec<u8>, u64>,
+    /// The request ids that were used.
+    requests: Requests,
+    /// The agreed time of the last entry.
+    pub(crate) time: Duration,
 }
-/// The session of one process.
 
+/// The session of one process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Session {
     /// The random number that identifies the process.
     incarnation: u64,
     /// Number of the last command that was applied.
     last: u64,
-    /// Replies that the process may not have yet, in the order of their numbers; `None` for a command that was skipped.
-    answers: VecDeque<(u64, Option<Vec<u8>>)>,
-    /// The numbers of the commands that a fence has refused, as long as the process may not know that.
-    refused: VecDeque<u64>,
+    /// The answers that the process may not have yet, in the order of their numbers.
+    answers: VecDeque<(u64, Answer)>,
 }
 
 impl Session {
     fn answer(&self, number: u64) -> Answer {
-        match self.answers.binary_search_by_key(&number, |it| it.0) {
-            Ok(at) => self.answers[at]
-                .1
-                .clone()
-                .map_or(Answer::Panicked, Answer::Reply),
-            Err(_) if self.refused.binary_search(&number).is_ok() => Answer::Deposed,
-            Err(_) => Answer::Unknown,
-        }
+        let found = self.answers.binary_search_by_key(&number, |it| it.0);
+        found.map_or(Answer::Unknown, |at| self.answers[at].1.clone())
     }
 }
 
 impl Sessions {
-    /// Applies a command if it is the next one of its process, and its index isn't among `skips`. Returns its reply if there is one. A
-    /// process resends its commands until they are committed, beginning with the first uncommitted one.
+    /// Creates the sessions of an initial state that already has this many commands, up to this agreed time.
+    pub(crate) fn initial(commands: u64, time: Duration) -> Self {
+        Self {
+            commands,
+            time,
+            requests: Requests::after(commands),
+            ..Self::default()
+        }
+    }
+
+    /// Applies a command if it is the next one of its process, its condition holds, and its index isn't among `skips`. Returns the reply
+    /// if the state has given one now. A process resends its commands until they are committed, beginning with the first uncommitted one.
     pub(crate) fn apply(
         &mut self,
         command: &Command,
@@ -86,39 +100,64 @@ impl Sessions {
         if session.incarnation != command.incarnation || command.number != session.last + 1 {
             return Ok(None);
         }
-        while session
-            .answers
-            .pop_front_if(|(oldest, _)| *oldest < command.awaited)
-            .is_some()
-        {}
-        while session
-            .refused
-            .pop_front_if(|it| *it < command.awaited)
-            .is_some()
-        {}
-        let is_refused = command.fence.is_some_and(|(name, token)| {
-            let highest = self.fences.entry(name.to_vec()).or_default();
-            *highest = token.max(*highest);
-            token < *highest
-        });
-        if is_refused {
-            session.refused.push_back(command.number);
-        } else if let Some(payload) = command.payload {
-            let index = self.commands + 1;
-            if skips.contains(&index) {
-                session.answers.push_back((command.number, None));
-                self.skipped.insert(index);
-                if self.skipped.len() > SKIPPED_MAX {
-                    self.skipped.pop_first();
+        let refusal = command.condition.as_ref().and_then(|it| self.refusal(it));
+        let is_refused = refusal.is_some();
+        let answer = match (refusal, command.payload) {
+            (Some(answer), _) => answer,
+            (None, None) => Answer::Unknown,
+            (None, Some(payload)) => {
+                let answer = self.execute(payload, skips, state)?;
+                if let Some(Condition::Once { id, digest }) = command.condition {
+                    self.requests.record(id, digest, &answer);
                 }
-            } else if let Some(reply) = state.apply(index, payload)? {
-                session.answers.push_back((command.number, Some(reply)));
+                answer
             }
-            self.commands = index;
-        }
+        };
+        let session = self.processes.entry(command.node).or_default();
         session.last = command.number;
-        let answer = session.answers.back().filter(|it| it.0 == command.number);
-        Ok(answer.and_then(|it| it.1.as_deref()))
+        let answers = &mut session.answers;
+        while answers.pop_front_if(|it| it.0 < command.awaited).is_some() {}
+        answers.push_back((command.number, answer));
+        Ok(match answers.back() {
+            Some((_, Answer::Reply(reply))) if !is_refused => Some(reply),
+            _ => None,
+        })
+    }
+
+    /// Returns the answer to a command whose condition doesn't hold; `None` if it holds. A higher fencing token is recorded.
+    fn refusal(&mut self, condition: &Condition) -> Option<Answer> {
+        match condition {
+            Condition::Fence(fence) => {
+                let highest = self.fences.entry(fence.name.clone()).or_default();
+                *highest = fence.token.max(*highest);
+                (fence.token < *highest).then_some(Answer::Deposed)
+            }
+            Condition::Once { id, digest } => self.requests.answer(*id, *digest, self.commands),
+            Condition::NotBefore(deadline) => (self.time < *deadline).then_some(Answer::Unknown),
+        }
+    }
+
+    /// Gives a command the next index, and has the state apply it unless that index is among `skips`.
+    fn execute(
+        &mut self,
+        payload: &[u8],
+        skips: &BTreeSet<u64>,
+        state: &mut impl State,
+    ) -> Result<Answer, Failure> {
+        let index = self.commands + 1;
+        let answer = if skips.contains(&index) {
+            self.skipped.insert(index);
+            if self.skipped.len() > SKIPPED_MAX {
+                self.skipped.pop_first();
+            }
+            Answer::Panicked
+        } else {
+            state.set_time(self.time);
+            let reply = state.apply(index, payload)?;
+            reply.map_or(Answer::Unknown, Answer::Reply)
+        };
+        self.commands = index;
+        Ok(answer)
     }
 
     /// Returns true if the command with this index was given to the state.
@@ -172,7 +211,7 @@ mod tests {
                 number,
                 awaited,
                 payload: Some(&[1]),
-                fence: None,
+                condition: None,
             };
             sessions
                 .apply(&command, &BTreeSet::new(), &mut sum)

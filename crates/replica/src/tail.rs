@@ -1,9 +1,9 @@
-//! A queue of a term's latest entries. A member keeps one for the entries that its log can't take yet, and the sequencer keeps one for each
-//! follower whose stream is full.
+//! A queue of a term's latest entries. A member keeps one for the entries that its log can't take yet, and one for the entries that its
+//! snapshot has just replaced. The sequencer keeps one for each follower whose stream is full.
 
 use alloc::collections::VecDeque;
 
-use crate::log::{Entry, Position};
+use crate::log::{Entry, Position, to_usize};
 
 /// Consecutive entries.
 #[derive(Clone, Debug, Default, Hash)]
@@ -28,6 +28,27 @@ impl Tail {
             term: self.entries.back().map_or(self.before.term, |it| it.term),
             index: self.before.index + self.entries.len() as u64,
         }
+    }
+
+    /// Returns the last position that this queue shares with a log whose terms end at the positions `others`.
+    pub(crate) fn last_common_position(&self, others: &[Position]) -> Option<Position> {
+        let shared = others.iter().filter_map(|other| {
+            let count = self.entries.partition_point(|it| it.term <= other.term);
+            let own = Position {
+                term: count
+                    .checked_sub(1)
+                    .map_or(self.before.term, |at| self.entries[at].term),
+                index: self.before.index + count as u64,
+            };
+            (own.term == other.term && other.index >= self.before.index).then(|| own.min(*other))
+        });
+        shared.max().filter(|_| !self.entries.is_empty())
+    }
+
+    /// Returns the entries after this index.
+    pub(crate) fn after(&self, index: u64) -> impl Iterator<Item = &Entry> {
+        let known = to_usize(index.saturating_sub(self.before.index));
+        self.entries.range(known.min(self.entries.len())..)
     }
 
     /// Makes the next entry follow the position `last`. The queued entries are dropped unless they end there.

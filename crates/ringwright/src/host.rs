@@ -44,7 +44,7 @@ pub trait SimulatedMachine: Debug + Send + Sync {
     /// Returns the next random number.
     fn random(&self) -> u64;
 
-    /// Returns the time of day, which never goes back.
+    /// Returns the time of day, which may jump.
     fn since_1970(&self) -> Duration;
 
     /// Returns how much faster than tokio's clock the machine's clock runs, in parts per million.

@@ -66,6 +66,8 @@ struct Machines {
     systems: BTreeMap<String, System>,
     /// The largest clock error of hosts that are added from now on, in parts per million.
     clock_error: u32,
+    /// True if the time of day jumps on the hosts that are added from now on.
+    steps_clocks: bool,
     /// True if each boot prepares a second process of the program, for [`FaultKind::SecondProcess`](crate::FaultKind::SecondProcess).
     has_second_processes: bool,
     /// The source of each host's seed.
@@ -88,6 +90,7 @@ impl SimHosts {
         Self(Rc::new(RefCell::new(Machines {
             systems: BTreeMap::new(),
             clock_error: 0,
+            steps_clocks: false,
             has_second_processes: false,
             rng: Rng::new(seed),
         })))
@@ -99,6 +102,11 @@ impl SimHosts {
         self.0.borrow_mut().clock_error = most;
     }
 
+    /// Makes the time of day jump every 7 s, by up to a day in either direction, on the machines that are added from now on.
+    pub(crate) fn step_clocks(&self) {
+        self.0.borrow_mut().steps_clocks = true;
+    }
+
     /// Adds a host; use this instead of [`Sim::host`]. If a task of its node panics, [`Sim::step`] returns an error.
     pub fn add<'a, F: Future<Output = turmoil::Result> + 'static>(
         &self,
@@ -107,7 +115,9 @@ impl SimHosts {
         software: impl Fn() -> F + 'a,
     ) {
         let (machines, address) = (&mut *self.0.borrow_mut(), sim.lookup(name));
-        let system = System::new(Some(address), machines.clock_error, machines.rng.bits());
+        let seed = machines.rng.bits();
+        let mut system = System::new(Some(address), machines.clock_error, seed);
+        system.clock_steps = machines.steps_clocks.then_some(seed);
         machines.systems.insert(name.to_owned(), system.clone());
         let (has_second, own_name) = (machines.has_second_processes, name.to_owned());
         sim.host(name, move || {

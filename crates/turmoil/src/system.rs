@@ -104,6 +104,11 @@ impl State {
     }
 }
 
+/// If a machine's time of day is stepped, that happens at intervals of this many seconds.
+const CLOCK_STEP_SECONDS: u64 = 7;
+/// The largest such step, forwards or backwards, in seconds.
+const CLOCK_STEP_SECONDS_MAX: u64 = 86_400;
+
 /// The conditions that a search changes on a machine while it runs.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Conditions {
@@ -128,6 +133,8 @@ pub struct System {
     address: Option<IpAddr>,
     /// How much faster than the simulation's clock this machine's clock runs, in parts per million.
     clock_error: i32,
+    /// The seed of the steps of the time of day; `None` if the time of day is right.
+    pub(crate) clock_steps: Option<u64>,
 }
 
 impl System {
@@ -154,6 +161,7 @@ impl System {
             conditions: watch::Sender::default(),
             address,
             clock_error: i32::try_from(drawn).expect("the error is small"),
+            clock_steps: None,
         }
     }
 
@@ -282,7 +290,13 @@ impl host::SimulatedMachine for System {
     }
 
     fn since_1970(&self) -> Duration {
-        EPOCH + turmoil::sim_elapsed().unwrap_or_default()
+        let elapsed = turmoil::sim_elapsed().unwrap_or_default();
+        let Some(seed) = self.clock_steps else {
+            return EPOCH + elapsed;
+        };
+        let period = elapsed.as_secs() / CLOCK_STEP_SECONDS;
+        let error = Rng::new(seed ^ period).range(0, CLOCK_STEP_SECONDS_MAX);
+        EPOCH + elapsed + Duration::from_secs(error)
     }
 
     fn clock_error(&self) -> i32 {

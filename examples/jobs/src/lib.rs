@@ -6,8 +6,8 @@ use std::time::Duration;
 use ringwright::{Replica, State};
 use serde::{Deserialize, Serialize};
 
-/// Maximum time for a job, in milliseconds.
-const LEASE: u64 = 5000;
+/// Maximum time for a job.
+const LEASE: Duration = Duration::from_secs(5);
 
 /// The queue.
 #[derive(Default, Serialize, Deserialize)]
@@ -15,9 +15,9 @@ pub struct Jobs {
     /// The number of jobs ever added, which numbers them.
     added: u64,
     /// Open jobs by number: the job, the end of its lease, and the number of times it was taken.
-    open: BTreeMap<u64, (String, u64, u32)>,
-    /// The latest time that any worker has passed, in milliseconds.
-    now: u64,
+    open: BTreeMap<u64, (String, Duration, u32)>,
+    /// The agreed time, which is the same on all nodes.
+    now: Duration,
     /// Completed jobs, in order.
     pub done: Vec<String>,
 }
@@ -27,8 +27,8 @@ pub struct Jobs {
 pub enum Command {
     /// Adds a job.
     Add(String),
-    /// Takes a job. Replicated state must not read a clock, so the worker passes the time in milliseconds.
-    Take(u64),
+    /// Takes a job.
+    Take,
     /// Completes a job, given its number and the number of times it had been taken.
     Done(u64, u32),
 }
@@ -38,15 +38,17 @@ impl State for Jobs {
     /// The taken job: the arguments for `Done`, and the job itself.
     type Reply = Option<(u64, u32, String)>;
 
+    fn set_time(&mut self, now: Duration) {
+        self.now = now;
+    }
+
     fn apply(&mut self, command: Command) -> Self::Reply {
         match command {
             Command::Add(job) => {
                 self.added += 1;
-                self.open.insert(self.added, (job, 0, 0));
+                self.open.insert(self.added, (job, Duration::ZERO, 0));
             }
-            Command::Take(now) => {
-                // The workers' clocks differ.
-                self.now = self.now.max(now);
+            Command::Take => {
                 let mut open = self.open.iter_mut();
                 let (id, (job, until, turn)) = open.find(|(_, it)| it.1 <= self.now)?;
                 (*until, *turn) = (self.now + LEASE, *turn + 1);
@@ -62,13 +64,13 @@ impl State for Jobs {
     }
 }
 
-/// Takes and completes jobs forever. `now` returns the time in milliseconds.
-pub async fn work<F>(jobs: Replica<Jobs>, now: impl Fn() -> u64, act: impl Fn(String) -> F)
+/// Takes and completes jobs forever.
+pub async fn work<F>(jobs: Replica<Jobs>, act: impl Fn(String) -> F)
 where
     F: Future<Output = ()>,
 {
     loop {
-        if let Ok(Some((id, turn, job))) = jobs.apply(Command::Take(now())).await {
+        if let Ok(Some((id, turn, job))) = jobs.apply(Command::Take).await {
             act(job).await;
             // If this fails, the lease expires and the job is done again.
             let _ = jobs.apply(Command::Done(id, turn)).await;

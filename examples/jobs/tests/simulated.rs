@@ -42,8 +42,7 @@ async fn worker(me: u32, observed: Observed) -> turmoil::Result {
             }
         }
     });
-    let now = || u64::try_from(turmoil::sim_elapsed().unwrap_or_default().as_millis()).unwrap();
-    work(jobs, now, |job| {
+    work(jobs, |job| {
         observed.begun.lock().unwrap().push((me, job));
         tokio::time::sleep(Duration::from_secs(1))
     })

@@ -3,34 +3,38 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright::{ClusterError, LeaseGuard, Node, Replica, State};
+use ringwright::replica::ApplyError;
+use ringwright::{ClusterError, Node, Replica, State};
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
 
 /// The replicated state.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Locks {
-    /// Each session's time to live, and the number of its last renewal.
-    sessions: BTreeMap<u64, (Duration, u64)>,
+    /// The agreed time, which is the same on all instances.
+    now: Duration,
+    /// Each session's time to live, and its deadline.
+    sessions: BTreeMap<u64, (Duration, Duration)>,
     /// Each lock's session and token.
     pub held: BTreeMap<String, (u64, u64)>,
-    /// A counter that every command increments. It provides session ids, renewal numbers and fencing tokens.
+    /// A counter that every command increments. It provides session ids and fencing tokens.
     last: u64,
 }
 
 /// A change of the state.
-#[derive(Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub enum Command {
     /// Opens a session with this time to live.
     Open(Duration),
     /// Renews the session with this id.
     Renew(u64),
-    /// Ends a session unless it was renewed after the renewal with this number.
-    Close(u64, u64),
+    /// Ends the session with this id.
+    Close(u64),
     /// Takes the named lock for a session.
     Lock(String, u64),
     /// Releases the named lock if this session holds it.
     Unlock(String, u64),
+    /// Ends the sessions whose deadlines have passed. The replica issues this command itself.
+    Expire,
 }
 
 /// Why a command was refused.
@@ -47,14 +51,27 @@ impl State for Locks {
     /// The new session, the lock's token, or another number that only rises.
     type Reply = Result<u64, Denied>;
 
+    fn set_time(&mut self, now: Duration) {
+        self.now = now;
+    }
+
+    fn timer(&self) -> Option<(Duration, Command)> {
+        // A service with many thousands of sessions would keep them sorted by their deadlines.
+        Some((self.sessions.values().map(|(_, deadline)| *deadline).min()?, Command::Expire))
+    }
+
     fn apply(&mut self, command: Command) -> Self::Reply {
         self.last += 1;
         match command {
-            Command::Open(ttl) => drop(self.sessions.insert(self.last, (ttl, self.last))),
-            Command::Renew(id) => self.sessions.get_mut(&id).ok_or(Denied::NoSession)?.1 = self.last,
-            Command::Close(id, renewal) => {
-                self.sessions.retain(|other, it| *other != id || it.1 > renewal);
-                self.held.retain(|_, it| self.sessions.contains_key(&it.0));
+            Command::Open(ttl) => drop(self.sessions.insert(self.last, (ttl, self.now.saturating_add(ttl)))),
+            Command::Renew(id) => {
+                let (ttl, deadline) = self.sessions.get_mut(&id).ok_or(Denied::NoSession)?;
+                *deadline = self.now.saturating_add(*ttl);
+            }
+            Command::Close(_) | Command::Expire => {
+                let is_over = |id, deadline| deadline <= self.now || matches!(command, Command::Close(closed) if closed == id);
+                self.sessions.retain(|id, (_, deadline)| !is_over(*id, *deadline));
+                self.held.retain(|_, (session, _)| self.sessions.contains_key(session));
             }
             Command::Lock(name, id) => {
                 self.sessions.get(&id).ok_or(Denied::NoSession)?;
@@ -67,30 +84,35 @@ impl State for Locks {
     }
 }
 
-/// Ends the sessions that aren't renewed, whenever this node leads. Returns when the node has ended.
-pub async fn expire_sessions(node: &Node, locks: &Replica<Locks>) -> Result<(), ClusterError> {
-    let candidacy = node.lead("expiry").await?;
+/// Waits until a lock is free, and takes it for a session. Returns the lock's token, or [`Denied::NoSession`].
+pub async fn wait_for_lock(locks: &Replica<Locks>, name: &str, session: u64) -> Result<Result<u64, Denied>, ApplyError> {
     loop {
-        let guard = candidacy.won().await?;
-        tokio::select! {
-            biased;
-            () = guard.ending() => {}
-            () = expire(locks, &guard) => {}
+        // The index is read first, so that a release just after the attempt is among the changes.
+        let (index, ()) = locks.read_indexed(|_| ()).await?;
+        match locks.apply(Command::Lock(name.into(), session)).await? {
+            Err(Denied::HeldBy(_)) => {}
+            reply => return Ok(reply),
+        }
+        let mut changes = locks.changes(index);
+        // A reader that is too far behind gets an error. Another attempt is right then too.
+        while let Ok(change) = changes.next().await {
+            match change.command {
+                Command::Close(_) | Command::Expire => break,
+                Command::Unlock(released, _) if released == name => break,
+                _ => {}
+            }
         }
     }
 }
 
-/// Clocks differ, so each leader counts a session's time from when it has first seen the last renewal.
-async fn expire(locks: &Replica<Locks>, guard: &LeaseGuard) {
-    let mut seen = BTreeMap::new();
+/// Prints the number of sessions and locks once a minute, on one instance only: the leader. Returns when the node has ended.
+pub async fn report(node: &Node, locks: &Replica<Locks>) -> Result<(), ClusterError> {
+    let candidacy = node.lead("reporter").await?;
     loop {
-        sleep(Duration::from_millis(250)).await;
-        let sessions = locks.peek(|it| it.sessions.clone()).await.unwrap_or_default();
-        seen.retain(|(id, renewal), _| sessions.get(id).is_some_and(|it| it.1 == *renewal));
-        for (id, (ttl, renewal)) in sessions {
-            if seen.entry((id, renewal)).or_insert_with(Instant::now).elapsed() > ttl {
-                // After an error, the next round or the next leader tries again.
-                let _ = locks.apply_as(guard, Command::Close(id, renewal)).await;
+        let guard = candidacy.won().await?;
+        while tokio::time::timeout(Duration::from_secs(60), guard.ending()).await.is_err() {
+            if let Ok((sessions, held)) = locks.read(|it| (it.sessions.len(), it.held.len())).await {
+                println!("{sessions} sessions hold {held} locks");
             }
         }
     }

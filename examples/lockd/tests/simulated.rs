@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use lockd::{Command, Locks, expire_sessions};
+use lockd::{Command, Locks, report, wait_for_lock};
+use ringwright::replica::ApplyError;
 use ringwright::{Node, Replica};
 use ringwright_turmoil::Search;
 use tokio::time::sleep;
@@ -18,12 +19,23 @@ fn now() -> Duration {
     turmoil::sim_elapsed().unwrap()
 }
 
+/// Opens exactly one session, however often its request has to be sent.
+async fn open_session(locks: &Replica<Locks>) -> Option<u64> {
+    let id = locks.request_id().await.ok()?;
+    loop {
+        match locks.apply_once(id, Command::Open(TTL)).await {
+            Err(ApplyError::Unknown(_) | ApplyError::Unavailable(_)) => {}
+            reply => return reply.ok()?.ok(),
+        }
+    }
+}
+
 /// A client that takes the lock and never gives it back, so only the end of its session frees it.
 async fn client(locks: &Replica<Locks>, grants: &Grants) {
     loop {
         let asked = now();
-        if let Ok(Ok(session)) = locks.apply(Command::Open(TTL)).await
-            && let Ok(Ok(token)) = locks.apply(Command::Lock("printer".into(), session)).await
+        if let Some(session) = open_session(locks).await
+            && let Ok(Ok(token)) = wait_for_lock(locks, "printer", session).await
         {
             grants.borrow_mut().push((token, session, asked, now()));
         }
@@ -37,7 +49,7 @@ async fn instance(me: u32, grants: Grants) -> turmoil::Result {
     let locks = node.replica("locks", Locks::default()).await?;
     tokio::select! {
         biased;
-        ended = expire_sessions(&node, &locks) => Ok(ended?),
+        ended = report(&node, &locks) => Ok(ended?),
         () = client(&locks, &grants) => Ok(()),
     }
 }

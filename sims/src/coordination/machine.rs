@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ringwright_node::coordination::registry::{Candidacy, Command, Profile, Registry, Shard};
 use ringwright_node::coordination::replica::{
-    self, Answer, Config, Failure, Fence, Log, LogCondition, SnapshotFile, State, Stop,
+    self, Answer, Condition, Config, Failure, Fence, Log, LogCondition, SnapshotFile, State, Stop,
 };
 use ringwright_node::coordination::{
     ClusterInput, Input, Open, Output, ReplicaId, ReplicaInput, Start,
@@ -260,7 +260,10 @@ impl Machine {
         for (&id, open) in self.replicas.range_mut(LEDGER..) {
             let command = judge.new_command(self.fence.as_ref().map_or(0, |it| it.token));
             open.commands.insert(command, judge.highest_known(id));
-            let commands = vec![(command.to_le_bytes().into(), self.fence.clone())];
+            let commands = vec![(
+                command.to_le_bytes().into(),
+                self.fence.clone().map(Condition::Fence),
+            )];
             self.inputs
                 .push_back(Input::Replica(id, ReplicaInput::Commands(commands)));
             self.last_call += 1;

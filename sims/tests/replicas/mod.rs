@@ -2,21 +2,24 @@
 //!
 //! This module has the shared harness: a [`Lab`] of turmoil hosts that each run a node, and a replicated [`List`].
 
+mod changes;
 mod cluster;
 mod damage;
 mod handles;
 mod identity;
 mod own_store;
+mod retries;
 mod service;
 mod sick;
 mod stateful_set;
+mod time;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, Machine, OpenError, Replication};
+use ringwright::replica::{ApplyError, Machine, OpenError, Replication, RequestId};
 use ringwright::{Builder, Node, Replica, State};
 use ringwright_turmoil::Files;
 use ringwright_turmoil::SimHosts;
@@ -70,6 +73,13 @@ fn name(id: u32) -> String {
 impl Lab {
     fn new(count: u32, seed: u64) -> Self {
         Self::with((1..=count).map(|me| builder(me, count)), seed)
+    }
+
+    /// Returns a cluster of one node, which has been founded.
+    fn single(seed: u64) -> Self {
+        let mut lab = Self::new(1, seed);
+        lab.on(1, async |node| node.found().await).unwrap();
+        lab
     }
 
     fn with(nodes: impl IntoIterator<Item = Builder>, seed: u64) -> Self {
@@ -182,6 +192,20 @@ impl Lab {
     ) -> Result<usize, ApplyError> {
         let text = text.to_owned();
         self.call(on, async |it| it.apply(text).await)
+    }
+
+    fn request_id<S: Machine>(&mut self, on: &HostReplica<S>) -> RequestId {
+        self.call(on, async |it| it.request_id().await).unwrap()
+    }
+
+    fn add_once<S: Machine<Command = String, Reply = usize>>(
+        &mut self,
+        on: &HostReplica<S>,
+        id: RequestId,
+        text: &str,
+    ) -> Result<usize, ApplyError> {
+        let text = text.to_owned();
+        self.call(on, async move |it| it.apply_once(id, text).await)
     }
 
     fn read(&mut self, on: &HostReplica<List>) -> Result<Vec<String>, ApplyError> {

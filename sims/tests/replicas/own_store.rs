@@ -4,7 +4,7 @@ use std::io::{self, Read, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ringwright::replica::{Checkpoint, Storage, Stored};
+use ringwright::replica::{ApplyError, Checkpoint, Storage, Stored};
 
 use super::{HostReplica, Lab};
 
@@ -20,6 +20,8 @@ struct Tables {
     durable: (u64, String),
     /// True while the database returns errors.
     is_failing: bool,
+    /// True if the database can tell its earlier replies.
+    has_replies: bool,
 }
 
 struct View(Database, (u64, String));
@@ -37,6 +39,12 @@ impl Storage for Database {
         assert_eq!(std::mem::replace(&mut tables.current.0, index) + 1, index);
         tables.current.1 += &text;
         Ok(tables.current.1.len())
+    }
+
+    fn reply(&self, index: u64) -> io::Result<Option<usize>> {
+        // In these tests, each command adds one letter.
+        let has_replies = self.0.lock().unwrap().has_replies;
+        Ok(has_replies.then(|| index.try_into().unwrap()))
     }
 
     fn applied(&self) -> io::Result<u64> {
@@ -121,4 +129,33 @@ fn a_store_that_fails_only_holds_up_its_own_replica() {
     );
     databases[2].0.lock().unwrap().is_failing = false;
     assert_eq!(text(&mut lab, &third), "ab");
+}
+
+#[test]
+fn a_retry_after_a_restart_is_not_applied_again_and_gets_the_reply_that_the_store_has_kept() {
+    let (mut lab, databases) = (Lab::new(3, 1), [(); 3].map(|()| Database::default()));
+    let open = |lab: &mut Lab| {
+        [1, 2, 3].map(|id| lab.open(id, Stored(databases[id as usize - 1].clone())))
+    };
+    let before = open(&mut lab);
+    // The last snapshot is made before the request, so the replicas have to repeat the request from their logs.
+    for _ in 0..6 {
+        lab.add(&before[0], "a").unwrap();
+    }
+    let id = lab.request_id(&before[0]);
+    assert_eq!(lab.add_once(&before[0], id, "b"), Ok(7));
+    lab.pass(Duration::from_millis(100));
+    databases[0].0.lock().unwrap().has_replies = true;
+    for id in 1..=3 {
+        lab.reboot(id);
+    }
+    let after = open(&mut lab);
+    assert_eq!(lab.add_once(&after[0], id, "b"), Ok(7));
+    assert_eq!(
+        lab.add_once(&after[1], id, "b"),
+        Err(ApplyError::ReplyForgotten)
+    );
+    for replica in &after {
+        assert_eq!(text(&mut lab, replica), "aaaaaab");
+    }
 }

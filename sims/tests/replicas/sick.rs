@@ -231,3 +231,29 @@ fn a_leadership_changes_hands_while_a_third_node_is_paused() {
     lab.pass(ms(50));
     assert!(lab.leads(2, &second));
 }
+
+#[test]
+fn a_node_that_is_behind_fetches_faster_than_commands_arrive() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    lab.add(&lists[0], "first").unwrap();
+    lab.move_away(3, ms(100));
+    lab.sim.crash(name(3));
+    // 150 KB a second are three times as much as parts of the usual size and their pauses carry over this distance.
+    let writer = lists[0].1.clone();
+    lab.begin(1, async move |_| {
+        loop {
+            writer.apply("x".repeat(15_000)).await.unwrap();
+            sleep(ms(100)).await;
+        }
+    });
+    lab.pass(ms(10_000));
+    lab.reboot(3);
+    let third = lab.open(3, List::default());
+    lab.pass(ms(12_000));
+    assert!(
+        lab.call(&third, async |it| it.status().await)
+            .unwrap()
+            .serves
+    );
+}

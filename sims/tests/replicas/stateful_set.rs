@@ -96,8 +96,8 @@ fn restore_with_a_setting_that_stays() {
     let mut backup = lab.hosts.disk("n1").read("/backup".as_ref()).unwrap();
     let token = u64::from_le_bytes(backup[40..48].try_into().unwrap()) + 10 * 365 * 86_400_000_000;
     backup[40..48].copy_from_slice(&token.to_le_bytes());
-    let sum = xxhash_rust::xxh3::xxh3_64(&backup[..48]);
-    backup[48..56].copy_from_slice(&sum.to_le_bytes());
+    let sum = xxhash_rust::xxh3::xxh3_64(&backup[..56]);
+    backup[56..64].copy_from_slice(&sum.to_le_bytes());
     let open = |lab: &mut Lab, id| {
         lab.open_with(id, List::default(), |it| it.restore("/backup"))
             .unwrap()

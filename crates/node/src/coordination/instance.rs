@@ -8,7 +8,9 @@ use core::mem::replace;
 use core::time::Duration;
 
 use ringwright_map::VecMap;
-use ringwright_replica::{self as replica, Fence, LogCondition, Replica, UnavailabilityReason};
+use ringwright_replica::{
+    self as replica, Condition, Fence, LogCondition, Replica, UnavailabilityReason,
+};
 
 use super::calls::{Calls, ForceCall, VoterChange};
 use super::io::{Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report, RingRequest};
@@ -149,9 +151,9 @@ impl ReplicaInstance {
             ReplicaInput::Commands(commands) => {
                 self.send_fences(fences);
                 let first = self.replica.last_command() + 1;
-                for (payload, fence) in commands {
-                    match fence {
-                        Some(fence) => self.replica.command_as(fence, Some(payload)),
+                for (payload, condition) in commands {
+                    match condition {
+                        Some(condition) => self.replica.command_if(condition, Some(payload)),
                         None => self.replica.command(payload),
                     };
                 }
@@ -214,7 +216,9 @@ impl ReplicaInstance {
     /// From then on, the replica refuses the commands of earlier owners.
     fn send_fences(&mut self, fences: &Fences) {
         for (token, fence) in fences.range(self.fence_token + 1..) {
-            self.fence_command = self.replica.command_as(fence.clone(), None);
+            self.fence_command = self
+                .replica
+                .command_if(Condition::Fence(fence.clone()), None);
             self.fence_token = *token;
         }
     }
@@ -347,10 +351,10 @@ impl ReplicaInstance {
             outbox.outputs.extend(self.calls.peeks.drain(..).map(read));
         }
         if self.wants_backup
-            && let Some((file, commands)) = self.replica.take_backup()
+            && let Some((file, commands, time)) = self.replica.take_backup()
         {
             self.wants_backup = false;
-            self.report(Report::Backup(file, commands), outbox);
+            self.report(Report::Backup(file, commands, time), outbox);
         }
         if serves && !self.calls.forces.is_empty() {
             self.answer_forces(outbox);

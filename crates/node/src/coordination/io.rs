@@ -82,9 +82,9 @@ pub struct Start {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum ReplicaInput {
-    /// Issues commands, each with its fence if it has one. They get consecutive numbers, which end with
+    /// Issues commands, each with its condition if it has one. They get consecutive numbers, which end with
     /// [`Replica::last_command`](replica::Replica::last_command).
-    Commands(Vec<(Vec<u8>, Option<Fence>)>),
+    Commands(Vec<(Vec<u8>, Option<replica::Condition>)>),
     /// Requests [`replica::Output::Read`] with this call's number, once the state has everything that is committed now.
     Read(u64),
     /// Like [`ReplicaInput::Read`], but answered as soon as the replica has any state, which may be stale.
@@ -227,8 +227,8 @@ pub enum Report {
     },
     /// The call with this number has ended. A read that succeeds ends with [`replica::Output::Read`] instead.
     Call(u64, Outcome),
-    /// This snapshot, with this number of commands, is the backup that was requested.
-    Backup(SnapshotFile, u64),
+    /// This snapshot, with this number of commands and this agreed time, is the backup that was requested.
+    Backup(SnapshotFile, u64, Duration),
 }
 
 /// How a call has ended.

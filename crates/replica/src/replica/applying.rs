@@ -16,7 +16,8 @@ use crate::log::{Entry, EntryKind, Log, LogCondition, Snapshot, SnapshotFile, to
 use crate::message::Request;
 use crate::output::{CommandExcerpt, Output};
 use crate::sessions::Sessions;
-use crate::{Failure, State};
+use crate::tail::Tail;
+use crate::{Config, Failure, State};
 
 /// Time until a command or a snapshot is tried again.
 const RETRY: Duration = Duration::from_secs(1);
@@ -46,6 +47,9 @@ pub(super) struct Applier {
     pub(super) apply_limit: u64,
     /// Size of the applied entries that the snapshot doesn't cover, in bytes.
     pub(super) applied_bytes: usize,
+    /// The last entries that the snapshot has replaced. Without them, a member that is only a little behind when a snapshot is made would
+    /// have to fetch the whole state.
+    pub(super) replaced: Tail,
     /// True if the state waits in front of a command that has panicked, and no entry that might skip the command has come since.
     is_blocked: bool,
     /// The indices of the commands that committed entries say to skip.
@@ -60,6 +64,8 @@ pub(super) struct Applier {
     compact_at: Option<Duration>,
     /// True if the state is wrong or absent until a snapshot is loaded.
     pub(super) is_invalid: bool,
+    /// True from a reset until a batch has gone to the state, which brings back its timer.
+    lacks_timer: bool,
     /// True while the caller is loading a snapshot.
     is_loading: bool,
     /// True while the caller is making a snapshot.
@@ -75,11 +81,12 @@ pub(super) struct Applier {
 }
 
 impl Applier {
-    /// Starts again from the log's snapshot, or from an initial state that has `commands` commands.
-    pub(super) fn reset(&mut self, log: &Log, commands: u64) {
+    /// Starts again from the log's snapshot, or from the initial state.
+    pub(super) fn reset(&mut self, log: &Log, config: &Config) {
         let sessions = log.base.as_ref().map(|base| base.sessions.clone());
-        self.commands = sessions.as_ref().map_or(commands, |it| it.commands);
-        self.sessions.insert(sessions.unwrap_or_default()).commands = self.commands;
+        let sessions = sessions.unwrap_or_else(|| Sessions::initial(config.commands, config.time));
+        self.commands = sessions.commands;
+        (self.sessions, self.lacks_timer) = (Some(sessions), true);
         (self.applied, self.apply_limit, self.searched) = (
             log.snapshot_index(),
             log.snapshot_index(),
@@ -87,6 +94,7 @@ impl Applier {
         );
         (self.applied_bytes, self.is_blocked) = (0, false);
         self.skips.clear();
+        self.replaced = Tail::default();
     }
 
     fn end_stall(&mut self) {
@@ -131,6 +139,7 @@ impl Compaction {
     /// Returns the [`Failure`] of the first command that the state fails to apply.
     pub fn replay(mut self, state: &mut impl State) -> Result<(), Failure> {
         for entry in self.entries {
+            self.sessions.time = entry.time;
             for command in entry.commands() {
                 self.sessions.apply(&command, &self.skips, state)?;
             }
@@ -168,7 +177,9 @@ impl Replica {
         let applier = &self.applier;
         let may_apply = applier.retry_at.is_none() && !applier.is_blocked;
         let until = if may_apply { applier.searched } else { 0 };
-        let is_due = applier.applied < until || self.digests.is_wanted();
+        let is_due = applier.applied < until
+            || self.digests.is_wanted()
+            || applier.lacks_timer && self.serves();
         if !is_due || applier.is_applying || applier.is_invalid {
             return None;
         }
@@ -191,7 +202,7 @@ impl Replica {
             wants_digest: self.digests.begin_batch(),
             sessions: self.applier.sessions.take().expect("no batch is away"),
         };
-        self.applier.is_applying = true;
+        (self.applier.is_applying, self.applier.lacks_timer) = (true, false);
         Some(Box::new(batch))
     }
 
@@ -216,6 +227,7 @@ impl Replica {
                 "an uncommitted entry was applied"
             );
             applier.end_stall();
+            self.clock.set_timer(batch.timer);
             self.complete_applied(last, batch.answers);
             self.on_effects(now, batch.effects, batch.digest);
             if let Some((command, failure)) = batch.failure {
@@ -275,7 +287,7 @@ impl Replica {
 
     /// Has the state replaced by the log's snapshot.
     pub(super) fn load(&mut self) {
-        self.applier.reset(&self.log, 0);
+        self.applier.reset(&self.log, &self.config);
         self.digests.clear();
         // A snapshot that ends meanwhile would be ahead of the state.
         self.applier.compacted = None;
@@ -331,7 +343,7 @@ impl Replica {
     /// Empties the log, and forgets the snapshots that are in progress.
     pub(super) fn drop_log(&mut self) {
         self.rebase(None);
-        self.applier.reset(&self.log, self.config.commands);
+        self.applier.reset(&self.log, &self.config);
         self.applier.compacted = None;
         self.fetching.download = None;
         self.served_snapshots.clear();
@@ -358,10 +370,12 @@ impl Replica {
         self.applier.snapshot_requesters.remove(&self.config.me);
     }
 
-    /// Returns the snapshot that [`Replica::request_backup`] has asked for, and the number of commands in it, once it is made.
-    pub fn take_backup(&mut self) -> Option<(SnapshotFile, u64)> {
+    /// Returns the snapshot that [`Replica::request_backup`] has asked for, once it is made, with its number of commands and its agreed
+    /// time. A restore passes these to [`Config::with_commands`] and [`Config::with_time`].
+    pub fn take_backup(&mut self) -> Option<(SnapshotFile, u64, Duration)> {
         let snapshot = self.served_snapshots.remove(&self.config.me)?;
-        Some((snapshot.file?, snapshot.sessions.commands))
+        let Sessions { commands, time, .. } = snapshot.sessions;
+        Some((snapshot.file?, commands, time))
     }
 
     /// Returns the next snapshot to make, if one is due.
@@ -438,6 +452,7 @@ impl Replica {
                 self.applier
                     .skips
                     .retain(|index| *index > snapshot.sessions.commands);
+                self.keep_replaced(snapshot.last.index);
                 self.rebase(Some(snapshot));
                 let applied = self.log.between(0, self.applier.applied);
                 self.applier.applied_bytes = applied.map(Entry::size).sum();
@@ -453,6 +468,16 @@ impl Replica {
             }
         }
         self.advance();
+    }
+
+    /// Keeps the last entries up to this index, which a new snapshot is about to replace.
+    fn keep_replaced(&mut self, until: u64) {
+        let (replaced, covered) = (&mut self.applier.replaced, self.log.snapshot_index());
+        replaced.resume(self.log.position(covered).unwrap_or_default());
+        for entry in self.log.between(covered, until) {
+            replaced.push(entry.clone());
+        }
+        replaced.trim(self.config.buffer_bytes.min(self.config.log_bytes), until);
     }
 
     pub(super) fn apply_timeout(&self) -> Option<Duration> {

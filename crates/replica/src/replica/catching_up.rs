@@ -25,6 +25,9 @@ const BUSY: Duration = Duration::from_millis(250);
 const REST: u32 = 2;
 /// While no commands arrive, parts are this many times as long.
 const IDLE_FACTOR: usize = 8;
+/// A member fetches at least this many times as fast as new entries arrive, or it might never catch up. The tail holds half a snapshot,
+/// which is what arrives while the snapshot is fetched.
+const SPEEDUP: usize = 2;
 /// A donor doesn't answer while this many bytes wait in its stream.
 const BACKLOG_MAX: usize = 1 << 20;
 
@@ -44,6 +47,8 @@ pub(super) struct Fetching {
     wait: Duration,
     /// When the last commands arrived.
     pub(super) commands_at: Option<Duration>,
+    /// The size of the entries that the sequencer has sent since the last request, in bytes.
+    pub(super) arrived: usize,
     /// The snapshot that is being received.
     pub(super) download: Option<Download>,
 }
@@ -98,7 +103,13 @@ impl Replica {
     }
 
     pub(super) fn fetch_timeout(&self) -> Option<Duration> {
-        self.has_to_fetch().then_some(self.fetching.due)
+        let fetching = &self.fetching;
+        // The pause after a part ends early once the longest part is needed to keep up with the new entries.
+        let is_urgent = fetching.asked.is_none()
+            && fetching.wait.is_zero()
+            && fetching.arrived >= self.config.part_bytes * IDLE_FACTOR / SPEEDUP;
+        self.has_to_fetch()
+            .then_some(if is_urgent { self.now } else { fetching.due })
     }
 
     /// Asks for the next part if it is due.
@@ -111,10 +122,12 @@ impl Replica {
         let (donor, fetching) = (self.donor(), &mut self.fetching);
         (fetching.donor, fetching.asked) = (Some(donor), Some(now));
         fetching.due = now + TIMEOUT * (1 << fetching.failures.min(DOUBLINGS_MAX));
-        let factor = if fetching.is_busy(now) {
-            1
+        let (least, most) = (self.config.part_bytes, self.config.part_bytes * IDLE_FACTOR);
+        let needed = core::mem::take(&mut fetching.arrived).saturating_mul(SPEEDUP);
+        let bytes = if fetching.is_busy(now) {
+            needed.clamp(least, most)
         } else {
-            IDLE_FACTOR
+            most
         };
         let is_left_behind = self.is_left_behind();
         let fetch = Fetch {
@@ -131,7 +144,7 @@ impl Replica {
                 .download
                 .as_ref()
                 .map(|it| (it.file, it.offset)),
-            bytes: self.config.part_bytes * factor,
+            bytes,
         };
         // A sequencer that is behind may know of no donor yet.
         if donor != self.config.me {
@@ -221,6 +234,7 @@ impl Replica {
         let Some(after) = self
             .log
             .last_common_position(&fetch.ends)
+            .or_else(|| self.applier.replaced.last_common_position(&fetch.ends))
             .filter(|_| has_use_for_entries)
         else {
             return self.serve_snapshot(to, fetch);
@@ -228,8 +242,11 @@ impl Replica {
         self.served_snapshots.remove(&to);
         let mut bytes = 0;
         let entries = self
-            .log
-            .between(after.index, fetch.until)
+            .applier
+            .replaced
+            .after(after.index)
+            .chain(self.log.between(after.index, fetch.until))
+            .take(to_usize(fetch.until.saturating_sub(after.index)))
             .take_while(|entry| {
                 let fits = bytes < fetch.bytes;
                 bytes += entry.size();

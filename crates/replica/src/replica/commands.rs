@@ -3,11 +3,12 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::mem::take;
+use core::time::Duration;
 
 use super::{Phase, Replica};
 use crate::Failure;
 use crate::apply::OwnCommands;
-use crate::batch::{self, Batch, Fence};
+use crate::batch::{self, Batch, Condition};
 use crate::following::Following;
 use crate::log::to_usize;
 use crate::message::Request;
@@ -29,16 +30,17 @@ pub(super) struct Commands {
     pending: VecDeque<Option<Vec<u8>>>,
     /// The number of the last command.
     last: u64,
-    /// The fences of the pending commands that have one, by number.
-    fences: BTreeMap<u64, Fence>,
+    /// The conditions of the pending commands that have one, by number.
+    conditions: BTreeMap<u64, Condition>,
     /// The number of the last command that was sent.
     sent: u64,
     /// The number of the first command in the next batch.
     first: u64,
     /// The encoded payloads of the next batch.
     payloads: Vec<u8>,
-    /// True if a batch was sent since the last [`Replica::send_commands_if_possible`].
-    is_unannounced: bool,
+    /// The complete batches. They are only sent by a call that knows the present time, because the sequencer must not give a command a
+    /// time from before it was issued.
+    batches: Vec<Batch>,
 }
 
 impl Commands {
@@ -47,9 +49,10 @@ impl Commands {
         self.last + 1 - self.pending.len() as u64
     }
 
-    /// Forgets the next batch. Its commands stay pending.
+    /// Forgets the batches that weren't sent. Their commands stay pending.
     pub(super) fn drop_batch(&mut self) {
         self.payloads.clear();
+        self.batches.clear();
     }
 
     /// Panics if the numbers contradict each other.
@@ -57,8 +60,10 @@ impl Commands {
         assert!(self.sent <= self.last, "an unknown command was sent");
         let pending = self.first_pending()..=self.last;
         assert!(
-            self.fences.keys().all(|number| pending.contains(number)),
-            "a fence has outlived its command"
+            self.conditions
+                .keys()
+                .all(|number| pending.contains(number)),
+            "a condition has outlived its command"
         );
     }
 }
@@ -70,11 +75,30 @@ impl Replica {
         self.issue_command(Some(payload))
     }
 
-    /// Like [`Replica::command`], but the command gets [`Answer::Deposed`] if a higher fencing token of this fence came first. Without a
-    /// payload, the command only shuts out lower tokens.
-    pub fn command_as(&mut self, fence: Fence, payload: Option<Vec<u8>>) -> u64 {
-        self.commands.fences.insert(self.commands.last + 1, fence);
+    /// Like [`Replica::command`], but the command is only applied if the condition holds. A command with a fence but without a payload
+    /// only shuts out lower tokens.
+    pub fn command_if(&mut self, condition: Condition, payload: Option<Vec<u8>>) -> u64 {
+        self.commands
+            .conditions
+            .insert(self.commands.last + 1, condition);
         self.issue_command(payload)
+    }
+
+    /// Returns when to issue the command of the state's timer. At most one such command is under way.
+    pub(super) fn timer_timeout(&self) -> Option<Duration> {
+        let due = self.clock.due(self.sequencer().is_some())?;
+        (self.serves() && self.first_pending() > self.clock.issued).then_some(due)
+    }
+
+    /// Issues the command of the state's timer, if that is due.
+    pub(super) fn fire_timer(&mut self) {
+        if self.timer_timeout().is_some_and(|at| at <= self.now)
+            && let Some(timer) = self.clock.fire(self.now)
+        {
+            // This member only estimates the time. The condition leaves the decision to the time in the command's entry.
+            let condition = Condition::NotBefore(timer.deadline);
+            self.clock.issued = self.command_if(condition, Some(timer.command));
+        }
     }
 
     fn issue_command(&mut self, payload: Option<Vec<u8>>) -> u64 {
@@ -124,7 +148,7 @@ impl Replica {
         assert!(applied <= commands.sent, "a command was applied unsent");
         for number in commands.first_pending()..=applied {
             commands.pending.pop_front();
-            commands.fences.remove(&number);
+            commands.conditions.remove(&number);
         }
         let output = |(number, answer)| Output::Answer { number, answer };
         self.outputs.extend(answers.into_iter().map(output));
@@ -171,46 +195,45 @@ impl Replica {
         if commands.payloads.is_empty() {
             commands.first = number;
         }
-        if let Some(fence) = commands.fences.get(&number) {
-            batch::push_fence(&mut commands.payloads, fence);
+        if let Some(condition) = commands.conditions.get(&number) {
+            batch::push_condition(&mut commands.payloads, condition);
         }
         let payload = &commands.pending[to_usize(number - commands.first_pending())];
         batch::push(&mut commands.payloads, payload.as_deref());
         commands.sent = commands.sent.max(number);
         if commands.payloads.len() > MESSAGE_BYTES {
-            self.send_commands();
+            self.complete_batch();
         }
     }
 
-    /// Like [`Replica::send_commands`], unless the stream to the sequencer is full. The commands then wait, and share a message with later
-    /// commands. Returns true if any commands were sent since the last call.
+    /// Sends the commands that were issued since the last call, and returns true if there were any. While the stream to the sequencer is
+    /// full, the commands that don't fill a batch wait, and share a message with later commands.
     pub(super) fn send_commands_if_possible(&mut self) -> bool {
         let can_send =
             |it: &Following| it.sequencing.is_some() || self.links.can_send(it.sequencer);
-        let is_due =
-            !self.commands.payloads.is_empty() && self.phase.following().is_some_and(can_send);
-        if is_due {
-            self.send_commands();
+        if !self.commands.payloads.is_empty() && self.phase.following().is_some_and(can_send) {
+            self.complete_batch();
         }
-        take(&mut self.commands.is_unannounced)
-    }
-
-    /// Sends the commands issued since the last message.
-    fn send_commands(&mut self) {
-        let commands = &mut self.commands;
-        if !commands.payloads.is_empty() {
-            let batch = Batch {
-                node: self.config.me,
-                incarnation: commands.incarnation,
-                first: commands.first,
-                awaited: commands.first_pending().min(commands.first),
-                payloads: take(&mut commands.payloads).into(),
-            };
-            commands.is_unannounced = true;
+        let has_batches = !self.commands.batches.is_empty();
+        for batch in take(&mut self.commands.batches) {
             if let Some(following) = self.phase.following_mut() {
                 following.probes.on_call(true);
             }
             self.request(Request::Commands(batch));
         }
+        has_batches
+    }
+
+    /// Makes a batch of the commands that were issued since the last batch.
+    fn complete_batch(&mut self) {
+        let commands = &mut self.commands;
+        let batch = Batch {
+            node: self.config.me,
+            incarnation: commands.incarnation,
+            first: commands.first,
+            awaited: commands.first_pending().min(commands.first),
+            payloads: take(&mut commands.payloads).into(),
+        };
+        commands.batches.push(batch);
     }
 }

@@ -19,6 +19,7 @@ use core::time::Duration;
 use ringwright_map::VecMap;
 
 use crate::Config;
+use crate::clock::Clock;
 use crate::election::Ballot;
 use crate::following::Following;
 use crate::links::Links;
@@ -124,6 +125,8 @@ pub struct Replica {
     random: u64,
     /// The time of the latest call.
     now: Duration,
+    /// The estimate of the agreed time, and the state's timer.
+    clock: Clock,
     /// The identity of the log.
     disk: DiskId,
     /// The log, including the changes that are still being stored.
@@ -183,9 +186,10 @@ impl Replica {
     /// Creates a replica from its stored log. The caller's state must be that of [`Log::snapshot`], or the initial one.
     pub fn new(config: Config, log: Log, now: Duration) -> Self {
         let mut applier = Applier::default();
-        applier.reset(&log, config.commands);
+        applier.reset(&log, &config);
         let mut replica = Self {
             now,
+            clock: Clock::new(now, log.last(), log.last_time().unwrap_or(config.time)),
             random: config.seed | 1,
             config,
             disk: log.disk.unwrap_or_default(),
@@ -343,6 +347,7 @@ impl Replica {
             self.term_timeout(),
             self.fetch_timeout(),
             self.apply_timeout(),
+            self.timer_timeout(),
             self.digests.due,
         ];
         times.into_iter().flatten().min()
@@ -359,6 +364,7 @@ impl Replica {
         self.on_apply_timeout(now);
         self.on_term_timeout();
         self.on_digest_timeout(now);
+        self.fire_timer();
         self.advance();
         self.flush();
     }
@@ -619,6 +625,9 @@ impl Replica {
 
     /// Gives a record to the caller to store, and remembers what may be acknowledged afterwards.
     fn request_save(&mut self, record: Record, bytes: usize, replaces: Option<SnapshotFile>) {
+        // Every change of the log comes through here.
+        let time = self.log.last_time().unwrap_or(self.config.time);
+        self.clock.on_log(self.now, self.log.last(), time);
         let stores = match &self.phase {
             Phase::Following(it) if it.is_matched => Some((it.term, self.log.last().index)),
             _ => None,

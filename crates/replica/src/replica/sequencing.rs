@@ -53,6 +53,7 @@ impl Replica {
         };
         following.sequencing = Some(Box::new(Sequencer {
             proposal,
+            start: self.clock.reading,
             // Every read lease of an earlier term was requested before this term began, so it has expired after one lease duration.
             commits_from: Some(self.now + self.config.lease),
             writers: Writers::new(self.now),
@@ -227,6 +228,7 @@ impl Replica {
             .expect("only the sequencer appends");
         let entry = Entry {
             term: following.term,
+            time: sequencer.start.agreed_at(self.now),
             kind,
         };
         for follower in sequencer.followers.values_mut() {
@@ -254,6 +256,7 @@ impl Replica {
             if matches!(entry.kind, EntryKind::Commands(_)) {
                 self.fetching.commands_at = Some(self.now);
             }
+            self.fetching.arrived = self.fetching.arrived.saturating_add(entry.size());
             self.tail.push(entry);
         }
     }

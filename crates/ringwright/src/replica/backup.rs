@@ -4,12 +4,13 @@
 //!
 //! ```text
 //!  0  "rwbackup"   8  length (8)   16  XXH3 (8)   24  version (8)   32  commands (8)   40  token (8)
-//! 48  XXH3 of these 48 bytes (8)   56  the state
+//! 48  agreed time in nanoseconds (8)   56  XXH3 of these 56 bytes (8)   64  the state
 //! ```
 
 use std::io::{self, BufReader, Write};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use ringwright_replica::SnapshotFile as Id;
 use xxhash_rust::xxh3::xxh3_64;
@@ -21,7 +22,7 @@ use crate::files;
 /// The first bytes of a backup.
 const MAGIC: [u8; 8] = *b"rwbackup";
 /// The length of the header, in bytes.
-const HEADER_LEN: u64 = 56;
+const HEADER_LEN: u64 = 64;
 
 /// The facts that a backup's header has besides the snapshot's checksum.
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,10 +31,20 @@ pub(super) struct Content {
     pub(super) commands: u64,
     /// An upper bound for the fencing tokens that the backup's cluster had issued.
     pub(super) token: u64,
+    /// The agreed time that the state has reached.
+    pub(super) time: Duration,
 }
 
-fn header(id: Id, Content { commands, token }: Content) -> Vec<u8> {
-    let numbers = [id.len, id.sum, id.version.into(), commands, token].map(u64::to_le_bytes);
+fn header(
+    id: Id,
+    Content {
+        commands,
+        token,
+        time,
+    }: Content,
+) -> Vec<u8> {
+    let nanos = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+    let numbers = [id.len, id.sum, id.version.into(), commands, token, nanos].map(u64::to_le_bytes);
     let mut header = [&MAGIC, numbers.as_flattened()].concat();
     header.extend(xxh3_64(&header).to_le_bytes());
     header
@@ -71,10 +82,15 @@ pub(super) fn read(path: &Path, state: &mut dyn DynMachine) -> io::Result<Option
         return Ok(None);
     };
     let slot = Slot::File(path.to_owned(), file.into(), Arc::new(()));
-    let mut words = [[0; 8]; 7];
+    let mut words = [[0; 8]; 8];
     slot.read_at(words.as_flattened_mut(), 0)?;
-    let [_, len, sum, version, commands, token, _] = words.map(u64::from_le_bytes);
-    let content = Content { commands, token };
+    let [_, len, sum, version, commands, token, nanos, _] = words.map(u64::from_le_bytes);
+    let time = Duration::from_nanos(nanos);
+    let content = Content {
+        commands,
+        token,
+        time,
+    };
     let version = u32::try_from(version).unwrap_or(u32::MAX);
     let id = Id { len, sum, version };
     if header(id, content) != words.as_flattened() || !slot.holds(id, HEADER_LEN) {

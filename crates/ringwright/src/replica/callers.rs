@@ -51,6 +51,9 @@ impl Callers {
                 Answer::Reply(reply) => Ok(reply),
                 Answer::Panicked => Err(ApplyError::Panicked),
                 Answer::Deposed => Err(ApplyError::Deposed),
+                Answer::RequestExpired => Err(ApplyError::RequestExpired),
+                Answer::RequestReused => Err(ApplyError::RequestReused),
+                Answer::ReplyForgotten => Err(ApplyError::ReplyForgotten),
                 Answer::Unknown => Err(ApplyError::Unknown(Waiting::default())),
             };
             let _ = caller.reply.map(|reply| reply.send(result));

@@ -1,4 +1,4 @@
-//! The errors of opening a replica ([`OpenError`]) and of calling it ([`ApplyError`]).
+//! The errors of opening a replica ([`OpenError`]), of calling it ([`ApplyError`]), and of following its changes ([`ChangesError`]).
 
 use std::io;
 use std::path::PathBuf;
@@ -54,6 +54,18 @@ pub enum ApplyError {
     /// The lease guard that the command was sent with is no longer valid. The command was not applied, and never will be.
     #[error("this node is no longer the leader or owner: nothing was changed")]
     Deposed,
+    /// The request id is too old, or comes from another cluster. This call has changed nothing, but an earlier call with the same id may
+    /// have been applied.
+    #[error(
+        "the request id is too old, or not from this replica: an earlier attempt may have been applied"
+    )]
+    RequestExpired,
+    /// Another command was applied under this request id. This command was not applied.
+    #[error("the request id was used for another command: nothing was changed")]
+    RequestReused,
+    /// The command was applied by an earlier call with this request id, but this node no longer has the reply.
+    #[error("the command was applied by an earlier attempt, but its reply is forgotten")]
+    ReplyForgotten,
     /// The command can't be encoded and decoded again: see [`State`](super::State). It was not applied.
     #[error("the command cannot be encoded and decoded again: nothing was changed")]
     UnencodableCommand,
@@ -76,10 +88,32 @@ impl ApplyError {
             Self::Unavailable(_)
             | Self::Panicked
             | Self::Deposed
+            | Self::RequestReused
             | Self::UnencodableCommand
             | Self::Refused(_) => Effect::None,
-            Self::Unknown(_) | Self::Ended(_) => Effect::Unknown,
-            Self::UnencodableReply => Effect::Applied,
+            Self::Unknown(_) | Self::RequestExpired | Self::Ended(_) => Effect::Unknown,
+            Self::UnencodableReply | Self::ReplyForgotten => Effect::Applied,
         }
     }
+}
+
+/// Why [`Changes::next`](super::Changes::next) has no change.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ChangesError {
+    /// This node doesn't have the reader's next change. Read the state again with
+    /// [`Replica::read_indexed`](super::Replica::read_indexed), and follow the changes from there.
+    #[error(
+        "the reader is too far behind: this node only has the changes after index {available_after}"
+    )]
+    Behind {
+        /// This node has all changes after this index.
+        available_after: u64,
+    },
+    /// The reply to the command with this index can't be encoded and decoded again. The next call returns the next change.
+    #[error("the reply to command {0} cannot be encoded and decoded again")]
+    UnencodableReply(u64),
+    /// The replica was closed or has ended, and the reader has had all changes.
+    #[error("the replica has ended")]
+    Ended,
 }

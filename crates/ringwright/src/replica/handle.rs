@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use ringwright_cluster::Registry;
 use ringwright_node::coordination::{Input, Open, ReplicaId, group_name};
-use ringwright_replica::{Fence, Identity, Status};
+use ringwright_replica::{Condition, Identity, Status};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio::time::timeout;
 
 use super::callers::{Caller, Callers};
+use super::changes::History;
 use super::error::{ApplyError, OpenError};
 use super::hosted::{HandleChannels, HostedReplica};
 use super::jobs::Files;
@@ -37,6 +38,8 @@ pub(crate) struct PreparedReplica {
     opened: open::OpenedReplica,
     /// The lock that marks the replica as in use.
     claim: open::InUseLock,
+    /// How many bytes of changes are kept for readers.
+    pub(super) history_bytes: usize,
 }
 
 /// Checks the name, and opens the replica's files.
@@ -52,6 +55,7 @@ pub(crate) async fn prepare(
         name: name.into(),
         opened,
         claim,
+        history_bytes: 0,
     })
 }
 
@@ -126,22 +130,20 @@ impl PreparedReplica {
         voters: BTreeSet<u32>,
         timeout: Duration,
     ) -> Parts {
-        let Self {
-            name,
-            opened,
-            claim,
-        } = self;
+        let (name, opened) = (self.name, self.opened);
+        let history = watch::Sender::new(History::new(opened.index(), self.history_bytes));
         let config = opened.config(node.me().0, voters);
         let (queue, callers) = (node.coordination.clone(), Callers::default());
         let (mailbox, claim, changes) = (
             Mailbox { id, queue },
-            Arc::new(claim),
+            Arc::new(self.claim),
             watch::Sender::default(),
         );
         let handle = Handle {
             name: name.clone(),
             mailbox: mailbox.clone(),
             changes: changes.subscribe(),
+            history: history.subscribe(),
             end: Arc::default(),
             node: None,
             claim,
@@ -158,6 +160,7 @@ impl PreparedReplica {
                 applier,
                 mailbox.clone(),
                 callers.clone(),
+                history,
             ));
         }
         let ends = HandleChannels {
@@ -207,6 +210,8 @@ pub(crate) struct Handle {
     mailbox: Mailbox,
     /// The index of the last entry that this node's copy has applied.
     pub(super) changes: watch::Receiver<u64>,
+    /// The latest changes of this node's copy.
+    pub(super) history: watch::Receiver<History>,
     /// Why the replica has ended.
     end: Arc<OnceLock<Stopped>>,
     /// Keeps the node running; `None` for the registry, whose handle belongs to the node.
@@ -239,7 +244,7 @@ impl Handle {
     pub(crate) fn apply(
         &self,
         command: Vec<u8>,
-        fence: Option<Fence>,
+        condition: Option<Condition>,
     ) -> BoxFuture<'_, Result<Vec<u8>, ApplyError>> {
         Box::pin(async move {
             let share = u32::try_from(command.len() >> 10)
@@ -253,7 +258,7 @@ impl Handle {
                 reply: Some(reply),
                 permit,
             };
-            self.ask(|reply| Message::Command(command, fence, caller(reply)))
+            self.ask(|reply| Message::Command(command, condition, caller(reply)))
                 .await?
         })
     }

@@ -12,10 +12,11 @@ use std::sync::{Arc, OnceLock, Weak};
 use ringwright_cluster::Registry;
 use ringwright_map::VecMap;
 use ringwright_node::coordination::{self, Coordinator, Input, Outcome, ReplicaInput, Report};
-use ringwright_replica::{Failure, Fence, Output, Voters};
+use ringwright_replica::{Condition, Failure, Output, Voters};
 use tokio::sync::{mpsc, watch};
 use tracing::{error, info, warn};
 
+use super::backup;
 use super::callers::{Caller, Callers, Reply};
 use super::error::ApplyError;
 use super::jobs::{Files, SnapshotThread};
@@ -39,8 +40,8 @@ enum Call {
 /// The requests that arrived in one turn of the event loop. Requests of the same kind are passed to the sans-IO node in one input.
 #[derive(Default)]
 struct GatheredRequests {
-    /// The encoded commands, each with its fence if it has one.
-    commands: Vec<(Vec<u8>, Option<Fence>)>,
+    /// The encoded commands, each with its condition if it has one.
+    commands: Vec<(Vec<u8>, Option<Condition>)>,
     /// The callers of these commands, until the commands have been given their numbers.
     callers: Vec<Caller>,
     /// The linearizable queries.
@@ -148,8 +149,8 @@ impl HostedReplica {
         let id = self.mailbox.id;
         let mut tell = |input| inputs.push_back(Input::Replica(id, input));
         match message {
-            Message::Command(payload, fence, caller) => {
-                self.gathered.commands.push((payload, fence));
+            Message::Command(payload, condition, caller) => {
+                self.gathered.commands.push((payload, condition));
                 self.gathered.callers.push(caller);
             }
             Message::Read(query) => self.gathered.reads.push(query),
@@ -257,6 +258,7 @@ impl HostedReplica {
                     self.name
                 );
                 self.files.keep_diverged();
+                self.send_work(Work::Diverged);
             }
             Output::Stop(why) => return Break(Some(why.into())),
             Output::Failed(..) | Output::Differs { .. } | Output::Unrelated(_) => {
@@ -374,11 +376,19 @@ impl HostedReplica {
                 self.callers.expire(number, is_withdrawn, waiting);
             }
             Report::Call(call, outcome) => self.end_call(call, outcome, core),
-            Report::Backup(file, commands) => {
+            Report::Backup(file, commands, time) => {
                 // Fencing tokens normally follow the time of day, but an earlier restore may have raised them beyond it.
                 let now = u64::try_from(host::since_1970().as_micros()).unwrap_or(0);
                 let token = core.view().map_or(0, |view| view.registry.last_token());
-                self.files.write_backups(file, commands, token.max(now));
+                let token = token.max(now);
+                self.files.write_backups(
+                    file,
+                    backup::Content {
+                        commands,
+                        token,
+                        time,
+                    },
+                );
             }
         }
     }

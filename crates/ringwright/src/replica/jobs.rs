@@ -196,7 +196,7 @@ pub(super) struct SnapshotLoad {
     /// The id of the snapshot.
     pub(super) id: Id,
     /// The number of commands in it.
-    commands: u64,
+    pub(super) commands: u64,
     /// The snapshot's bytes, if they still exist.
     slot: Option<Arc<Slot>>,
 }
@@ -347,14 +347,14 @@ impl Files {
         });
     }
 
-    /// Writes the backups that were waiting for this snapshot. `token` is an upper bound for the cluster's fencing tokens so far.
-    pub(super) fn write_backups(&mut self, id: Id, commands: u64, token: u64) {
+    /// Writes the backups that were waiting for this snapshot.
+    pub(super) fn write_backups(&mut self, id: Id, content: backup::Content) {
         for (path, reply) in std::mem::take(&mut self.backups) {
             let slot = self.snapshots.get(id).expect("the snapshot was just made");
             let write = move || {
-                let content = backup::Content { commands, token };
                 // The caller may be gone.
-                let _ = reply.send(backup::write(&path, &slot, id, content).map(|()| commands));
+                let _ =
+                    reply.send(backup::write(&path, &slot, id, content).map(|()| content.commands));
                 None
             };
             spawn(&self.mailbox, Box::new(write));

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use ringwright_node::coordination::ReplicaId;
-use ringwright_replica::{Applied, Fence, Part, Record, SnapshotFile as Id, Status};
+use ringwright_replica::{Applied, Condition, Part, Record, SnapshotFile as Id, Status};
 use tokio::sync::{mpsc, oneshot};
 
 use super::callers::{Caller, Reply};
@@ -18,8 +18,8 @@ use super::snapshots::{Slot, Writer};
 use super::state::DynMachine;
 use crate::error::Stopped;
 
-/// Runs a caller's closure on the state, or tells the caller why there is none.
-pub(super) type Query = Box<dyn FnOnce(Result<&dyn DynMachine, ApplyError>) + Send>;
+/// Runs a caller's closure on the index of the state's last command and on the state, or tells the caller why there is none.
+pub(super) type Query = Box<dyn FnOnce(Result<(u64, &dyn DynMachine), ApplyError>) + Send>;
 
 /// The result of forcing: the number of commands that the new voters have, and the former voters that are shut out.
 pub(super) type ForcedVoters = (u64, BTreeSet<u32>);
@@ -27,7 +27,7 @@ pub(super) type ForcedVoters = (u64, BTreeSet<u32>);
 /// A message to a replica on the node's thread.
 pub(crate) enum Message {
     /// Commits an encoded command.
-    Command(Vec<u8>, Option<Fence>, Caller),
+    Command(Vec<u8>, Option<Condition>, Caller),
     /// Runs a query once the state has every command that was acknowledged before.
     Read(Query),
     /// Runs a query on the state as it is.

@@ -6,6 +6,7 @@
 
 mod backup;
 mod callers;
+mod changes;
 mod codec;
 mod error;
 mod handle;
@@ -30,15 +31,19 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_replica::Fence;
-pub use ringwright_replica::{CommandExcerpt, Failure, LogCondition, Status, UnavailabilityReason};
+use ringwright_replica::Condition;
+pub use ringwright_replica::{
+    CommandExcerpt, Failure, LogCondition, ParseRequestIdError, RequestId, Status,
+    UnavailabilityReason,
+};
 use tokio::sync::{oneshot, watch};
 use tracing::Instrument;
 
 pub use crate::error::Waiting;
 use crate::error::list;
-use crate::{BoxFuture, LeaseGuard, Node};
-pub use error::{ApplyError, OpenError};
+use crate::{BoxFuture, LeaseGuard, Node, host};
+pub use changes::{Change, Changes};
+pub use error::{ApplyError, ChangesError, OpenError};
 pub(crate) use handle::{Handle, Parts, PreparedReplica, prepare};
 pub(crate) use hosted::HostedReplica;
 pub(crate) use message::Message;
@@ -50,6 +55,9 @@ pub(crate) use worker::Progress;
 /// The default timeout of commands and reads. It is ample, because a lost sequencer (the node that orders the commands) is replaced in less
 /// than a second.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The default of [`Replication::history`].
+const HISTORY_BYTES: usize = 4 << 20;
 
 /// The settings of a replica; see [`Node::replica`]. Await this value to start the replica.
 #[must_use]
@@ -78,6 +86,8 @@ struct Settings {
     backup: Option<PathBuf>,
     /// The timeout of commands and reads.
     timeout: Duration,
+    /// How many bytes of changes are kept for readers.
+    history_bytes: usize,
 }
 
 impl Settings {
@@ -91,7 +101,8 @@ impl Settings {
             if self.directory.is_none() && !self.in_memory {
                 return Err(OpenError::NoDirectory);
             }
-            let prepared = prepare(state, &self.name, self.directory, self.backup).await?;
+            let mut prepared = prepare(state, &self.name, self.directory, self.backup).await?;
+            prepared.history_bytes = self.history_bytes;
             prepared.start(self.node, self.among, self.timeout).await
         };
         Box::pin(start.instrument(span))
@@ -143,6 +154,7 @@ impl Node {
             in_memory: false,
             backup: None,
             timeout: TIMEOUT,
+            history_bytes: HISTORY_BYTES,
         };
         Replication { state, settings }
     }
@@ -188,6 +200,13 @@ impl<S: Machine> Replication<S> {
     /// Sets the timeout of commands and reads. Default: 5 s.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.settings.timeout = timeout;
+        self
+    }
+
+    /// Sets how many bytes of the latest commands and replies this node keeps in memory for [`Replica::changes`]. Each change counts 80
+    /// bytes more than its encoded size, and the last change is always kept. Default: 4 MiB.
+    pub fn history(mut self, bytes: usize) -> Self {
+        self.settings.history_bytes = bytes;
         self
     }
 }
@@ -280,17 +299,50 @@ impl<S: Machine> Replica<S> {
         if !guard.is_valid() {
             return Err(ApplyError::Deposed);
         }
-        self.issue(command, Some(guard.fence())).await
+        self.issue(command, Some(Condition::Fence(guard.fence())))
+            .await
+    }
+
+    /// Returns a new id for [`Replica::apply_once`]. This costs as much as a [read](Replica::read). Cancel safe.
+    ///
+    /// # Errors
+    ///
+    /// [`ApplyError::Unavailable`] if no majority is available in time.
+    pub async fn request_id(&self) -> Result<RequestId, ApplyError> {
+        let (index, ()) = self.read_indexed(|_| ()).await?;
+        Ok(RequestId::new(index, host::unique()))
+    }
+
+    /// Like [`Replica::apply`], but safe to repeat. Of all calls with the same id, on any node and across restarts, only the first applies
+    /// the command. The other calls return the first call's reply.
+    ///
+    /// The replica remembers the 65,536 newest ids that were used, and the newest 4 MiB of their replies. Cancel safe, if the caller keeps
+    /// the id.
+    ///
+    /// # Errors
+    ///
+    /// [`ApplyError::RequestExpired`] if the id is older than that, [`ApplyError::ReplyForgotten`] if only its reply is, and
+    /// [`ApplyError::RequestReused`] if the id was used for another command. Otherwise as [`Replica::apply`]. Note that
+    /// [`ApplyError::Unavailable`] only speaks of this call: an earlier call with the same id may have been applied.
+    pub async fn apply_once(
+        &self,
+        id: RequestId,
+        command: S::Command,
+    ) -> Result<S::Reply, ApplyError> {
+        // Unlike a hash of the encoded command, this digest doesn't depend on the order of a `HashMap`. Large commands aren't compared.
+        let digest = codec::digest(&command).unwrap_or(0);
+        self.issue(command, Some(Condition::Once { id, digest }))
+            .await
     }
 
     /// Encodes and commits a command, and decodes its reply.
     async fn issue(
         &self,
         command: S::Command,
-        fence: Option<Fence>,
+        condition: Option<Condition>,
     ) -> Result<S::Reply, ApplyError> {
         let command = codec::encode(&command).ok_or(ApplyError::UnencodableCommand)?;
-        let reply = self.0.apply(command, fence).await?;
+        let reply = self.0.apply(command, condition).await?;
         postcard::from_bytes(&reply).map_err(|_| ApplyError::UnencodableReply)
     }
 
@@ -309,7 +361,30 @@ impl<S: Machine> Replica<S> {
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, ApplyError> {
+        Ok(self.query(read, true).await?.1)
+    }
+
+    /// Like [`Replica::read`], but also returns the index of the last command that the closure has seen. [`Replica::changes`] continues
+    /// from that index.
+    ///
+    /// # Errors
+    ///
+    /// [`ApplyError::Unavailable`] if no majority is available in time.
+    pub async fn read_indexed<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&S) -> T + Send + 'static,
+    ) -> Result<(u64, T), ApplyError> {
         self.query(read, true).await
+    }
+
+    /// Returns a reader of the commands after the index `after`, with their replies, in order and without gaps. An index means the same
+    /// on all nodes, so a reader may continue on another node. The index may also lie ahead of this node's copy.
+    ///
+    /// Each node keeps the [latest changes](Replication::history) in memory. A slow reader delays nothing: it gets
+    /// [`ChangesError::Behind`] instead. The reader doesn't keep the replica open.
+    #[must_use]
+    pub fn changes(&self, after: u64) -> Changes<S> {
+        Changes::new(self.0.history.clone(), after)
     }
 
     /// Reads this node's copy of the state without asking other nodes. The copy may lag behind.
@@ -323,7 +398,7 @@ impl<S: Machine> Replica<S> {
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, ApplyError> {
-        self.query(read, false).await
+        Ok(self.query(read, false).await?.1)
     }
 
     /// Makes `node` a voter of this replica. That node must already be running the replica, and only gets its vote once it has caught up.
@@ -397,22 +472,24 @@ impl<S: Machine> Replica<S> {
         Ok(metrics::page(&self.0.name, &self.status().await?))
     }
 
-    /// Returns a receiver that is notified whenever this node's copy changes. Its value is the index of the last applied log entry.
+    /// Returns a receiver that is notified whenever this node's copy changes. Its value only rises; it counts log entries, and is not
+    /// an index for [`Replica::changes`], which tells what has changed.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.0.changes.clone()
     }
 
-    /// Runs a closure on the state, after a linearizable read barrier or at once.
+    /// Runs a closure on the state, after a linearizable read barrier or at once. Also returns the index of the state's last command.
     async fn query<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
         linearizable: bool,
-    ) -> Result<T, ApplyError> {
+    ) -> Result<(u64, T), ApplyError> {
         let (reply, answer) = oneshot::channel();
-        let query = move |state: Result<&dyn DynMachine, ApplyError>| {
-            let result =
-                state.map(|state| catch_unwind(AssertUnwindSafe(|| read(state.as_type()))));
+        let query = move |state: Result<(u64, &dyn DynMachine), ApplyError>| {
+            let result = state.map(|(index, state)| {
+                catch_unwind(AssertUnwindSafe(|| (index, read(state.as_type()))))
+            });
             // The caller may be gone.
             let _ = reply.send(result);
         };

@@ -75,6 +75,8 @@ pub(super) struct OpenedReplica {
     pub(super) state: Box<dyn DynMachine>,
     /// The number of commands that the state has, if the log has no snapshot.
     pub(super) commands: u64,
+    /// The agreed time that the state has reached, if it was restored from a backup.
+    time: Duration,
     /// The number of commands that the state's own store has.
     pub(super) stored: u64,
     /// The log, as far as it was intact.
@@ -160,6 +162,7 @@ pub(super) async fn open(
             stored: state.stored_index().map_err(OpenError::State)?,
             state,
             commands: 0,
+            time: Duration::ZERO,
             log: Log::default(),
             file: None,
             needs_whole_log: false,
@@ -240,6 +243,13 @@ impl OpenedReplica {
             .with_volatile_log(self.file.is_none())
             .with_consent(consent)
             .with_commands(self.commands)
+            .with_time(self.time)
+    }
+
+    /// Returns the index of the last command that the state has.
+    pub(super) fn index(&self) -> u64 {
+        let logged = self.log.snapshot().map_or(self.commands, |it| it.1);
+        logged.max(self.stored)
     }
 
     /// Loads the state from the backup or from the log's snapshot. Without either, it checks that the initial state can be encoded.
@@ -252,6 +262,7 @@ impl OpenedReplica {
         match (restored.flatten(), snapshot) {
             (Some(content), _) => {
                 (self.commands, self.restored_token) = (content.commands, content.token);
+                self.time = content.time;
             }
             (None, Some((Some(id), commands))) => {
                 let slot = self.snapshots.get(id).expect("it was found");

@@ -8,9 +8,10 @@ use std::io::{self, Read, Write};
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ringwright_cluster::{Command, Refusal, Registry};
-use ringwright_replica::{Compaction, Failure};
+use ringwright_replica::{Compaction, Failure, Timer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -33,9 +34,9 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     /// versions in [`State::migrate`].
     const VERSION: u32 = 0;
 
-    /// Applies a command. The result must depend only on the state and the command, and not on a clock, on randomness or on the node. The
-    /// method must change nothing but the state, because commands are applied again after a restart, and to a copy of the state for each
-    /// snapshot.
+    /// Applies a command. The result must depend only on the state, the command and the [agreed time](State::set_time), and not on a
+    /// clock, on randomness or on the node. The method must change nothing but the state, because commands are applied again after a
+    /// restart, and to a copy of the state for each snapshot.
     ///
     /// It runs on the tokio runtime that opened the replica. A slow command delays that runtime's thread and this node's copy, but neither
     /// the node nor the other replicas.
@@ -43,6 +44,47 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     /// If it panics on a majority of the voters, all replicas undo the command and skip it. Prefer returning errors in the reply, because
     /// undoing a command takes as long as a restart.
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
+
+    /// Receives the *agreed time* just before each call of [`State::apply`]. Keep it in a field if `apply` needs it. Default: ignores it.
+    ///
+    /// The agreed time of a command is the same on all replicas, and never goes back. It counts from about the replica's creation, and is
+    /// not the time of day. It never runs fast: `now + ttl` is only reached once `ttl` has passed since the command was issued, whatever
+    /// happens to the nodes and their clocks. For that, it runs 3 % slow, and stands still while all nodes are down.
+    fn set_time(&mut self, _now: Duration) {}
+
+    /// Returns the agreed time at which the state wants to be woken next, and the command to apply then. Default: `None`.
+    ///
+    /// This is called after each batch of commands, so it must be quick. The command is never applied before its time, and usually a few
+    /// milliseconds after it. It may be applied twice, or just after another command has moved the deadline, so `apply` must check what
+    /// is due. If the command leaves the timer as it was, it is repeated after a second.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use serde::{Deserialize, Serialize};
+    /// #[derive(Default, Serialize, Deserialize)]
+    /// struct Lamp { now: Duration, on_until: Option<Duration> }
+    ///
+    /// #[derive(Serialize, Deserialize)]
+    /// enum Command { SwitchOn(Duration), Expire }
+    ///
+    /// impl ringwright::State for Lamp {
+    ///     type Command = Command;
+    ///     type Reply = ();
+    ///
+    ///     fn set_time(&mut self, now: Duration) { self.now = now; }
+    ///     fn timer(&self) -> Option<(Duration, Command)> { Some((self.on_until?, Command::Expire)) }
+    ///
+    ///     fn apply(&mut self, command: Command) {
+    ///         match command {
+    ///             Command::SwitchOn(ttl) => self.on_until = Some(self.now.saturating_add(ttl)),
+    ///             Command::Expire => self.on_until = self.on_until.filter(|until| *until > self.now),
+    ///         }
+    ///     }
+    /// }
+    /// ```
+    fn timer(&self) -> Option<(Duration, Self::Command)> {
+        None
+    }
 
     /// Converts a state that was stored with another [`State::VERSION`].
     ///
@@ -143,13 +185,36 @@ pub trait Storage: Send + 'static {
     /// The version of the bytes that [`Checkpoint::write`] writes.
     const VERSION: u32 = 0;
 
-    /// Applies a command and records its index, atomically. Indices rise. The result must depend only on the store and the command.
+    /// Applies a command and records its index, atomically. Indices rise. The result must depend only on the store, the command and the
+    /// agreed time.
     ///
     /// # Errors
     ///
     /// Return an error only if the store itself fails; put a command's own errors into the reply. The command is then tried again every
     /// second, while the other replicas go on.
     fn apply(&mut self, index: u64, command: Self::Command) -> io::Result<Self::Reply>;
+
+    /// Receives the agreed time just before each call of [`Storage::apply`]; see [`State::set_time`]. Default: ignores it.
+    fn set_time(&mut self, _now: Duration) {}
+
+    /// Returns when the store wants to be woken next, and the command to apply then; see [`State::timer`]. Default: `None`.
+    fn timer(&self) -> Option<(Duration, Self::Command)> {
+        None
+    }
+
+    /// Returns the reply that [`Storage::apply`] gave to the command with this index, if the store has kept it. Default: `None`.
+    ///
+    /// Only [`Replica::apply_once`](super::Replica::apply_once) needs this. After a restart, the replica asks for the replies to the
+    /// commands that the store has, but the replica's last snapshot doesn't. Without them, a retry of such a command fails with
+    /// [`ReplyForgotten`](super::ApplyError::ReplyForgotten) on this node. Store each reply atomically with its command. Keeping the
+    /// replies since the third latest [`Storage::checkpoint`] is enough unless snapshots fail.
+    ///
+    /// # Errors
+    ///
+    /// After an error, the call is tried again every second.
+    fn reply(&self, _index: u64) -> io::Result<Option<Self::Reply>> {
+        Ok(None)
+    }
 
     /// Returns the index of the last command in the store; 0 if there is none.
     ///
@@ -227,7 +292,19 @@ pub trait Machine: Send + Sized + 'static {
     const HAS_OWN_STORE: bool;
 
     #[doc(hidden)]
-    fn execute(&mut self, index: u64, command: Self::Command) -> io::Result<Self::Reply>;
+    fn execute(
+        &mut self,
+        index: u64,
+        now: Duration,
+        command: Self::Command,
+    ) -> io::Result<Self::Reply>;
+
+    #[doc(hidden)]
+    fn next_timer(&self) -> Option<(Duration, Self::Command)>;
+
+    /// Returns the reply to a command that the state's own store already has.
+    #[doc(hidden)]
+    fn stored_reply(&self, index: u64) -> io::Result<Option<Self::Reply>>;
 
     /// Returns the index of the last command that the state's own store has.
     #[doc(hidden)]
@@ -265,8 +342,17 @@ impl<S: State> Machine for S {
     const FORMAT: u32 = S::VERSION;
     const HAS_OWN_STORE: bool = false;
 
-    fn execute(&mut self, _: u64, command: S::Command) -> io::Result<S::Reply> {
+    fn execute(&mut self, _: u64, now: Duration, command: S::Command) -> io::Result<S::Reply> {
+        self.set_time(now);
         Ok(self.apply(command))
+    }
+
+    fn next_timer(&self) -> Option<(Duration, S::Command)> {
+        self.timer()
+    }
+
+    fn stored_reply(&self, _: u64) -> io::Result<Option<S::Reply>> {
+        Ok(None)
     }
 
     fn stored(&self) -> io::Result<u64> {
@@ -312,8 +398,17 @@ impl<S: Storage> Machine for Stored<S> {
     const FORMAT: u32 = S::VERSION;
     const HAS_OWN_STORE: bool = true;
 
-    fn execute(&mut self, index: u64, command: S::Command) -> io::Result<S::Reply> {
+    fn execute(&mut self, index: u64, now: Duration, command: S::Command) -> io::Result<S::Reply> {
+        self.0.set_time(now);
         self.0.apply(index, command)
+    }
+
+    fn next_timer(&self) -> Option<(Duration, S::Command)> {
+        self.0.timer()
+    }
+
+    fn stored_reply(&self, index: u64) -> io::Result<Option<S::Reply>> {
+        self.0.reply(index)
     }
 
     fn stored(&self) -> io::Result<u64> {
@@ -362,8 +457,15 @@ pub(crate) trait DynMachine: Any + Send {
     fn execute_encoded(
         &mut self,
         index: u64,
+        now: Duration,
         command: &[u8],
     ) -> Option<std::thread::Result<io::Result<Vec<u8>>>>;
+
+    /// See [`State::timer`].
+    fn encoded_timer(&self) -> Option<Timer>;
+
+    /// See [`Storage::reply`].
+    fn encoded_reply(&self, index: u64) -> io::Result<Option<Vec<u8>>>;
 
     /// See [`Machine::stored`].
     fn stored_index(&self) -> io::Result<u64>;
@@ -398,6 +500,7 @@ impl<S: Machine> DynMachine for S {
     fn execute_encoded(
         &mut self,
         index: u64,
+        now: Duration,
         command: &[u8],
     ) -> Option<std::thread::Result<io::Result<Vec<u8>>>> {
         let Ok((command, [])) = postcard::take_from_bytes(command) else {
@@ -405,8 +508,21 @@ impl<S: Machine> DynMachine for S {
         };
         let encode = |reply| postcard::to_allocvec(&reply).unwrap_or_default();
         Some(catch_unwind(AssertUnwindSafe(|| {
-            self.execute(index, command).map(encode)
+            self.execute(index, now, command).map(encode)
         })))
+    }
+
+    fn encoded_timer(&self) -> Option<Timer> {
+        let (deadline, command) = self.next_timer()?;
+        // There is no caller who could be given an error, and a timer must not be lost silently. The panic stops the replica.
+        let command = codec::encode(&command)
+            .expect("the timer's command can't be encoded and decoded again");
+        Some(Timer { deadline, command })
+    }
+
+    fn encoded_reply(&self, index: u64) -> io::Result<Option<Vec<u8>>> {
+        let reply = self.stored_reply(index)?;
+        Ok(reply.and_then(|reply| postcard::to_allocvec(&reply).ok()))
     }
 
     fn stored_index(&self) -> io::Result<u64> {
@@ -460,6 +576,8 @@ pub(super) struct Applier {
     pub(super) state: Option<Box<dyn DynMachine>>,
     /// The index of the last command that the state's own store had when it was opened.
     pub(super) stored: u64,
+    /// The agreed time of the present command.
+    pub(super) time: Duration,
     /// True once a command could not be decoded.
     pub(super) is_unreadable: bool,
     /// Why the last command has failed, until that is reported.
@@ -471,6 +589,7 @@ impl Applier {
         Self {
             state: Some(state),
             stored,
+            time: Duration::ZERO,
             is_unreadable: false,
             failure: None,
         }
@@ -479,12 +598,15 @@ impl Applier {
 
 impl ringwright_replica::State for Applier {
     fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
+        let state = self.state.as_mut().ok_or(Failure::Transient)?;
         // After a restart, the log repeats commands that the state's own store already has.
         if index <= self.stored {
-            return Ok(None);
+            return state.encoded_reply(index).map_err(|error| {
+                self.failure = Some(error.to_string());
+                Failure::Transient
+            });
         }
-        let state = self.state.as_mut().ok_or(Failure::Transient)?;
-        let Some(outcome) = state.execute_encoded(index, command) else {
+        let Some(outcome) = state.execute_encoded(index, self.time, command) else {
             self.is_unreadable = true;
             return Err(Failure::Transient);
         };
@@ -499,6 +621,14 @@ impl ringwright_replica::State for Applier {
         };
         self.failure = Some(text);
         Err(failure)
+    }
+
+    fn set_time(&mut self, now: Duration) {
+        self.time = now;
+    }
+
+    fn timer(&self) -> Option<Timer> {
+        self.state.as_ref()?.encoded_timer()
     }
 
     fn digest(&mut self) -> Option<u64> {

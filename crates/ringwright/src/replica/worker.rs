@@ -4,11 +4,13 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
-use ringwright_replica::{Apply, Failure, State};
-use tokio::sync::mpsc;
+use ringwright_replica::{Apply, Failure, State, Timer};
+use tokio::sync::{mpsc, watch};
 
 use super::callers::Callers;
+use super::changes::{EncodedChange, History};
 use super::jobs::{Snapshot, SnapshotLoad, SnapshotThread};
 use super::message::{JobResult, Mailbox, Message, Query};
 use super::state::Applier;
@@ -26,6 +28,8 @@ pub(super) enum Work {
     Snapshot(Box<Snapshot>),
     /// Replace the state by a snapshot.
     Load(SnapshotLoad),
+    /// Forget the changes so far, because the other nodes have lost some of them.
+    Diverged,
 }
 
 /// Counts the calls into the program's state, once when a call begins and once when it returns. So a number that stays at the same odd
@@ -50,16 +54,39 @@ impl Progress {
     }
 }
 
-/// Applies commands, and counts each as a call in [`Progress`].
-struct CountingState<'a>(&'a mut Applier, &'a Progress);
+/// Applies a batch of commands, counts each as a call in [`Progress`], and collects the changes.
+struct ObservedState<'a> {
+    /// The program's state.
+    applier: &'a mut Applier,
+    /// Counts the calls.
+    progress: &'a Progress,
+    /// The changes of this batch.
+    changes: Vec<EncodedChange>,
+}
 
-impl State for CountingState<'_> {
+impl State for ObservedState<'_> {
     fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
-        self.1.count_call(|| self.0.apply(index, command))
+        let reply = self
+            .progress
+            .count_call(|| self.applier.apply(index, command))?;
+        // A command that the state's own store already had changes nothing.
+        if let Some(reply) = reply.as_ref().filter(|_| index > self.applier.stored) {
+            let change = EncodedChange::new(index, self.applier.time, command, reply);
+            self.changes.push(change);
+        }
+        Ok(reply)
+    }
+
+    fn set_time(&mut self, now: Duration) {
+        self.applier.set_time(now);
+    }
+
+    fn timer(&self) -> Option<Timer> {
+        self.progress.count_call(|| self.applier.timer())
     }
 
     fn digest(&mut self) -> Option<u64> {
-        self.0.digest()
+        self.applier.digest()
     }
 }
 
@@ -71,6 +98,8 @@ pub(super) struct Worker {
     mailbox: Mailbox,
     /// The callers of this process's commands.
     callers: Callers,
+    /// Publishes the changes to their readers, and knows the index of the state's last command.
+    history: watch::Sender<History>,
     /// Shows the node's heartbeat whether a call into the state hangs.
     progress: Arc<Progress>,
     /// Makes and loads snapshots.
@@ -95,12 +124,14 @@ impl Worker {
         applier: Applier,
         mailbox: Mailbox,
         callers: Callers,
+        history: watch::Sender<History>,
     ) -> mpsc::UnboundedSender<Work> {
         let (sender, work) = mpsc::unbounded_channel();
         let worker = Self {
             applier,
             mailbox,
             callers,
+            history,
             progress: node.heartbeat.watch_state(),
             thread: SnapshotThread::default(),
             has_panicked: false,
@@ -121,6 +152,7 @@ impl Worker {
                     let job = self.progress.count_call(|| snapshot.begin(state, *stored));
                     self.thread.run(&self.mailbox, job);
                 }
+                Work::Diverged => self.history.send_modify(History::discard),
                 Work::Load(load) => {
                     if let Err(why) = self.load(load).await {
                         return self.mailbox.send(Message::Stop(why));
@@ -131,7 +163,14 @@ impl Worker {
     }
 
     fn apply(&mut self, batch: Apply) {
-        let mut applied = batch.run(&mut CountingState(&mut self.applier, &self.progress));
+        let mut state = ObservedState {
+            applier: &mut self.applier,
+            progress: &self.progress,
+            changes: Vec::new(),
+        };
+        let mut applied = batch.run(&mut state);
+        self.history
+            .send_if_modified(|history| history.extend(state.changes, applied.commands()));
         let (answers, failure) = (applied.take_answers(), self.applier.failure.take());
         let has_own_store = self
             .applier
@@ -156,9 +195,10 @@ impl Worker {
             .state
             .as_deref()
             .expect("a load returns the state");
+        let index = self.history.borrow().last();
         for query in queries {
             match (self.has_panicked, is_linearizable) {
-                (false, _) => self.progress.count_call(|| query(Ok(state))),
+                (false, _) => self.progress.count_call(|| query(Ok((index, state)))),
                 // The replica allowed this query before it knew of the panic. The query is sent back, and allowed again once the state is
                 // repaired.
                 (true, true) => self.mailbox.send(Message::Read(query)),
@@ -169,8 +209,9 @@ impl Worker {
 
     /// Loads a snapshot into the state, on the snapshot thread.
     async fn load(&mut self, load: SnapshotLoad) -> Result<(), Stopped> {
-        let (id, mut state) = (
+        let (id, commands, mut state) = (
             load.id,
+            load.commands,
             self.applier.state.take().expect("one load at a time"),
         );
         let job = move || (load.run(&mut *state), state);
@@ -178,6 +219,8 @@ impl Worker {
         let stored = loaded?;
         (self.applier.state, self.applier.stored) = (Some(state), stored.unwrap_or(0));
         self.has_panicked = false;
+        self.history
+            .send_modify(|history| history.on_loaded(commands));
         self.mailbox
             .done(JobResult::Loaded(id, stored.is_some(), None));
         Ok(())

@@ -84,7 +84,12 @@ impl Trial {
     pub(super) fn new(seed: u64, kinds: &[FaultKind]) -> Self {
         let mut rng = Rng::new(seed);
         let hosts = SimHosts::new(rng.bits());
-        hosts.set_clock_error(*rng.pick(&[0, 100, 10_000]));
+        let clock_error = *rng.pick(&[0, 100, 10_000]);
+        hosts.set_clock_error(clock_error);
+        // A time service corrects wrong clocks in steps.
+        if clock_error > 0 {
+            hosts.step_clocks();
+        }
         let kinds = swarm(&mut rng, kinds, 5);
         if kinds.contains(&FaultKind::SecondProcess) {
             hosts.prepare_second_processes();

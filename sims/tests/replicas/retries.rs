@@ -1,0 +1,74 @@
+//! Tests of commands that are repeated under their request ids.
+
+use std::time::Duration;
+
+use ringwright::replica::ApplyError;
+
+use super::{Lab, List, name};
+
+#[test]
+fn a_command_whose_outcome_is_unknown_gets_its_reply_on_any_node_and_after_restarts() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    let id = lab.request_id(&lists[1]);
+    // The command gets out, but no answer comes back.
+    for other in [1, 3] {
+        lab.sim.partition_oneway(name(other), name(2));
+    }
+    assert!(matches!(
+        lab.add_once(&lists[1], id, "a"),
+        Err(ApplyError::Unknown(_))
+    ));
+    assert_eq!(lab.add(&lists[0], "b"), Ok(2));
+    assert_eq!(lab.add_once(&lists[2], id, "a"), Ok(1));
+    for other in [1, 3] {
+        lab.sim.repair(name(other), name(2));
+    }
+    // These commands cause snapshots, so the id must survive in a snapshot too.
+    for _ in 0..30 {
+        lab.add(&lists[0], "c").unwrap();
+    }
+    lab.pass(Duration::from_secs(5));
+    lab.reboot(1);
+    lab.reboot(2);
+    lab.wipe(3);
+    for list in &lab.lists::<3>() {
+        assert_eq!(lab.add_once(list, id, "a"), Ok(1));
+        assert_eq!(lab.read(list).unwrap().len(), 32);
+    }
+}
+
+#[test]
+fn an_id_belongs_to_its_first_command_even_if_that_has_panicked() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    let id = lab.request_id(&lists[0]);
+    for list in &lists {
+        assert_eq!(lab.add_once(list, id, "boom"), Err(ApplyError::Panicked));
+        assert_eq!(lab.add_once(list, id, "a"), Err(ApplyError::RequestReused));
+    }
+    assert_eq!(lab.add(&lists[0], "b"), Ok(1));
+}
+
+#[test]
+fn a_restored_replica_refuses_the_ids_from_before_its_backup() {
+    let mut lab = Lab::single(1);
+    let [list] = lab.lists();
+    let id = lab.request_id(&list);
+    assert_eq!(lab.add_once(&list, id, "a"), Ok(1));
+    lab.call(&list, async |it| it.backup("/backup").await)
+        .unwrap();
+    lab.reboot(1);
+    let restoring = lab.on(1, async |node| {
+        node.replica("copy", List::default())
+            .restore("/backup")
+            .await
+    });
+    let copy = super::HostReplica(1, restoring.unwrap());
+    assert_eq!(
+        lab.add_once(&copy, id, "a"),
+        Err(ApplyError::RequestExpired)
+    );
+    let id = lab.request_id(&copy);
+    assert_eq!(lab.add_once(&copy, id, "b"), Ok(2));
+}
