@@ -80,6 +80,8 @@ impl State for Ledger {
 pub(crate) struct Audit {
     /// The requests that any host may send next, each with the true time of its first attempt.
     repeats: VecDeque<(RequestId, Duration)>,
+    /// All requests so far, in the same form.
+    requests: Vec<(RequestId, Duration)>,
     /// The index at which each request was applied, according to a reply or a change.
     applied_at: BTreeMap<RequestId, u64>,
     /// Each change by its index, with the true time at which a reader first had it.
@@ -91,15 +93,16 @@ pub(crate) struct Audit {
 }
 
 impl Audit {
-    /// Sends requests for ever. Each request is repeated by whichever host comes next, until it has had two replies.
+    /// Sends requests for ever. Each request is repeated by whichever host comes next, until it has had two replies. Old requests
+    /// are repeated too, as their ids must survive in snapshots.
     pub(crate) async fn repeat_requests(audit: &RefCell<Self>, ledger: &Replica<Ledger>) {
-        for turn in 0_u64.. {
+        for turn in 0_usize.. {
             sleep(Duration::from_millis(700)).await;
-            let repeat = audit.borrow_mut().repeats.pop_front();
+            let repeat = audit.borrow_mut().next_repeat(turn);
             let (id, issued) = match repeat {
                 Some(request) => request,
                 None => match ledger.request_id().await {
-                    Ok(id) => (id, now()),
+                    Ok(id) => *audit.borrow_mut().requests.push_mut((id, now())),
                     Err(_) => continue,
                 },
             };
@@ -149,6 +152,14 @@ impl Audit {
                     sleep(Duration::from_secs(last % 4)).await;
                 }
             }
+        }
+    }
+
+    /// Returns the request that a host repeats in this turn; `None` if it is to send a new request.
+    fn next_repeat(&mut self, turn: usize) -> Option<(RequestId, Duration)> {
+        match turn % 5 {
+            1 => self.requests.get(turn / 5).copied(),
+            _ => self.repeats.pop_front(),
         }
     }
 

@@ -67,9 +67,10 @@ pub(crate) struct Clock {
     /// The time in that entry, and when the entry became the last one here.
     pub(crate) reading: Reading,
     /// The timer that the state had after its last batch of commands.
-    timer: Option<Timer>,
-    /// The earliest moment of this member's clock at which to issue the command of that same timer again.
-    repeat_at: Duration,
+    pub(crate) timer: Option<Timer>,
+    /// The last timer that has gone off, and the earliest moment of this member's clock at which to issue its command again. This outlives
+    /// other timers, because the state goes through earlier timers again after the command has panicked.
+    fired: Option<(Timer, Duration)>,
     /// The number of the last timer command that this process has issued.
     pub(crate) issued: u64,
 }
@@ -93,27 +94,30 @@ impl Clock {
         }
     }
 
-    pub(crate) fn set_timer(&mut self, timer: Option<Timer>) {
-        if timer != self.timer {
-            (self.timer, self.repeat_at) = (timer, Duration::ZERO);
-        }
-    }
-
     /// Returns when to issue the timer's command, on this member's clock.
     pub(crate) fn due(&self, is_sequencer: bool) -> Option<Duration> {
-        let deadline = self.timer.as_ref()?.deadline;
-        let mut agreed = deadline.min(self.reading.agreed + SAVE_INTERVAL);
+        let timer = self.timer.as_ref()?;
+        let repeat_at = self
+            .fired
+            .as_ref()
+            .filter(|it| it.0 == *timer)
+            .map(|it| it.1);
+        let mut agreed = timer.deadline.min(self.reading.agreed + SAVE_INTERVAL);
         if !is_sequencer {
             agreed += FOLLOWER_DELAY;
         }
-        Some(self.reading.local_at(agreed).max(self.repeat_at))
+        Some(
+            self.reading
+                .local_at(agreed)
+                .max(repeat_at.unwrap_or_default()),
+        )
     }
 
     /// Returns the timer whose command is to be issued now. Before the deadline, that command only saves the time in the log.
     pub(crate) fn fire(&mut self, now: Duration) -> Option<Timer> {
         let timer = self.timer.clone()?;
         if self.reading.agreed_at(now) >= timer.deadline {
-            self.repeat_at = now + REPEAT_PAUSE;
+            self.fired = Some((timer.clone(), now + REPEAT_PAUSE));
         }
         Some(timer)
     }
@@ -128,7 +132,7 @@ mod tests {
     fn clock_with_deadline(deadline: Duration) -> Clock {
         let mut clock = Clock::new(500 * SECOND, Position::default(), 20 * SECOND);
         let command = Vec::new();
-        clock.set_timer(Some(Timer { deadline, command }));
+        clock.timer = Some(Timer { deadline, command });
         clock
     }
 
@@ -151,8 +155,7 @@ mod tests {
     #[test]
     fn a_timer_that_its_command_leaves_unchanged_is_repeated_slowly() {
         let mut clock = clock_with_deadline(SECOND);
-        let timer = clock.fire(500 * SECOND);
-        clock.set_timer(timer);
+        clock.fire(500 * SECOND);
         assert_eq!(clock.due(true), Some(501 * SECOND));
     }
 }

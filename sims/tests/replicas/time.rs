@@ -30,13 +30,14 @@ impl State for Key {
     }
 
     fn timer(&self) -> Option<(Duration, Option<Duration>)> {
+        assert!(self.until != Some(Duration::MAX), "a bug");
         Some((self.until?, None))
     }
 
     fn apply(&mut self, ttl: Option<Duration>) -> Duration {
         self.wakeups += u32::from(ttl.is_none());
         self.until = ttl
-            .map(|ttl| self.now + ttl)
+            .map(|ttl| self.now.saturating_add(ttl))
             .or(self.until.filter(|it| *it > self.now));
         self.now
     }
@@ -110,4 +111,42 @@ fn a_restored_replica_continues_the_time_and_the_timer_of_its_backup() {
     lab.pass(4 * SECOND);
     assert_eq!(look(&mut lab, &copy), (false, 1));
     assert!(set(&mut lab, &copy, SECOND) > before + 3 * SECOND);
+}
+
+#[test]
+fn a_replica_outlasts_a_panic_of_its_timer() {
+    let mut lab = Lab::new(3, 1);
+    let keys = open(&mut lab);
+    set(&mut lab, &keys[0], Duration::MAX);
+    set(&mut lab, &keys[1], SECOND);
+    lab.pass(2 * SECOND);
+    assert_eq!(look(&mut lab, &keys[2]), (false, 1));
+}
+
+/// A state whose timer's command always panics. Its other commands change nothing.
+#[derive(Serialize, Deserialize)]
+struct Faulty;
+
+impl State for Faulty {
+    /// True for the timer's command.
+    type Command = bool;
+    type Reply = ();
+
+    fn timer(&self) -> Option<(Duration, bool)> {
+        Some((Duration::ZERO, true))
+    }
+
+    fn apply(&mut self, is_timer: bool) {
+        assert!(!is_timer, "a bug");
+    }
+}
+
+#[test]
+fn a_timer_whose_command_panics_is_repeated_slowly() {
+    let mut lab = Lab::new(3, 1);
+    let all = [1, 2, 3].map(|id| lab.open(id, Faulty));
+    lab.pass(5 * SECOND);
+    lab.call(&all[0], async |it| it.apply(false).await).unwrap();
+    let status = lab.call(&all[0], async |it| it.status().await).unwrap();
+    assert!((4..20).contains(&status.commands), "{status:?}");
 }

@@ -227,7 +227,7 @@ impl Replica {
                 "an uncommitted entry was applied"
             );
             applier.end_stall();
-            self.clock.set_timer(batch.timer);
+            self.clock.timer = batch.timer;
             self.complete_applied(last, batch.answers);
             self.on_effects(now, batch.effects, batch.digest);
             if let Some((command, failure)) = batch.failure {

@@ -54,13 +54,11 @@ pub enum ApplyError {
     /// The lease guard that the command was sent with is no longer valid. The command was not applied, and never will be.
     #[error("this node is no longer the leader or owner: nothing was changed")]
     Deposed,
-    /// The request id is too old, or comes from another cluster. This call has changed nothing, but an earlier call with the same id may
-    /// have been applied.
-    #[error(
-        "the request id is too old, or not from this replica: an earlier attempt may have been applied"
-    )]
+    /// The request id is too old, or is newer than any id that this replica can have made. This call has changed nothing, but an
+    /// earlier call with the same id may have been applied.
+    #[error("the request id is too old, or invalid: an earlier attempt may have been applied")]
     RequestExpired,
-    /// Another command was applied under this request id. This command was not applied.
+    /// Another command has used this request id. This command was not applied.
     #[error("the request id was used for another command: nothing was changed")]
     RequestReused,
     /// The command was applied by an earlier call with this request id, but this node no longer has the reply.

@@ -4,6 +4,7 @@
 //! The rest of the module hides the difference between the two, and the state's type, from the code that runs a replica.
 
 use std::any::Any;
+use std::cell::Cell;
 use std::io::{self, Read, Write};
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -56,7 +57,8 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     ///
     /// This is called after each batch of commands, so it must be quick. The command is never applied before its time, and usually a few
     /// milliseconds after it. It may be applied twice, or just after another command has moved the deadline, so `apply` must check what
-    /// is due. If the command leaves the timer as it was, it is repeated after a second.
+    /// is due. If the command panics, or leaves the timer as it was, it is repeated after a second. If this method panics, an error is
+    /// logged, and the state has no timer until a later command lets the method succeed.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -514,7 +516,7 @@ impl<S: Machine> DynMachine for S {
 
     fn encoded_timer(&self) -> Option<Timer> {
         let (deadline, command) = self.next_timer()?;
-        // There is no caller who could be given an error, and a timer must not be lost silently. The panic stops the replica.
+        // There is no caller who could be given an error, so this is reported like a panic of the program's method.
         let command = codec::encode(&command)
             .expect("the timer's command can't be encoded and decoded again");
         Some(Timer { deadline, command })
@@ -578,6 +580,8 @@ pub(super) struct Applier {
     pub(super) stored: u64,
     /// The agreed time of the present command.
     pub(super) time: Duration,
+    /// True if the last call of the state's `timer` has panicked, which is only logged the first time.
+    has_timer_panicked: Cell<bool>,
     /// True once a command could not be decoded.
     pub(super) is_unreadable: bool,
     /// Why the last command has failed, until that is reported.
@@ -590,6 +594,7 @@ impl Applier {
             state: Some(state),
             stored,
             time: Duration::ZERO,
+            has_timer_panicked: Cell::new(false),
             is_unreadable: false,
             failure: None,
         }
@@ -628,7 +633,15 @@ impl ringwright_replica::State for Applier {
     }
 
     fn timer(&self) -> Option<Timer> {
-        self.state.as_ref()?.encoded_timer()
+        let state = self.state.as_ref()?;
+        // The method can't have changed the state. Stopping would stop all replicas, and again after each restart.
+        let timer = catch_unwind(AssertUnwindSafe(|| state.encoded_timer()));
+        if !self.has_timer_panicked.replace(timer.is_err()) && timer.is_err() {
+            tracing::error!(
+                "the state's method `timer` has panicked, so the state isn't woken until that method succeeds again"
+            );
+        }
+        timer.ok()?
     }
 
     fn digest(&mut self) -> Option<u64> {
