@@ -54,6 +54,10 @@ const TASKS: &[(&str, &str)] = &[
         "k3s",
         "downtime of real Kubernetes API servers behind a floating address; --timers etcd",
     ),
+    (
+        "kubestore",
+        "examples/kubestore under real Kubernetes and faults, and compared with etcd; stack or compare",
+    ),
     ("lab", "tests with real corosync in one ring; NAME"),
     (
         "links",
@@ -73,7 +77,7 @@ const TASKS: &[(&str, &str)] = &[
     ),
     (
         "outside",
-        "use the packaged crates and examples/lockd as a new user would; readme or lockd",
+        "use the packaged crates and the examples as a new user would; readme, lockd or kubestore",
     ),
     (
         "patience",
@@ -130,6 +134,7 @@ const LONG: &[&str] = &[
     "cargo test -p ringwright-cli -p ringwright-explain -p ringwright-lab --locked -- --ignored long_",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --release -p ringwright-cluster",
     "xtask/lockd",
+    "python3 xtask/kubestore stack",
     "xtask/mutants",
     "xtask/fuzz 6",
     "xtask/sanitize",

@@ -1,0 +1,97 @@
+//! Routes gRPC calls to their handlers by name, and refuses all other calls.
+
+use std::future::ready;
+
+use prost::Message;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::body::Body;
+use tonic::codegen::http;
+use tonic::server::Grpc;
+use tonic::{Request, Response, Status, Streaming};
+use tonic_prost::ProstCodec;
+use tower::service_fn;
+
+use crate::member::{Answer, Member};
+use crate::validate::REQUEST_BYTES_MAX;
+use crate::watch;
+
+/// The number of responses that may wait for the client of a stream.
+const RESPONSES_MAX: usize = 4;
+
+/// Answers one call.
+pub async fn route(member: &Member, call: http::Request<Body>) -> http::Response<Body> {
+    match call.uri().path().trim_start_matches("/etcdserverpb.") {
+        "KV/Range" => unary(call, |it| member.range(it)).await,
+        "KV/Put" => unary(call, |it| member.put(it)).await,
+        "KV/DeleteRange" => unary(call, |it| member.delete(it)).await,
+        "KV/Txn" => unary(call, |it| member.txn(it)).await,
+        "KV/Compact" => unary(call, |it| member.compact(it)).await,
+        "Lease/LeaseGrant" => unary(call, |it| member.grant(it)).await,
+        "Lease/LeaseRevoke" => unary(call, |it| member.revoke(it)).await,
+        "Lease/LeaseTimeToLive" => unary(call, |it| member.time_to_live(it)).await,
+        "Lease/LeaseLeases" => unary(call, |it| member.leases(it)).await,
+        "Maintenance/Status" => unary(call, |it| member.status(it)).await,
+        "Lease/LeaseKeepAlive" => {
+            let renew = async |member: Member, mut requests: Streaming<_>, responses: mpsc::Sender<_>| {
+                while let Some(request) = requests.message().await? {
+                    // If the client is gone, its requests end too.
+                    let _ = responses.send(Ok(member.renew(request).await?)).await;
+                }
+                Ok(())
+            };
+            streaming(call, |requests, responses| renew(member.clone(), requests, responses)).await
+        }
+        "Watch/Watch" => {
+            let needs_leader = call.headers().get("hasleader").is_some_and(|it| it == "true");
+            streaming(call, |requests, responses| {
+                watch::Stream::serve(member.clone(), requests, responses, needs_leader)
+            })
+            .await
+        }
+        _ => Status::unimplemented(format!("kubestore does not support {}", call.uri().path())).into_http(),
+    }
+}
+
+fn grpc<In: Message + Default + 'static, Out: Message + 'static>() -> Grpc<ProstCodec<Out, In>> {
+    // As in etcd, a message that is only a little too large is still read, so that it gets the error that clients know.
+    Grpc::new(ProstCodec::default()).max_decoding_message_size(REQUEST_BYTES_MAX + (512 << 10))
+}
+
+/// Answers a call that has one request and one response.
+async fn unary<In, Out, F>(call: http::Request<Body>, answer: impl Fn(In) -> F) -> http::Response<Body>
+where
+    In: Message + Default + 'static,
+    Out: Message + 'static,
+    F: Future<Output = Answer<Out>>,
+{
+    let service = service_fn(|request: Request<In>| {
+        let answer = answer(request.into_inner());
+        async { answer.await.map(Response::new) }
+    });
+    grpc().unary(service, call).await
+}
+
+/// Starts a task for a call that has a stream in each direction. If the task fails, its error ends the call.
+async fn streaming<In, Out, F>(
+    call: http::Request<Body>,
+    serve: impl Fn(Streaming<In>, mpsc::Sender<Answer<Out>>) -> F + Sync,
+) -> http::Response<Body>
+where
+    In: Message + Default + 'static,
+    Out: Message + 'static,
+    F: Future<Output = Answer<()>> + Send + 'static,
+{
+    let service = service_fn(|request: Request<Streaming<In>>| {
+        let (responses, stream) = mpsc::channel(RESPONSES_MAX);
+        let task = serve(request.into_inner(), responses.clone());
+        tokio::spawn(async move {
+            if let Err(error) = task.await {
+                // The client may be gone.
+                let _ = responses.send(Err(error)).await;
+            }
+        });
+        ready(Ok::<_, Status>(Response::new(ReceiverStream::new(stream))))
+    });
+    grpc().streaming(service, call).await
+}

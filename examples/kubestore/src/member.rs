@@ -1,0 +1,151 @@
+//! Answers the calls that have one request and one response. Writes become commands of the replica, and reads take a view of its store.
+
+use etcd_client::proto::{
+    PbCompactionRequest, PbCompactionResponse, PbDeleteRequest, PbDeleteResponse, PbLeaseGrantRequest, PbLeaseGrantResponse,
+    PbLeaseKeepAliveRequest, PbLeaseKeepAliveResponse, PbLeaseLeasesRequest, PbLeaseLeasesResponse, PbLeaseRevokeRequest,
+    PbLeaseRevokeResponse, PbLeaseTimeToLiveRequest, PbLeaseTimeToLiveResponse, PbPutRequest, PbPutResponse, PbRangeRequest,
+    PbRangeResponse, PbResponseHeader, PbResponseOp, PbStatusRequest, PbStatusResponse, PbTxnOpRequest as Operation,
+    PbTxnOpResponse as Response, PbTxnRequest, PbTxnRequestOp, PbTxnResponse,
+};
+use prost::Message;
+use ringwright::Replica;
+use ringwright::replica::Stored;
+use tonic::Status;
+
+use crate::error::unavailable;
+use crate::store::{Command, Store};
+use crate::validate;
+
+/// The version of etcd whose behaviour this program has. Kubernetes only relies on progress requests from 3.5.13 on.
+const ETCD_VERSION: &str = "3.5.16";
+
+/// The result of a call.
+pub type Answer<T> = Result<T, Status>;
+
+/// This process's member of the cluster.
+#[derive(Clone)]
+pub struct Member {
+    /// The member's node id.
+    pub id: u32,
+    /// Its replica of the store.
+    pub replica: Replica<Stored<Store>>,
+}
+
+impl Member {
+    /// Returns the header of this member's response at a revision.
+    pub fn header(&self, revision: i64) -> Option<PbResponseHeader> {
+        Some(PbResponseHeader {
+            member_id: self.id.into(),
+            revision,
+            ..Default::default()
+        })
+    }
+
+    /// Commits a command. Returns the header for its response, and the response.
+    async fn apply<T: Message + Default>(&self, command: Command) -> Answer<(Option<PbResponseHeader>, T)> {
+        let reply = self.replica.apply(command).await.map_err(unavailable)?;
+        let response = T::decode(&reply.response?[..]).map_err(|error| Status::internal(error.to_string()))?;
+        Ok((self.header(reply.revision), response))
+    }
+
+    async fn write(&self, operation: Operation) -> Answer<(Option<PbResponseHeader>, Option<Response>)> {
+        validate::write(&operation)?;
+        let bytes = PbTxnRequestOp { request: Some(operation) }.encode_to_vec();
+        let (header, PbResponseOp { response }) = self.apply(Command::Write(bytes.into())).await?;
+        Ok((header, response))
+    }
+
+    pub async fn range(&self, request: PbRangeRequest) -> Answer<PbRangeResponse> {
+        validate::range(&request)?;
+        // A member that has no revision yet may have lost its disk, and must not pass for an empty store.
+        let view = if request.serializable && self.replica.peek(|it| it.revision() > 1).await.map_err(unavailable)? {
+            self.replica.peek(|it| it.view()).await
+        } else {
+            self.replica.read(|it| it.view()).await
+        };
+        let view = view.map_err(unavailable)??;
+        let header = self.header(view.revision);
+        let response = if request.range_end.is_empty() {
+            view.range(&request)?
+        } else {
+            // A range may cover the whole database, so it must not hold up the tasks of this thread.
+            let reading = tokio::task::spawn_blocking(move || view.range(&request));
+            reading.await.map_err(|error| Status::internal(error.to_string()))??
+        };
+        Ok(PbRangeResponse { header, ..response })
+    }
+
+    pub async fn put(&self, request: PbPutRequest) -> Answer<PbPutResponse> {
+        match self.write(Operation::RequestPut(request)).await? {
+            (header, Some(Response::ResponsePut(response))) => Ok(PbPutResponse { header, ..response }),
+            _ => unreachable!("a put has another response"),
+        }
+    }
+
+    pub async fn delete(&self, request: PbDeleteRequest) -> Answer<PbDeleteResponse> {
+        match self.write(Operation::RequestDeleteRange(request)).await? {
+            (header, Some(Response::ResponseDeleteRange(response))) => Ok(PbDeleteResponse { header, ..response }),
+            _ => unreachable!("a deletion has another response"),
+        }
+    }
+
+    pub async fn txn(&self, request: PbTxnRequest) -> Answer<PbTxnResponse> {
+        match self.write(Operation::RequestTxn(request)).await? {
+            (header, Some(Response::ResponseTxn(response))) => Ok(PbTxnResponse { header, ..response }),
+            _ => unreachable!("a transaction has another response"),
+        }
+    }
+
+    pub async fn compact(&self, request: PbCompactionRequest) -> Answer<PbCompactionResponse> {
+        let (header, ()) = self.apply(Command::Compact(request.revision)).await?;
+        Ok(PbCompactionResponse { header })
+    }
+
+    pub async fn grant(&self, request: PbLeaseGrantRequest) -> Answer<PbLeaseGrantResponse> {
+        let (header, response) = self.apply(Command::Grant(request.id, request.ttl)).await?;
+        Ok(PbLeaseGrantResponse { header, ..response })
+    }
+
+    pub async fn renew(&self, request: PbLeaseKeepAliveRequest) -> Answer<PbLeaseKeepAliveResponse> {
+        let (header, response) = self.apply(Command::Renew(request.id)).await?;
+        Ok(PbLeaseKeepAliveResponse { header, ..response })
+    }
+
+    pub async fn revoke(&self, request: PbLeaseRevokeRequest) -> Answer<PbLeaseRevokeResponse> {
+        let (header, ()) = self.apply(Command::Revoke(request.id)).await?;
+        Ok(PbLeaseRevokeResponse { header })
+    }
+
+    pub async fn time_to_live(&self, request: PbLeaseTimeToLiveRequest) -> Answer<PbLeaseTimeToLiveResponse> {
+        let (header, response) = self.apply(Command::TimeToLive(request.id, request.keys)).await?;
+        Ok(PbLeaseTimeToLiveResponse { header, ..response })
+    }
+
+    pub async fn leases(&self, _: PbLeaseLeasesRequest) -> Answer<PbLeaseLeasesResponse> {
+        let (header, PbLeaseLeasesResponse { leases, .. }) = self.apply(Command::ListLeases).await?;
+        Ok(PbLeaseLeasesResponse { header, leases })
+    }
+
+    /// Describes this member. The replica's sequencer is what etcd calls the leader.
+    pub async fn status(&self, _: PbStatusRequest) -> Answer<PbStatusResponse> {
+        let status = self.replica.status().await.map_err(unavailable)?;
+        let (revision, size) = self.replica.peek(|it| (it.revision(), it.size())).await.map_err(unavailable)?;
+        Ok(PbStatusResponse {
+            header: self.header(revision),
+            version: ETCD_VERSION.into(),
+            db_size: size.cast_signed(),
+            db_size_in_use: size.cast_signed(),
+            leader: status.sequencer.unwrap_or(0).into(),
+            raft_index: status.committed,
+            raft_applied_index: status.applied,
+            errors: status
+                .sequencer
+                .is_none()
+                .then(|| "etcdserver: no leader".into())
+                .into_iter()
+                .collect(),
+            is_learner: !status.has_vote,
+            ..Default::default()
+        })
+    }
+}
