@@ -569,8 +569,11 @@ async fn the_feed_has_one_order() {
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(16);
         let node = cluster.start(1);
-        let mut readers = [node.feed(), node.feed()];
+        // The first ring may form before anybody can read the feed, so the readers watch the second ring form.
         node.until(in_ring_of(&[1])).await.unwrap();
+        let mut readers = [node.feed(), node.feed()];
+        let _other = cluster.start(2);
+        node.until(in_ring_of(&[1, 2])).await.unwrap();
         let session = node.join(group()).await.unwrap();
         session.send("hello").await.unwrap();
         let mut seen = Vec::new();
