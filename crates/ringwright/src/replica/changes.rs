@@ -4,9 +4,9 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::marker::PhantomData;
-use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::sync::watch;
 
 use super::error::ChangesError;
@@ -37,7 +37,7 @@ pub(super) struct EncodedChange {
     /// The command's agreed time.
     time: Duration,
     /// The encoded command, followed by the encoded reply.
-    bytes: Arc<[u8]>,
+    bytes: Bytes,
 }
 
 impl EncodedChange {
