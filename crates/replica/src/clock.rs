@@ -16,12 +16,13 @@ use crate::log::Position;
 /// Agreed time advances by this many percent of what a member's clock measures, because that clock may be 3 % faster than a client's.
 const RATE_PERCENT: u32 = 97;
 /// Only the sequencer issues a timer's command at once. The other members wait this much longer, so they only issue the command if the
-/// sequencer's copy of the state is stuck or slow.
+/// sequencer's copy of the state is stuck or slow. If a commit takes longer than this delay, every member may issue the command. That
+/// only costs one needless command for each member, because a member waits for its own timer command before it issues the next.
 const FOLLOWER_DELAY: Duration = Duration::from_millis(250);
 /// While a timer is pending, an entry is appended at least this often. A restart of all members loses the time since the last entry, so
-/// frequent restarts could otherwise postpone a deadline for ever.
+/// frequent restarts could otherwise postpone a deadline for ever. With slower commits the entries are rarer, and deadlines only later.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
-/// If a timer's command leaves the timer as it was, the command is repeated after this time.
+/// If a timer's command leaves the timer as it was, the command is repeated after this time, but never before it has been applied.
 const REPEAT_PAUSE: Duration = Duration::from_secs(1);
 
 /// A state's request to be woken: see [`State::timer`](crate::State::timer).

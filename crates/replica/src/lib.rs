@@ -69,7 +69,8 @@ pub use voter::{DiskId, Generation, Identity, Voter, Voters};
 /// State that is the same on every replica. Its snapshots are the caller's: see [`Output::Compact`] and [`Output::Load`].
 pub trait State {
     /// Applies a command and returns its reply. Both must depend only on the state, the command and the agreed time: not on a clock,
-    /// randomness or the node. `index` counts the commands from 1. A state that is stored by itself, and already has this command, returns `None`.
+    /// randomness or the node. `index` counts the commands from 1. A state that is stored by itself, and already has this command,
+    /// returns the stored reply, or `None` if it has not kept the reply.
     ///
     /// # Errors
     ///
@@ -81,7 +82,7 @@ pub trait State {
     fn set_time(&mut self, _now: Duration) {}
 
     /// Returns a command that the replica is to issue once a deadline has passed. This is asked after each batch of commands. The command
-    /// takes a number and gets an answer, like the caller's commands. It may be applied twice, or after the timer has changed.
+    /// takes a number and gets an answer, like the caller's commands. It may be applied several times, or after the timer has changed.
     fn timer(&self) -> Option<Timer> {
         None
     }

@@ -81,8 +81,10 @@ impl Sessions {
         }
     }
 
-    /// Applies a command if it is the next one of its process, its condition holds, and its index isn't among `skips`. Returns the reply
-    /// if the state has given one now. A process resends its commands until they are committed, beginning with the first uncommitted one.
+    /// Applies a command if it is the next command of its process, its condition holds, and its index isn't among `skips`. A process
+    /// resends its commands until they are committed, beginning with its first uncommitted command, so the log may repeat a command.
+    ///
+    /// Returns the state's reply if this call has applied the command. A reply that is repeated for a known request id isn't returned.
     pub(crate) fn apply(
         &mut self,
         command: &Command,

@@ -1,4 +1,5 @@
-//! The errors of a request. Clients recognise etcd's errors by their codes and texts, so these are etcd's wherever etcd has one.
+//! The errors of a request. Clients recognise etcd's errors by their codes and texts, so a refusal that etcd also knows
+//! has exactly etcd's code and text.
 
 use std::io;
 

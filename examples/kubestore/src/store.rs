@@ -29,7 +29,7 @@ const COUNTERS: TableDefinition<(), (u64, i64, i64, Position, Option<i64>)> = Ta
 /// The size of redb's cache, in bytes. Other pages are read from the kernel's cache.
 const CACHE_BYTES: usize = 32 << 20;
 
-/// A change of the store. Each variant names the message that it is answered with, if there is one.
+/// A change of the store. Each variant names the protobuf message in its reply. If it names no message, the response is empty.
 #[derive(Serialize, Deserialize)]
 pub enum Command {
     /// A put, a deletion or a transaction, as an encoded `RequestOp`. Answered with a `ResponseOp`.

@@ -82,8 +82,8 @@ pub struct Start {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum ReplicaInput {
-    /// Issues commands, each with its condition if it has one. They get consecutive numbers, which end with
-    /// [`Replica::last_command`](replica::Replica::last_command).
+    /// Issues commands. A command with a condition is only applied if the condition holds. The commands get consecutive numbers,
+    /// which end with [`Replica::last_command`](replica::Replica::last_command).
     Commands(Vec<(Vec<u8>, Option<replica::Condition>)>),
     /// Requests [`replica::Output::Read`] with this call's number, once the state has everything that is committed now.
     Read(u64),

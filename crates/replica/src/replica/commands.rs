@@ -30,7 +30,7 @@ pub(super) struct Commands {
     pending: VecDeque<Option<Vec<u8>>>,
     /// The number of the last command.
     last: u64,
-    /// The conditions of the pending commands that have one, by number.
+    /// The condition of each conditional command in `pending`, by the command's number.
     conditions: BTreeMap<u64, Condition>,
     /// The number of the last command that was sent.
     sent: u64,

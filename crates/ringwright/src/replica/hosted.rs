@@ -40,7 +40,7 @@ enum Call {
 /// The requests that arrived in one turn of the event loop. Requests of the same kind are passed to the sans-IO node in one input.
 #[derive(Default)]
 struct GatheredRequests {
-    /// The encoded commands, each with its condition if it has one.
+    /// The encoded commands. A command of `apply_as` or `apply_once` comes with the condition under which it may be applied.
     commands: Vec<(Vec<u8>, Option<Condition>)>,
     /// The callers of these commands, until the commands have been given their numbers.
     callers: Vec<Caller>,

@@ -56,8 +56,10 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     /// Returns the agreed time at which the state wants to be woken next, and the command to apply then. Default: `None`.
     ///
     /// This is called after each batch of commands, so it must be quick. The command is never applied before its time, and usually a few
-    /// milliseconds after it. It may be applied twice, or just after another command has moved the deadline, so `apply` must check what
-    /// is due. If the command panics, or leaves the timer as it was, it is repeated after a second. If this method panics, an error is
+    /// milliseconds after it. It may be applied once for each node, or just after another command has moved the deadline, so `apply` must
+    /// check what is due.
+    ///
+    /// If the command panics, or leaves the timer as it was, it is repeated after a second. If this method panics, an error is
     /// logged, and the state has no timer until a later command lets the method succeed.
     ///
     /// ```
