@@ -7,7 +7,7 @@ use std::time::Duration;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use ringwright_node::{Instant, NodeId};
 use ringwright_sims::run::run_until;
-use ringwright_sims::scenario::{self, Engine, Options};
+use ringwright_sims::scenario::{self, Options};
 use ringwright_sims::script::{ScriptCommand, Store};
 use ringwright_sims::{Implementation, Settings, Step, Turmoil, World};
 
@@ -37,7 +37,7 @@ fn sim(c: &mut Criterion) {
     let virtual_seconds = case.until.since(Instant::ZERO).as_secs();
     group.throughput(Throughput::Elements(u64::from(NODES) * virtual_seconds));
     group.bench_function("step/cut with its timeline", |b| {
-        b.iter(|| case.run_on(Engine::Step).expect("it runs"));
+        b.iter(|| case.run::<Step>().expect("it runs"));
     });
     group.finish();
 }

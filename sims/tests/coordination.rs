@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
-use ringwright_turmoil::internal::panic_text;
+use ringwright_faults::panic_text;
 use schedule::Passed;
 
 fn number(name: &str) -> Option<u64> {

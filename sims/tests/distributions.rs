@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_sims::scenario::{self, Engine, Options};
+use ringwright_sims::scenario::{self, Options};
 use ringwright_sims::timeline::{Micros, Outcome};
-use ringwright_sims::{Implementation, sweep};
+use ringwright_sims::{Implementation, Step, sweep};
 
 const SEEDS: usize = 500;
 
@@ -17,7 +17,7 @@ fn runs<T>(
     let scenario = scenario::find(name).expect("a scenario");
     let run = |seed| {
         let case = scenario.case(seed, &Options::new(implementation));
-        let run = case.run_on(Engine::Step).expect("it runs");
+        let run = case.run::<Step>().expect("it runs");
         assert_eq!(
             run.unmet,
             Vec::<String>::new(),
@@ -249,7 +249,7 @@ fn long_a_late_duplicate_address_splits_half_of_the_rings() {
 fn merged_summaries_equal_the_whole() {
     let scenario = scenario::find("one-pair").expect("a scenario");
     let draw = |seed| scenario.case(seed, &Options::new(Implementation::Corosync2_4_3));
-    let run = |seeds| sweep::run(seeds, Engine::Step, draw).expect("it runs");
+    let run = |seeds| sweep::run::<Step>(seeds, draw).expect("it runs");
     let mut parts = run(7..20);
     parts.merge(run(0..7));
     assert_eq!(parts, run(0..20));

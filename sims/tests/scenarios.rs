@@ -33,7 +33,8 @@ fn run_all(engine: Engine, seeds: u64, implementations: usize, two_node: &[bool]
                     two_node,
                 };
                 for seed in 0..seeds {
-                    let run = scenario.case(seed, &options).run_on(engine).unwrap();
+                    let run =
+                        ringwright_sims::run_on(engine, &scenario.case(seed, &options)).unwrap();
                     all.extend(unmet(scenario, &options, seed, run));
                 }
             }
@@ -69,10 +70,11 @@ fn run_twice<'a>(
         {
             for seed in 0..seeds {
                 let run = || {
-                    let run = scenario
-                        .case(seed, &Options::new(implementation))
-                        .run_on(engine)
-                        .unwrap();
+                    let run = ringwright_sims::run_on(
+                        engine,
+                        &scenario.case(seed, &Options::new(implementation)),
+                    )
+                    .unwrap();
                     (run.digest, run.timeline)
                 };
                 assert!(

@@ -19,3 +19,12 @@ fn a_healthy_majority_goes_on_serving() {
 fn a_seed_gives_one_run_of_the_production_loop() {
     assert_eq!(swarm::<Turmoil>(1, Some(3)), swarm::<Turmoil>(1, Some(3)));
 }
+
+#[test]
+fn the_replay_line_names_all_that_is_not_the_default() {
+    let line = run::replay_line::<Step>(Schedule::Random, 0x5eed, None);
+    assert!(line.ends_with("--bin replay -- --seed 0x5eed"), "{line}");
+    let line = run::replay_line::<Turmoil>(Schedule::Swarm, 1, Some(5));
+    let end = "--seed 0x1 --nodes 5 --schedule swarm --engine turmoil";
+    assert!(line.ends_with(end), "{line}");
+}

@@ -47,6 +47,9 @@ fn packages() -> Vec<PathBuf> {
         [
             "sims",
             "sims/model",
+            "sims/pages",
+            "sims/run",
+            "sims/step",
             "benches",
             "examples/board",
             "examples/demo",
@@ -73,7 +76,11 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("placement", "cib"),
         ("replica", "map"),
         ("cluster", "map"),
-        ("ringwright", "map totem knet node config cluster replica"),
+        (
+            "ringwright",
+            "map totem knet node config settings cluster replica",
+        ),
+        ("settings", "config knet node"),
         ("term", "config"),
         ("control", "term ringwright"),
         (
@@ -86,22 +93,25 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ),
         (
             "lab",
-            "cib totem knet node config ringwright term sims trace explain collect testbed",
+            "totem knet node config ringwright term sims run trace explain collect testbed",
         ),
-        ("trace", "totem knet node ringwright term sims"),
+        ("trace", "totem knet node ringwright term step pages"),
         ("collect", "config term"),
         ("logs", "config term"),
         (
             "explain",
-            "logs totem knet node config ringwright term sims trace",
+            "logs totem knet node config ringwright term step trace",
         ),
         ("faults", ""),
         ("turmoil", "ringwright faults"),
         (
             "sims",
-            "map totem knet node config ringwright placement faults turmoil",
+            "map totem knet node config ringwright faults turmoil step",
         ),
-        ("model", "node sims"),
+        ("step", "map totem knet node config settings faults"),
+        ("pages", "node term step"),
+        ("run", "cib node config term step pages"),
+        ("model", "node step"),
         (
             "benches",
             "totem knet node placement sims term trace testbed",

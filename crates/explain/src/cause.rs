@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use ringwright_sims::Implementation;
+use ringwright_step::Implementation;
 
 /// A cause of cluster splits. Two causes are equal if they have the same letter.
 #[derive(Debug)]

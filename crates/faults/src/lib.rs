@@ -24,3 +24,10 @@ pub use fault::{DutyCycle, Fault, NARROW_KBIT, SLOW_SYNC};
 pub use generator::{FaultGenerator, minority, swarm};
 pub use kind::FaultKind;
 pub use rng::Rng;
+
+/// Returns the message of a panic that was caught.
+pub fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    text.or_else(|| panic.downcast_ref::<&str>().copied())
+        .unwrap_or("no message")
+}

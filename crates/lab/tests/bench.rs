@@ -12,7 +12,7 @@ use support::run;
 const PROGRAM: &str = env!("CARGO_BIN_EXE_ringwright-lab");
 
 /// The corosync.conf of the report that this project began with.
-const REPORT: &str = include_str!("../../../sims/src/scenario/conf/report.conf");
+const REPORT: &str = include_str!("../../../sims/step/src/scenario/conf/report.conf");
 
 /// Runs `bench convergence` in a directory in which `my.conf` has this content. Returns the exit status, the output, the errors and
 /// the directory.

@@ -5,8 +5,6 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use ringwright_sims::script::COMMANDS;
 use serde_json::Value;
 
@@ -359,9 +357,16 @@ fn scenario_runs_on_nodes_of_any_file() {
         "{out}"
     );
     let end = report.rfind("  node {").expect("a node");
+    let (status, out, _) = on(&format!("{}}}\n", &report[..end]));
+    assert!(
+        status == 0 && out.contains("from primary to secondary: nothing"),
+        "{out}"
+    );
+    let end = report[..end].rfind("  node {").expect("a node");
     let (status, _, err) = on(&format!("{}}}\n", &report[..end]));
     assert!(
-        status == 1 && err.contains("cut-at-start needs 3 nodes; this corosync.conf has 2 nodes"),
+        status == 1
+            && err.contains("cut-at-start needs at least 2 nodes; this corosync.conf has 1 node"),
         "{err}"
     );
 }
@@ -558,7 +563,11 @@ fn random_schedules_can_be_swept() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn interrupted_sweep_shows_partial_results() {
+    use nix::sys::signal::{Signal, kill};
+    use nix::unistd::Pid;
+
     let dir = tempfile::tempdir().expect("a temporary directory");
     let written = dir.path().join("part.json");
     let mut child = command(&["sweep", "gap-alone", "--seeds", "0..1000000000", "--out"])

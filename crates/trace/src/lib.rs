@@ -14,8 +14,6 @@
 
 pub mod bench;
 pub mod decode;
-pub mod escape;
-pub mod figure;
-pub mod html;
 pub mod journal;
-pub mod story;
+
+pub use ringwright_pages::{escape, figure, html, story};

@@ -28,7 +28,6 @@ pub use seeds::seeds;
 /// The parts that ringwright's own simulations share with this crate. Any release may change them.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::search::panic_text;
     pub use crate::system::{Delivery, Outgoing, System};
 }
 

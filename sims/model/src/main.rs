@@ -12,7 +12,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use ringwright_sims::coordination::Property as Promise;
+use ringwright_step::coordination::Property as Promise;
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 use world::{Fault, World};
 

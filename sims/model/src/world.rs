@@ -12,7 +12,7 @@ use bytes::Bytes;
 use ringwright_node::GroupName;
 use ringwright_node::coordination::registry::Command;
 use ringwright_node::coordination::{ClusterInput, Coordinator, Output, RingRequest};
-use ringwright_sims::coordination::{HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine};
+use ringwright_step::coordination::{HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine};
 
 /// The time that a cluster gets to react to a fault. It is enough for a lease to end, and the next leader to begin.
 const REACTION_TIME: Duration = Duration::from_millis(500);

@@ -12,13 +12,13 @@ use tokio::sync::mpsc;
 use super::report::Reporter;
 use super::software::{Request, StartParameters};
 use super::{Daemon, TICK, Turmoil, host_name};
-use crate::history::RecordKind;
-use crate::host::{Bound, Encryption, Exit, Socket};
-use crate::implementation::{Implementation, InterfacePoll, PollOutcome};
-use crate::script::Store;
-use crate::settings;
-use crate::start::{Boot, Start};
-use crate::world::{Status, World};
+use ringwright_step::history::RecordKind;
+use ringwright_step::host::{Bound, Encryption, Exit, Socket};
+use ringwright_step::implementation::{Implementation, InterfacePoll, PollOutcome};
+use ringwright_step::script::Store;
+use ringwright_step::settings;
+use ringwright_step::start::{Boot, Start};
+use ringwright_step::world::{Status, World};
 use ringwright_turmoil::Files;
 
 const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -194,7 +194,7 @@ impl Turmoil {
         }
     }
 
-    /// Makes a running daemon reload its file, like [`Step`](crate::Step).
+    /// Makes a running daemon reload its file, like [`Step`](ringwright_step::Step).
     pub(super) fn reload(&mut self, node: NodeId) {
         let has_file = self.host(node).machine.is_some();
         let is_ours = self.host(node).implementation() == Implementation::Ringwright;

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use tokio::time::{self, sleep};
 
 use super::report::{HostReport, Reporter};
-use crate::host::Kernel;
+use ringwright_step::host::Kernel;
 
 /// The time that an agent takes.
 const AGENT_TIME: Duration = Duration::from_millis(10);

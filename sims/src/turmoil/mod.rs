@@ -1,8 +1,8 @@
 //! The second simulation engine, [`Turmoil`], which runs the production code of `ringwright` on turmoil's simulated hosts and clock. That
 //! includes the async event loop, UDP, encrypted knet, the state files, the resource manager, leaders and replicas.
 //!
-//! It is a [`World`] like [`Step`](crate::Step), and runs the same scripts, scenarios and random schedules. It covers more code, but is
-//! slower and coarser: time advances in ticks of a millisecond, and a datagram takes at least one tick.
+//! It is a [`World`] like [`Step`](ringwright_step::Step), and runs the same scripts, scenarios and random schedules. It covers more code,
+//! but is slower and coarser: time advances in ticks of a millisecond, and a datagram takes at least one tick.
 
 mod daemon;
 mod executor;
@@ -24,18 +24,18 @@ use ringwright_turmoil::Disk;
 use ringwright_turmoil::internal::System;
 use tokio::sync::{mpsc as orders, watch};
 
-use crate::Rng;
-use crate::history::{
+use report::HostReport;
+use ringwright_step::Rng;
+use ringwright_step::history::{
     AppliedCommand, History, Incarnation, MessageId, RecordKind, SentMessage, payload,
 };
-use crate::host::{Kernel, Losses, Network, PacketsInFlight};
-use crate::implementation::{Implementation, InterfacePoll};
-use crate::script::{Script, ScriptCommand, group_name, phase_entered};
-use crate::settings::Settings;
-use crate::setup::Machine;
-use crate::start::Boot;
-use crate::world::{Status, Unsupported, World};
-use report::HostReport;
+use ringwright_step::host::{Kernel, Losses, Network, PacketsInFlight};
+use ringwright_step::implementation::{Implementation, InterfacePoll};
+use ringwright_step::script::{Script, ScriptCommand, group_name, phase_entered};
+use ringwright_step::settings::Settings;
+use ringwright_step::setup::Machine;
+use ringwright_step::start::Boot;
+use ringwright_step::world::{Status, Unsupported, World};
 use software::{Application, Request, Slot};
 
 /// The virtual time by which each step advances.

@@ -8,9 +8,9 @@ use ringwright_node::manager::RevocationNonce;
 use ringwright_node::{Instant, NodeId};
 use tokio::sync::oneshot;
 
-use crate::history::{Incarnation, MessageId};
-use crate::host::{Exit, Kernel};
-use crate::world::Status;
+use ringwright_step::history::{Incarnation, MessageId};
+use ringwright_step::host::{Exit, Kernel};
+use ringwright_step::world::Status;
 
 /// A function that the engine runs on the machine's kernel, with the true time.
 pub(super) type Call = Box<dyn FnOnce(&mut Kernel, Instant) + Send>;

@@ -17,11 +17,11 @@ use tokio::sync::{mpsc, watch};
 
 use super::executor::KernelExecutor;
 use super::report::{HostReport, Reporter};
-use crate::history::MessageId;
-use crate::host::{Encryption, Exit};
-use crate::implementation::Implementation;
-use crate::start::Boot;
-use crate::world::Status;
+use ringwright_step::history::MessageId;
+use ringwright_step::host::{Encryption, Exit};
+use ringwright_step::implementation::Implementation;
+use ringwright_step::start::Boot;
+use ringwright_step::world::Status;
 use ringwright_turmoil::internal::System;
 
 const STATE_DIRECTORY: &str = "/var/lib/corosync";

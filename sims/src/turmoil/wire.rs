@@ -1,5 +1,6 @@
-//! Connects the simulated sockets inside the turmoil hosts with the [`Network`](crate::host::Network), which decides where, when and how
-//! often a packet arrives. Before each tick the engine delivers the packets that have arrived, and after it collects those that were sent.
+//! Connects the simulated sockets inside the turmoil hosts with the [`Network`](ringwright_step::host::Network), which decides where, when
+//! and how often a packet arrives. Before each tick the engine delivers the packets that have arrived, and after it collects those that
+//! were sent.
 
 use std::net::SocketAddr;
 
@@ -8,9 +9,9 @@ use ringwright::host::QUOTED_LEN;
 use ringwright_node::{Instant, NodeId};
 
 use super::{Turmoil, host_name};
-use crate::history::RecordKind;
-use crate::host::{Arrival, Bound, FlightKind, PacketInFlight, Socket};
-use crate::world::World;
+use ringwright_step::history::RecordKind;
+use ringwright_step::host::{Arrival, Bound, FlightKind, PacketInFlight, Socket};
+use ringwright_step::world::World;
 use ringwright_turmoil::internal::{Delivery, Outgoing};
 
 impl Turmoil {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use ringwright_config::Diagnostic;
 use ringwright_config::lint::{ClusterConfigs, Finding, Rule, lint};
-use ringwright_sims::{Implementation, Setup};
+use ringwright_step::{Implementation, Setup};
 use ringwright_term::{CONFIG_REFUSED, Failure, cluster, diagnostic, source};
 
 use super::nodes::Nodes;

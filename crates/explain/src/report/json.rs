@@ -2,7 +2,7 @@
 //!
 //! Scripts depend on the keys that are written here.
 
-use ringwright_sims::script::text;
+use ringwright_step::script::text;
 use serde_json::{Value, json};
 
 use super::Explanation;

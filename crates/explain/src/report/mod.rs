@@ -21,8 +21,8 @@ use std::str::FromStr;
 use ringwright::journal;
 use ringwright_config::lint::{ClusterConfigs, Rule};
 use ringwright_knet::Key;
-use ringwright_sims::timeline::{Outcome as Views, View};
-use ringwright_sims::{Implementation, UnknownImplementation};
+use ringwright_step::timeline::{Outcome as Views, View};
+use ringwright_step::{Implementation, UnknownImplementation};
 use ringwright_term::{CONFIG_REFUSED, Failure, Outcome};
 use ringwright_trace::{decode, html};
 

@@ -4,8 +4,8 @@
 
 use std::borrow::Cow;
 
-use ringwright_sims::Setup;
-use ringwright_sims::timeline::{Outcome, View};
+use ringwright_step::Setup;
+use ringwright_step::timeline::{Outcome, View};
 use ringwright_term::Failure;
 
 /// A machine and its names.

@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use ringwright_config::Severity;
-use ringwright_sims::script::text;
+use ringwright_step::script::text;
 use ringwright_term::Failure;
 use ringwright_trace::html::{Page, Share};
 use ringwright_trace::story::implementation;

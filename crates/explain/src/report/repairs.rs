@@ -3,8 +3,8 @@
 //! Each obvious change, such as giving all nodes the same file, is simulated, and the report shows whether it brought the nodes together.
 
 use ringwright_config::lint;
-use ringwright_sims::setup::Machine;
-use ringwright_sims::timeline::Outcome;
+use ringwright_step::setup::Machine;
+use ringwright_step::timeline::Outcome;
 
 use crate::simulate::{File, Question};
 

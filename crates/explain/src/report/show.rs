@@ -7,9 +7,9 @@ use std::io::{self, Write};
 
 use anstyle::{AnsiColor, Style};
 use ringwright_config::Severity;
-use ringwright_sims::Implementation;
-use ringwright_sims::script::text;
-use ringwright_sims::timeline::State;
+use ringwright_step::Implementation;
+use ringwright_step::script::text;
+use ringwright_step::timeline::State;
 use ringwright_term::{width, wrapped};
 use ringwright_trace::story::implementation;
 use similar::TextDiff;

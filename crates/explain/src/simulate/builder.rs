@@ -6,10 +6,10 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use ringwright_node::{Instant, NodeId};
-use ringwright_sims::scenario::Case;
-use ringwright_sims::script::text;
-use ringwright_sims::setup::{Machine, Setup};
-use ringwright_sims::{Rng, Settings};
+use ringwright_step::scenario::Case;
+use ringwright_step::script::text;
+use ringwright_step::setup::{Machine, Setup};
+use ringwright_step::{Rng, Settings};
 
 use super::{Fault, Question};
 

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use ringwright_node::Instant;
-use ringwright_sims::script::Script;
-use ringwright_sims::setup::Setup;
+use ringwright_step::script::Script;
+use ringwright_step::setup::Setup;
 
 use super::Fault;
 use super::effect::RunEffect;
@@ -85,7 +85,7 @@ impl ResultCache {
 
 #[cfg(test)]
 mod tests {
-    use ringwright_sims::timeline::Outcome;
+    use ringwright_step::timeline::Outcome;
 
     use super::super::Counts;
     use super::*;

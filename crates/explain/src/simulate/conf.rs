@@ -138,7 +138,7 @@ fn keep_lines(text: &str, keep: impl Fn(&Document, usize) -> bool) -> String {
 
 #[cfg(test)]
 mod tests {
-    use ringwright_sims::scenario::REPORT;
+    use ringwright_step::scenario::REPORT;
 
     use super::*;
 

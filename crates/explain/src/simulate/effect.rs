@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 
 use ringwright_node::Instant;
-use ringwright_sims::scenario::Case;
-use ringwright_sims::script::{Script, ScriptCommand};
-use ringwright_sims::timeline::{Lane, Micros, Outcome, Span, State, Timeline};
+use ringwright_step::scenario::Case;
+use ringwright_step::script::{Script, ScriptCommand};
+use ringwright_step::timeline::{Lane, Micros, Outcome, Span, State, Timeline};
 use serde::Serialize;
 
 use super::Question;

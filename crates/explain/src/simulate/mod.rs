@@ -27,10 +27,10 @@ mod tests;
 
 use std::time::Duration;
 
-use ringwright_sims::scenario::{Case, Run};
-use ringwright_sims::setup::Setup;
-use ringwright_sims::timeline::Outcome;
-use ringwright_sims::{Implementation, Settings};
+use ringwright_step::scenario::{Case, Run};
+use ringwright_step::setup::Setup;
+use ringwright_step::timeline::Outcome;
+use ringwright_step::{Implementation, Settings};
 use serde::Serialize;
 
 use crate::cause::Cause;
@@ -38,7 +38,7 @@ use crate::cause::Cause;
 pub(crate) use effect::Counts;
 pub(crate) use fault::{Circumstance, Fault, Victim};
 pub(crate) use remedy::{Remedy, TestedRemedy};
-pub(crate) use ringwright_sims::machines::File;
+pub(crate) use ringwright_step::machines::File;
 pub(crate) use summary::FaultSummary;
 pub(crate) use symptom::Symptom;
 

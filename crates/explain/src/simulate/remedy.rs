@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use ringwright_config::Config;
 use ringwright_node::{Instant, NodeId};
-use ringwright_sims::Implementation;
-use ringwright_sims::scenario::Case;
-use ringwright_sims::script::{Script, ScriptCommand, Store};
-use ringwright_sims::setup::Machine;
-use ringwright_sims::timeline::{State, Timeline};
+use ringwright_step::Implementation;
+use ringwright_step::scenario::Case;
+use ringwright_step::script::{Script, ScriptCommand, Store};
+use ringwright_step::setup::Machine;
+use ringwright_step::timeline::{State, Timeline};
 use serde::Serialize;
 
 use super::builder::original_file;

@@ -7,8 +7,8 @@ use std::mem::discriminant;
 use std::time::Duration;
 
 use ringwright_node::Instant;
-use ringwright_sims::scenario::Case;
-use ringwright_sims::script::ScriptCommand;
+use ringwright_step::scenario::Case;
+use ringwright_step::script::ScriptCommand;
 
 use super::Question;
 use super::effect::last_command;

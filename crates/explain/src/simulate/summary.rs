@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use ringwright_sims::Step;
-use ringwright_sims::scenario::{Case, Run};
-use ringwright_sims::sweep::Tally;
-use ringwright_sims::timeline::{Outcome, View};
+use ringwright_step::Step;
+use ringwright_step::scenario::{Case, Run};
+use ringwright_step::sweep::Tally;
+use ringwright_step::timeline::{Outcome, View};
 
 use super::builder::draw;
 use super::cache::{CachedResult, ClassResults, ScheduleKey};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use ringwright_sims::timeline::{Outcome, View};
+use ringwright_step::timeline::{Outcome, View};
 use serde::Serialize;
 
 /// A symptom. Nodes are given by number.

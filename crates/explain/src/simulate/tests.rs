@@ -1,8 +1,8 @@
 //! Explanations of splits, for the report's configuration and for others.
 
-use ringwright_sims::scenario::REPORT;
-use ringwright_sims::script::text;
-use ringwright_sims::{Implementation, Setup};
+use ringwright_step::scenario::REPORT;
+use ringwright_step::script::text;
+use ringwright_step::{Implementation, Setup};
 
 use super::{Answer, Fault, File, Question, Remedy, Symptom, explain, rank};
 use crate::causes;

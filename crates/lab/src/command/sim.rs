@@ -5,12 +5,14 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{ArgGroup, Args, Subcommand};
-use ringwright_sims::Implementation;
+use clap::{Args, Subcommand};
+use ringwright_run::options::{RunOptions, SubjectOptions, number, seconds};
+use ringwright_run::{SIM_RUN, Subject, run};
 use ringwright_sims::scenario::Engine;
+use ringwright_sims::{Step, Turmoil};
 
 use super::Outcome;
-use crate::sim::{self, OutputOptions, RunOutput, Shard, Subject, SubjectArgs};
+use crate::sim::{self, OutputOptions, Shard};
 
 /// Simulate clusters of corosync and ringwright under faults: scenarios, scripts, and sweeps over many seeds
 ///
@@ -66,22 +68,7 @@ Examples:
   ringwright sim run random --seed 0x5eed -v")]
 struct Run {
     #[command(flatten)]
-    subject_options: SubjectOptions,
-    /// Seed for everything random; decimal, or hexadecimal such as 0x5eed [default: 0; for master1, 1: the reported day]
-    #[arg(long, value_parser = number)]
-    seed: Option<u64>,
-    /// Print the timeline as one JSON object
-    #[arg(long, conflicts_with = "verbose")]
-    json: bool,
-    /// Also show the steps of the ring protocol and the messages of processes
-    #[arg(short, long)]
-    verbose: bool,
-    /// Write a self-contained HTML page with the timeline
-    #[arg(long, value_name = "FILE")]
-    html: Option<PathBuf>,
-    /// Write the timeline as an SVG picture
-    #[arg(long, value_name = "FILE")]
-    svg: Option<PathBuf>,
+    options: RunOptions,
 }
 
 /// Run many seeds on all cores, and count the results
@@ -151,41 +138,6 @@ struct OutputArgs {
     html: Option<PathBuf>,
 }
 
-// The options of `run` and `sweep` that say what is simulated.
-#[derive(Debug, Args)]
-#[command(group = ArgGroup::new("subject").args(["name", "script"]).required(true))]
-struct SubjectOptions {
-    /// Scenario, or the beginning of its name, such as gap-alone; `random` and `swarm` generate random faults instead, for ringwright only
-    name: Option<String>,
-    /// Script instead of a scenario: a file, `-`, or the script itself; see `ringwright sim commands`
-    #[arg(long, value_name = "FILE|TEXT")]
-    script: Option<String>,
-    /// corosync.conf of the machines, instead of the scenarios' own; NODE=FILE for a single machine. A scenario's master1 is the first node
-    /// of its nodelist, master2 the second, master3 all others
-    #[arg(long = "conf", value_name = "FILE")]
-    confs: Vec<String>,
-    /// File for the script's command `file`
-    #[arg(long = "file", value_name = "NAME=FILE")]
-    files: Vec<String>,
-    /// Implementation to run: corosync-2.3.3, corosync-2.4.3, corosync-3.1.7 or ringwright [default: the newest of the
-    /// scenario's, of corosync with --conf; corosync-2.4.3 for master1]
-    #[arg(long = "as", value_name = "PROGRAM")]
-    implementation: Option<Implementation>,
-    /// Simulation engine: step (an event queue) or turmoil (the production loop on simulated hosts) [default: step; turmoil for
-    /// master1]
-    #[arg(long)]
-    engine: Option<Engine>,
-    /// Remove the lines of a key, such as `two_node`, from corosync.conf
-    #[arg(long, value_name = "KEY", value_delimiter = ',')]
-    without: Vec<String>,
-    /// End of a script's run, s [default: 30 s after its last command]
-    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
-    until: Option<Duration>,
-    /// Number of nodes for `random` and `swarm` [default: derived from the seed]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(2..=384))]
-    nodes: Option<u32>,
-}
-
 impl Sim {
     pub(crate) fn run(self) -> Outcome {
         match self.action {
@@ -205,19 +157,15 @@ impl Sim {
                 out.flush()?;
                 Ok(ExitCode::SUCCESS)
             }
-            Action::Run(run) => {
-                let output = RunOutput {
-                    json: run.json,
-                    all: run.verbose,
-                    html: run.html,
-                    svg: run.svg,
-                };
-                let subject = Subject::from_args(&run.subject_options.into())?;
-                let seed = run.seed.unwrap_or_else(|| subject.default_seed());
-                sim::run(&subject, seed, &output)
+            Action::Run(Run { options }) => {
+                let subject = Subject::from_args(&options.subject_options, SIM_RUN)?;
+                match subject.engine {
+                    Engine::Step => run::<Step>(&subject, &options),
+                    Engine::Turmoil => run::<Turmoil>(&subject, &options),
+                }
             }
             Action::Sweep(sweep) => sim::sweep(&sim::Options {
-                subject: Subject::from_args(&sweep.subject_options.into())?,
+                subject: Subject::from_args(&sweep.subject_options, SIM_RUN)?,
                 seeds: sweep.seeds,
                 at: sweep
                     .at
@@ -231,36 +179,11 @@ impl Sim {
     }
 }
 
-impl From<SubjectOptions> for SubjectArgs {
-    fn from(subject_options: SubjectOptions) -> Self {
-        Self {
-            name: subject_options.name,
-            script: subject_options.script,
-            confs: subject_options.confs,
-            files: subject_options.files,
-            implementation: subject_options.implementation,
-            engine: subject_options.engine,
-            without: subject_options.without,
-            until: subject_options.until,
-            nodes: subject_options.nodes,
-        }
-    }
-}
-
 impl From<OutputArgs> for OutputOptions {
     fn from(output: OutputArgs) -> Self {
         let OutputArgs { json, out, html } = output;
         Self { json, out, html }
     }
-}
-
-/// Parses a decimal number, or a hexadecimal one with 0x.
-fn number(text: &str) -> Result<u64, String> {
-    let read = match text.strip_prefix("0x") {
-        Some(hex) => u64::from_str_radix(hex, 16),
-        None => text.parse(),
-    };
-    read.map_err(|error| error.to_string())
 }
 
 fn range(text: &str) -> Result<std::ops::Range<u64>, String> {
@@ -273,12 +196,4 @@ fn range(text: &str) -> Result<std::ops::Range<u64>, String> {
     } else {
         Ok(seeds)
     }
-}
-
-fn seconds(text: &str) -> Result<Duration, String> {
-    let number: f64 = text
-        .trim_end_matches('s')
-        .parse()
-        .map_err(|_| "not a number of seconds")?;
-    Duration::try_from_secs_f64(number).map_err(|error| error.to_string())
 }

@@ -7,7 +7,7 @@ use ringwright_sims::Implementation;
 use ringwright_term::wrapped;
 use serde_json::json;
 
-use super::name::SubjectKind;
+use ringwright_run::SubjectKind;
 
 const BOLD: Style = Style::new().bold();
 /// Width of the descriptions in characters.

@@ -19,9 +19,8 @@ use ringwright_term::{Failure, Outcome};
 use ringwright_trace::{html, story};
 use tokio::sync::oneshot;
 
-use super::INTERRUPTED;
-use super::subject::Subject;
 use super::tally::{FORMAT, OutputOptions, Part};
+use super::{INTERRUPTED, Subject, run_seed};
 use ringwright_trace::bench::shard::Shard;
 
 /// Number of seeds that a thread takes at once.
@@ -181,7 +180,7 @@ fn run_worker(work: &SharedProgress) -> Result<Summary, Failure> {
 
 /// Runs one seed, and adds its outcome or its panic to the summary.
 fn add(summary: &mut Summary, work: &SharedProgress, seed: u64) -> Result<(), Failure> {
-    match catch_unwind(AssertUnwindSafe(|| work.subject.run(seed))) {
+    match catch_unwind(AssertUnwindSafe(|| run_seed(&work.subject, seed))) {
         Ok(run) => {
             let mut run = run?;
             if let Some(at) = work.at {

@@ -15,8 +15,7 @@ use ringwright_trace::html::{self, Page, Share};
 use ringwright_trace::story;
 use serde::{Deserialize, Serialize};
 
-use super::subject::Subject;
-use super::{UNEXPECTED, UNUSABLE};
+use super::{Subject, UNEXPECTED, UNUSABLE, run_seed};
 use ringwright_trace::bench::shard::Part as Shard;
 
 const BOLD: Style = Style::new().bold();
@@ -220,7 +219,7 @@ impl Part {
         }
         page.heading("One of each");
         for (outcome, tally) in outcomes.iter().take(TIMELINES_MAX) {
-            let report = super::run::Report::simulate(subject, tally.seed)?;
+            let run = run_seed(subject, tally.seed)?;
             let share = percent(tally.count, self.summary.runs);
             page.timeline(
                 &outcome.words(),
@@ -230,7 +229,7 @@ impl Part {
                     tally.count,
                     share.trim()
                 ),
-                &report.run.timeline,
+                &run.timeline,
             );
             page.code(&subject.replay_command(tally.seed));
         }

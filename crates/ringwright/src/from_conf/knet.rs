@@ -1,19 +1,17 @@
 //! Builds the [`Knet`] transport from a corosync.conf with `transport: knet`: the links, their timers, and the key.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read};
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::path::Path;
-use std::time::Duration;
 
-use ringwright_config::{Config, Crypto, KeySource, Link, LinkMode};
+use ringwright_config::{Config, Crypto, KeySource};
 use ringwright_knet as knet;
-use ringwright_knet::{Credentials, Key, LinkOptions, Mode, Suite};
+use ringwright_knet::{Credentials, Key, Suite};
 use ringwright_node::NodeId;
 use zeroize::Zeroizing;
 
-use super::ConfError;
+use super::{ConfError, links_of};
 use crate::{Knet, Network};
 
 /// Returns the transport of node `me`, and its address on the first link.
@@ -33,51 +31,8 @@ pub(super) fn links(config: &Config, me: NodeId) -> Result<(Network, IpAddr), Co
     Ok((Network::Knet(Box::new(knet)), address))
 }
 
-/// Returns the configuration of the links from node `me` to the other nodes, and its own address and port on each link. `token` is the
-/// ring's token timeout.
-#[must_use]
-pub fn links_of(
-    found: &ringwright_config::Knet,
-    me: NodeId,
-    token: Duration,
-) -> (knet::Config, BTreeMap<u8, SocketAddr>) {
-    let mut links = knet::Config::new(me, token)
-        .with_mode(match found.mode {
-            LinkMode::Passive => Mode::Passive,
-            LinkMode::Active => Mode::Active,
-            LinkMode::RoundRobin => Mode::RoundRobin,
-        })
-        .with_mtu(found.mtu.unwrap_or(0))
-        .with_mtu_interval(found.pmtud_interval)
-        .with_block_unlisted(found.block_unlisted);
-    for link in &found.links {
-        links = links.with_link(link.number, options(link));
-    }
-    let mut own = BTreeMap::new();
-    for (&node, addresses) in &found.nodes {
-        for (link, &address) in found.links.iter().zip(addresses) {
-            let address = SocketAddr::new(address, link.port);
-            if node == me {
-                own.insert(link.number, address);
-            } else {
-                links = links.with_path(node, link.number, address);
-            }
-        }
-    }
-    (links, own)
-}
-
 fn unusable(error: &impl ToString) -> ConfError {
     ConfError::Links(error.to_string())
-}
-
-fn options(link: &Link) -> LinkOptions {
-    LinkOptions::default()
-        .with_priority(link.priority)
-        .with_ping_interval(link.ping_interval)
-        .with_ping_timeout(link.ping_timeout)
-        .with_ping_precision(link.ping_precision)
-        .with_pong_count(link.pong_count.into())
 }
 
 /// Reads the key, and combines it with the cipher and the hash.

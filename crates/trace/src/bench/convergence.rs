@@ -1,10 +1,10 @@
 //! Command-line options and statistics for the benchmarks of membership convergence.
 //!
 //! These benchmarks measure how long the nodes take to agree on the members after a fault, and how often they exclude a healthy node. The
-//! simulations are in `ringwright_sims`; `ringwright bench` and the comparison with other protocols in `benches/` both use this module.
+//! simulations are in `ringwright_step`; `ringwright bench` and the comparison with other protocols in `benches/` both use this module.
 
 use clap::{Args, ValueEnum};
-use ringwright_sims::convergence::{Measurement, Outage, Profile, Scenario, Trial};
+use ringwright_step::convergence::{Measurement, Outage, Profile, Scenario, Trial};
 
 use super::chart::{Chart, Measure, Panel, Point, Spacing};
 use super::sample::{Sample, float};

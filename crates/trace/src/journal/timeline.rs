@@ -9,9 +9,9 @@ use super::replay::{ReplayEvent, ReplayStep, replay};
 use ringwright::journal::{HostEvent, Start};
 use ringwright_node::ring::{self, Configuration, PhaseName};
 use ringwright_node::{Event, Input, Instant, Node, NodeId, Output, QuorumCall};
-use ringwright_sims::script::Store;
-use ringwright_sims::timeline::Fault;
-use ringwright_sims::{Incarnation, Record, RecordKind, Timeline};
+use ringwright_step::script::Store;
+use ringwright_step::timeline::Fault;
+use ringwright_step::{Incarnation, Record, RecordKind, Timeline};
 
 use super::event::list;
 use super::input::describe_configuration;

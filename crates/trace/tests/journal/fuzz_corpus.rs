@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use ringwright_sims::fuzz::corpus::{edit, replay};
+use ringwright_step::fuzz::corpus::{edit, replay};
 use ringwright_trace::journal::fuzz::journal;
 
 const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fuzz/corpus/journal");

@@ -154,7 +154,7 @@ impl Search {
                     "the test hasn't called `Trial::run`, so it had no faults".into()
                 }
                 Ok(result) => result.err()?.to_string(),
-                Err(panic) => panic_text(&*panic).to_owned(),
+                Err(panic) => ringwright_faults::panic_text(&*panic).to_owned(),
             };
             Some(Failure {
                 seed,
@@ -193,13 +193,6 @@ impl Search {
             found.min_by_key(|failure| failure.seed)
         })
     }
-}
-
-/// Returns the message of a panic that was caught.
-pub fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied())
-        .unwrap_or("no message")
 }
 
 /// Returns the numbers of the faults that the environment selects, if it selects any.

@@ -3,7 +3,7 @@
 //! Its simulated faults edit one machine's file or key before the cluster starts. In a capture, it shows as other ports or unreadable
 //! datagrams.
 
-use ringwright_sims::Implementation;
+use ringwright_step::Implementation;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};

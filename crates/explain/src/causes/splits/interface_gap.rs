@@ -3,7 +3,7 @@
 //! Old versions of corosync then fall back to 127.0.0.1, and may abort. The simulated faults take the interface down and up, either while
 //! the node is still alone or while it is a member.
 
-use ringwright_sims::Implementation;
+use ringwright_step::Implementation;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};

@@ -2,7 +2,7 @@
 //!
 //! Without knet the daemon exits, and nothing restarts it. The simulated faults delay either the address or the link.
 
-use ringwright_sims::Implementation;
+use ringwright_step::Implementation;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};

@@ -2,7 +2,7 @@
 //!
 //! The simulated fault drops 5 to 30 % of all datagrams. Totem retransmits them, but knet takes links down when its pings are lost.
 
-use ringwright_sims::Implementation;
+use ringwright_step::Implementation;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};

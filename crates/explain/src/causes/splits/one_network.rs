@@ -2,7 +2,7 @@
 //!
 //! The simulated fault cuts the network of link 0, which only splits the cluster if the files have this flaw. Captures don't show it.
 
-use ringwright_sims::Implementation;
+use ringwright_step::Implementation;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};

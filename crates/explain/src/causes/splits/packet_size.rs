@@ -3,7 +3,7 @@
 //! The simulated fault limits the packet length on one node's paths, and then has a client send a long message. Captures aren't evaluated
 //! for it.
 
-use ringwright_sims::Implementation;
+use ringwright_step::Implementation;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};

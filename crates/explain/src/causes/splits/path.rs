@@ -3,7 +3,7 @@
 //! The simulated faults cut various sets of paths, permanently or for a while. In a capture, it shows as a node that never answers another.
 
 use ringwright_node::NodeId;
-use ringwright_sims::Implementation;
+use ringwright_step::Implementation;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};

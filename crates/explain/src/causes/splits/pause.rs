@@ -3,7 +3,7 @@
 //! In a capture, a paused node differs from one that was cut off by how it returns: it is still on its old ring.
 
 use ringwright_node::NodeId;
-use ringwright_sims::Implementation;
+use ringwright_step::Implementation;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};

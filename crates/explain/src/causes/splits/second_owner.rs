@@ -2,7 +2,7 @@
 //!
 //! The other nodes then send to whichever machine answers ARP first. A capture shows it by the Ethernet addresses.
 
-use ringwright_sims::Implementation;
+use ringwright_step::Implementation;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};

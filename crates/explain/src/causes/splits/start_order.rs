@@ -2,7 +2,7 @@
 //!
 //! Users often suspect it, but by itself it never splits a cluster. It is simulated so that the report can say so.
 
-use ringwright_sims::Implementation;
+use ringwright_step::Implementation;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};
