@@ -15,6 +15,7 @@ use crate::founding::{Consent, Creation};
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct Config {
     /// This node's id.
     pub(crate) me: u32,
@@ -26,6 +27,8 @@ pub struct Config {
     pub(crate) log_bytes: usize,
     /// See [`Config::with_lease`].
     pub(crate) lease: Duration,
+    /// See [`Config::with_read_leases`].
+    pub(crate) uses_read_leases: bool,
     /// See [`Config::with_buffer_bytes`].
     pub(crate) buffer_bytes: usize,
     /// See [`Config::with_part_bytes`].
@@ -60,6 +63,7 @@ impl Config {
             seed,
             log_bytes: 8 << 20,
             lease: Duration::from_millis(20),
+            uses_read_leases: false,
             buffer_bytes: 6 << 20,
             part_bytes: 32 << 10,
             version: 0,
@@ -98,7 +102,16 @@ impl Config {
         self
     }
 
-    /// Sets how long a replica may answer reads from its own copy after a majority has confirmed the term. Such a replica can delay each
+    /// Sets whether this member asks for read leases, under which it answers reads from its own copy. Its reads are then only linearizable
+    /// while its clock keeps running, at a rate within a tenth of the other clocks. Members may differ in this setting. Default: no; each
+    /// read then asks a majority, and relies on no clock.
+    #[must_use]
+    pub fn with_read_leases(mut self, uses_read_leases: bool) -> Self {
+        self.uses_read_leases = uses_read_leases;
+        self
+    }
+
+    /// Sets how long a [read lease](Config::with_read_leases) lasts after a majority has confirmed the term. Its holder can delay each
     /// command by this much, and a new sequencer waits for as long. Must be the same on all members. Default: 20 ms.
     #[must_use]
     pub fn with_lease(mut self, lease: Duration) -> Self {

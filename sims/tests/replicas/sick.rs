@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::replica::Waiting;
+use ringwright::replica::{Replication, Waiting};
 use tokio::time::{Instant, sleep};
 
 use super::{HostReplica, Lab, List, name};
@@ -67,7 +67,10 @@ fn longest(times: &Times) -> Duration {
 fn a_follower_that_limps_costs_the_others_a_read_lease_at_most() {
     for rhythm in [(90, 10), (980, 20), (2900, 100), (12_000, 3000)] {
         let mut lab = Lab::new(3, 1);
-        let lists = lab.lists::<3>();
+        let lists = [1, 2, 3].map(|id| {
+            lab.open_with(id, List::default(), Replication::read_leases)
+                .unwrap()
+        });
         lab.add(&lists[0], "first").unwrap();
         let times = [0, 1, 2].map(|at| lab.keep_calling(&lists[at]));
         lab.pass(ms(6000));
@@ -93,6 +96,46 @@ fn a_sequencer_that_limps_is_replaced_once() {
         lab.limp(1, rhythm, 8000);
         assert!(longest(&times[2]) < ms(50), "{rhythm:?}");
         assert_eq!(lab.sequencer(&lists[1]), successor);
+    }
+}
+
+#[test]
+fn writes_go_on_while_the_sequencer_is_paused_and_another_host_is_far() {
+    let mut lab = Lab::new(5, 1);
+    let lists = lab.lists::<5>();
+    lab.add(&lists[0], "first").unwrap();
+    assert_eq!(lab.sequencer(&lists[2]), Some(1));
+    lab.hosts.pause(&name(1));
+    lab.move_away(2, ms(20));
+    let (end, mut replies) = (lab.sim.elapsed() + ms(5000), Vec::new());
+    while lab.sim.elapsed() < end {
+        let replica = lists[2].1.clone();
+        replies.push(lab.begin(3, async move |_| replica.apply(String::new()).await));
+        lab.pass(ms(5));
+    }
+    let answered = replies.iter_mut().filter_map(|it| it.try_recv().ok());
+    let written = answered.collect::<Result<Vec<_>, _>>().unwrap().len();
+    assert!(
+        written > 800 && written + 5 >= replies.len(),
+        "{written} of {}",
+        replies.len()
+    );
+}
+
+#[test]
+fn by_default_a_node_that_was_just_cut_off_answers_no_read() {
+    for uses_leases in [false, true] {
+        let mut lab = Lab::new(3, 1);
+        let choose = move |it: Replication<List>| if uses_leases { it.read_leases() } else { it };
+        let lists = [1, 2, 3].map(|id| lab.open_with(id, List::default(), choose).unwrap());
+        lab.add(&lists[0], "first").unwrap();
+        lab.call(&lists[0], async |it| it.read(|_| ()).await)
+            .unwrap();
+        for other in [2, 3] {
+            lab.sim.partition(name(1), name(other));
+        }
+        let read = lab.call(&lists[0], async |it| it.read(|_| ()).await);
+        assert_eq!(read.is_ok(), uses_leases);
     }
 }
 

@@ -75,7 +75,7 @@ impl Replica {
             return;
         };
         // A lease makes commands wait for this member. That is only fair while it keeps up, and is near enough to use the lease.
-        let wants_lease = following.sequencing.is_some()
+        let is_lease_fair = following.sequencing.is_some()
             || self.voters.has_vote(me, self.disk)
                 && self.saves.done == self.saves.issued
                 && self.log.last() == self.tail.end()
@@ -83,7 +83,7 @@ impl Replica {
         following.barriers += 1;
         following.barrier = Some(ReadBarrier {
             sent: self.now,
-            wants_lease,
+            wants_lease: self.config.uses_read_leases && is_lease_fair,
             read_index: None,
             acks: [(me, self.disk)].into(),
             reads: take(&mut self.reads),
@@ -107,8 +107,8 @@ impl Replica {
         };
         let may_grant = |it: &(u32, DiskId)| wants_lease && self.voters.has_vote(it.0, it.1);
         let holder = holder.filter(may_grant);
-        let is_granted =
-            node == self.config.me || holder.is_some_and(|it| sequencer.grants.grant(it, lease));
+        let is_granted = node == self.config.me && wants_lease
+            || holder.is_some_and(|it| sequencer.grants.grant(it, lease));
         Some(ReadIndex {
             committed: following.commit_index,
             voters: self.voters.clone(),

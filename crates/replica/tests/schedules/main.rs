@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-use ringwright_replica::LogCondition;
+use ringwright_replica::{LogCondition, Output};
 use world::{Disk, POISON, World};
 
 /// Number of schedules in `cargo test`. `RINGWRIGHT_SCHEDULES` overrides it, and `RINGWRIGHT_SEED` sets the first.
@@ -236,4 +236,36 @@ fn every_schedule_is_linearizable() {
         "{answered} commands and reads answered, {from_leases} of them under leases; {loads} snapshots loaded"
     );
     assert!(answered > count * 20 && from_leases > count && loads > count * 3);
+}
+
+/// Lets a host read, and then pauses it together with its clock while the other hosts commit a command. Returns true if the host answers its
+/// next read although it is cut off, and so misses that command.
+fn reads_stale_after_its_clock_stood_still(at: usize, read_leases: u64) -> bool {
+    let mut world = World::new(4, 3);
+    world.read_leases = read_leases;
+    (0..3).for_each(|host| world.crash(host));
+    world.connect(0..3);
+    assert!(world.commits(at));
+    world.read(at);
+    world.run(|world| world.hosts[at].reads.is_empty());
+    let (stopped_at, mut paused) = (world.clock(at), world.hosts[at].replica.take().unwrap());
+    world.connect((0..3).filter(|host| *host != at));
+    assert!(world.commits((at + 1) % 3));
+    paused.read(stopped_at, u64::MAX);
+    std::iter::from_fn(|| paused.poll_output(stopped_at)).any(|it| it == Output::Read(u64::MAX))
+}
+
+#[test]
+fn only_a_read_lease_depends_on_the_clock() {
+    for at in 0..3 {
+        assert!(!reads_stale_after_its_clock_stood_still(at, 0), "host {at}");
+        assert!(
+            !reads_stale_after_its_clock_stood_still(at, !(1 << at)),
+            "host {at}"
+        );
+        assert!(
+            reads_stale_after_its_clock_stood_still(at, 1 << at),
+            "host {at}"
+        );
+    }
 }

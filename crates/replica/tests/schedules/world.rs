@@ -125,6 +125,8 @@ pub(crate) struct World {
     /// Milliseconds since the start.
     pub(crate) now: u32,
     pub(crate) lease: Duration,
+    /// One bit for each host, which is set if the host uses read leases after its next start.
+    pub(crate) read_leases: u64,
     pub(crate) hosts: Vec<ReplicaHost>,
     /// The number of partitions so far.
     partitions: usize,
@@ -164,6 +166,8 @@ impl World {
             random: seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1,
             lease: Duration::from_millis(50 << (seed % 5)),
             hosts: (0..count).map(|_| ReplicaHost::default()).collect(),
+            // Leases have more rules that can break, so most schedules have them on all hosts. The other schedules have any mixture.
+            read_leases: if seed % 11 < 8 { u64::MAX } else { seed / 11 },
             has_tiny_buffers: true,
             reliability: 8 << (seed % 7),
             ..Self::default()
@@ -202,7 +206,8 @@ impl World {
                 },
             )
             .with_part_bytes(16 << self.random(8))
-            .with_lease(self.lease);
+            .with_lease(self.lease)
+            .with_read_leases(self.read_leases >> at & 1 == 1);
         let host = &mut self.hosts[at];
         let log = host.disk.log();
         let saved = log

@@ -40,6 +40,8 @@ pub(crate) struct PreparedReplica {
     claim: open::InUseLock,
     /// How many bytes of changes are kept for readers.
     pub(super) history_bytes: usize,
+    /// True if this node answers reads under a lease.
+    pub(super) uses_read_leases: bool,
 }
 
 /// Checks the name, and opens the replica's files.
@@ -56,6 +58,7 @@ pub(crate) async fn prepare(
         opened,
         claim,
         history_bytes: 0,
+        uses_read_leases: false,
     })
 }
 
@@ -96,6 +99,7 @@ impl PreparedReplica {
             Some(voters) => voters,
             None => node.nodelist().await.map_err(OpenError::Refused)?,
         };
+        let uses_read_leases = self.uses_read_leases;
         let id = ReplicaId(LAST_ID.fetch_add(1, Ordering::Relaxed) + 1);
         let Parts {
             mut handle,
@@ -107,7 +111,10 @@ impl PreparedReplica {
             id,
             Box::new(Open {
                 follows_cluster,
-                config: open.config.with_recorded_creation(is_recorded),
+                config: open
+                    .config
+                    .with_recorded_creation(is_recorded)
+                    .with_read_leases(uses_read_leases),
                 ..open
             }),
         );

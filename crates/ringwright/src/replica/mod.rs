@@ -88,6 +88,8 @@ struct Settings {
     timeout: Duration,
     /// How many bytes of changes are kept for readers.
     history_bytes: usize,
+    /// True if this node answers reads under a lease.
+    uses_read_leases: bool,
 }
 
 impl Settings {
@@ -103,6 +105,7 @@ impl Settings {
             }
             let mut prepared = prepare(state, &self.name, self.directory, self.backup).await?;
             prepared.history_bytes = self.history_bytes;
+            prepared.uses_read_leases = self.uses_read_leases;
             prepared.start(self.node, self.among, self.timeout).await
         };
         Box::pin(start.instrument(span))
@@ -127,7 +130,8 @@ impl Node {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let node = ringwright::Node::builder(1).peers([(1, "127.77.0.4:7400")]).clear_text().start().await?;
+    /// # let socket = std::net::UdpSocket::bind("127.0.0.1:0")?;
+    /// # let node = ringwright::Node::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
     /// // Without `in_memory`, the replica is stored in the node's directory.
     /// let counter = node.replica("hits", Counter::default()).in_memory().await?;
     /// assert_eq!(counter.apply(2).await?, 2); // Returns once a majority has the command.
@@ -155,6 +159,7 @@ impl Node {
             backup: None,
             timeout: TIMEOUT,
             history_bytes: HISTORY_BYTES,
+            uses_read_leases: false,
         };
         Replication { state, settings }
     }
@@ -200,6 +205,18 @@ impl<S: Machine> Replication<S> {
     /// Sets the timeout of commands and reads. Default: 5 s.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.settings.timeout = timeout;
+        self
+    }
+
+    /// Lets this node answer most [reads](Replica::read) from its own copy, under a lease of 20 ms. While the state doesn't change, a voter
+    /// that is close to the sequencer then asks a majority at most every 8 ms. Each node chooses for itself. Default: every read asks a
+    /// majority.
+    ///
+    /// **Reads then depend on clocks.** If this node's clock stops, as it may in a paused virtual machine, or the rates of two clocks
+    /// differ by more than a tenth, a read may miss acknowledged commands. A slow node with a lease also delays each command by up to 20
+    /// ms.
+    pub fn read_leases(mut self) -> Self {
+        self.settings.uses_read_leases = true;
         self
     }
 
@@ -349,8 +366,8 @@ impl<S: Machine> Replica<S> {
     /// Reads the state linearizably: the closure runs once this node has applied every command that was acknowledged before the call, on
     /// any node.
     ///
-    /// A read never waits for a disk. While the state doesn't change, a voter that is close to the sequencer asks a majority at most every
-    /// 8 ms, and answers the other reads locally.
+    /// A read never waits for a disk. It asks a majority, in a round trip that concurrent reads share, and so it relies on no clock.
+    /// [`Replication::read_leases`] saves most of these round trips.
     ///
     /// Cancel safe. If the future is dropped, the closure may still run.
     ///

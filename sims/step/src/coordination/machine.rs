@@ -173,6 +173,8 @@ impl Machine {
             log: self.disk.logs.entry(id).or_default().clone(),
             config: Config::new(self.node, peers.clone(), seed)
                 .with_log_bytes(LOG_BYTES)
+                // Node 2 has the default, so that each run has reads of both kinds.
+                .with_read_leases(id != ReplicaId::REGISTRY && self.node != 2)
                 .with_recorded_creation(id != ReplicaId::REGISTRY),
             follows_cluster: true,
             timeout: TIMEOUT,

@@ -46,7 +46,7 @@ async fn main() -> Result<(), Failure> {
     let mut maps = Vec::new();
     for (me, _) in peers {
         let node = Node::builder(me).peers(peers).key([7; 32]).start().await?;
-        let mut map = node.replica("map", Map::default()).in_memory();
+        let mut map = node.replica("map", Map::default()).read_leases().in_memory();
         if let [directory] = directory {
             map = map.store(format!("{directory}/{me}"));
         }
