@@ -6,7 +6,6 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use nix::time::{ClockId, clock_gettime};
 use ringwright_node::manager::{self, Change, Manager, Settings};
 use ringwright_node::resource::{Action, ExitCode, Operation, Outcome, Renewal};
 use ringwright_node::{Config, Event, Input, Instant, Node, NodeId, Output, Stable, Target};
@@ -249,11 +248,16 @@ impl ManagedCluster {
 }
 
 /// Returns the CPU time of this thread, which hardly depends on the machine's load.
+#[cfg(target_os = "linux")]
 fn thread_cpu_time() -> Duration {
-    let clock = ClockId::CLOCK_THREAD_CPUTIME_ID;
-    clock_gettime(clock)
-        .expect("a clock that Linux provides")
-        .into()
+    let time = nix::time::ClockId::CLOCK_THREAD_CPUTIME_ID.now();
+    time.expect("a clock that Linux provides").into()
+}
+
+/// Outside Linux, the time of day stands in for the CPU time, so the machine should be idle.
+#[cfg(not(target_os = "linux"))]
+fn thread_cpu_time() -> Duration {
+    std::time::UNIX_EPOCH.elapsed().unwrap_or_default()
 }
 
 /// Returns a configuration with this many monitored addresses; versions differ in a meaningless option.

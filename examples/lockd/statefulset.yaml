@@ -37,10 +37,23 @@ spec:
     metadata: { labels: { app: lockd } }
     spec:
       enableServiceLinks: false
+      # With the container's settings below, this meets the pod security standard "restricted".
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile: { type: RuntimeDefault }
+        # Pings tell a dead host from a paused process.
+        sysctls: [{ name: net.ipv4.ping_group_range, value: "10001 10001" }]
       containers:
         - name: lockd
           image: lockd
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
           env:
             - name: LOCKD_ID
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } }

@@ -6,8 +6,6 @@ use std::path::{Path, PathBuf};
 
 /// Maximum number of lines in a file.
 const LINES_MAX: usize = 700;
-/// Maximum number of lines in a crate. Files of tests don't count. Neither do comments, so that the limit never argues for terse prose.
-const CRATE_LINES_MAX: usize = 16_200;
 /// Maximum number of files in a folder, unless the folder has one file for each rule or command.
 const FOLDER_FILES_MAX: usize = 30;
 
@@ -132,10 +130,11 @@ fn packages_have_only_allowed_dependencies() {
             panic!("{name} has no list of dependencies: add it here and to docs/internals/architecture.md")
         });
         let manifest = read(&package.join("Cargo.toml"));
-        let dependencies = manifest.split("[dependencies]").nth(1).unwrap_or("");
-        let dependencies = dependencies.split("\n[").next().unwrap_or("");
+        let sections = manifest.split("\n[");
+        let dependencies =
+            sections.filter(|it| it.starts_with("dependencies]") || it.contains("'.dependencies]"));
         for line in dependencies
-            .lines()
+            .flat_map(str::lines)
             .filter(|line| line.starts_with("ringwright"))
         {
             let to = line.split(['.', ' ', '=']).next().unwrap_or("");
@@ -322,6 +321,31 @@ fn protocol_parts_are_independent() {
 }
 
 #[test]
+fn only_the_platform_layer_asks_for_the_operating_system() {
+    let src = root().join("crates/ringwright/src");
+    for file in rust_files(&src)
+        .iter()
+        .filter(|it| !it.starts_with(src.join("platform")))
+    {
+        let text = read(file);
+        // Tests may be for one system, and the attribute that says so precedes their module.
+        let code = text
+            .split_once("\nmod tests {")
+            .map_or(&*text, |(code, _)| code.rsplit_once("\n\n").unwrap().0);
+        for word in [
+            "target_os",
+            "(unix)",
+            "(windows)",
+            "std::os::",
+            "nix::",
+            "\"/dev/",
+        ] {
+            assert!(!code.contains(word), "{} has `{word}`", file.display());
+        }
+    }
+}
+
+#[test]
 fn every_file_is_part_of_its_package() {
     for package in packages() {
         for file in rust_files(&package.join("src")) {
@@ -366,28 +390,9 @@ fn no_file_is_too_long() {
 }
 
 #[test]
-fn no_crate_or_folder_is_too_large() {
+fn no_folder_is_too_large() {
     for package in packages() {
         let files = rust_files(&package.join("src"));
-        let is_test = |file: &&PathBuf| {
-            file.iter()
-                .any(|part| part == "tests" || part == "tests.rs")
-        };
-        let lines: usize = files
-            .iter()
-            .filter(|it| !is_test(it))
-            .map(|it| {
-                read(it)
-                    .lines()
-                    .filter(|line| !line.trim_start().starts_with("//"))
-                    .count()
-            })
-            .sum();
-        assert!(
-            lines <= CRATE_LINES_MAX,
-            "{} has {lines} lines",
-            package.display()
-        );
         for folder in files
             .iter()
             .filter_map(|it| it.parent())

@@ -10,7 +10,6 @@ use clap::Args;
 use ringwright_node::NodeId;
 use ringwright_term::{Failure, Outcome};
 use tokio::net::UdpSocket;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep_until};
 
 use super::member::{Input, Member, Outbox, StartParameters, address, node_at};
@@ -74,7 +73,10 @@ pub(super) fn print_view(view: &[NodeId]) {
 /// Runs a node until it gets SIGTERM.
 async fn serve(me: NodeId, mut member: Box<dyn Member>) -> io::Result<()> {
     let socket = UdpSocket::bind(address(me)).await?;
-    let mut terminate = signal(SignalKind::terminate())?;
+    let mut terminate = cfg_select! {
+        unix => tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate())?,
+        windows => tokio::signal::windows::ctrl_c()?,
+    };
     let (origin, mut out, mut buffer) = (Instant::now(), Outbox::default(), vec![0; 1 << 16]);
     out.wake_at(Duration::ZERO);
     loop {

@@ -9,6 +9,7 @@ mod foca;
 mod member;
 mod plan;
 mod protocol;
+#[cfg(target_os = "linux")]
 mod real;
 mod report;
 mod simulated;
@@ -30,9 +31,6 @@ pub use protocol::Protocol;
 pub use ringwright_node::NodeId;
 
 use plan::{Job, PlanOptions, Results, Run, Study};
-
-/// The clusters of real processes that run at the same time by default. They are mostly idle.
-const REAL_JOBS: NonZeroUsize = NonZeroUsize::new(8).unwrap();
 
 /// Compare how fast membership protocols converge: ringwright, a model of corosync, foca (SWIM) and chitchat
 ///
@@ -124,7 +122,15 @@ fn measure(line: &CommandLine, all: &[Protocol]) -> Result<Results, Failure> {
             .find(|it| it.name() == job.protocol)
             .expect("a chosen protocol")
     };
-    let real_jobs = line.jobs.unwrap_or(REAL_JOBS);
+    #[cfg(not(target_os = "linux"))]
+    if !real.is_empty() {
+        return Err(Failure::new(
+            "the study `real` needs Linux's network namespaces",
+        ));
+    }
+    #[cfg(target_os = "linux")]
+    let real_jobs = line.jobs.unwrap_or(real::JOBS_DEFAULT);
+    #[cfg(target_os = "linux")]
     real::check(
         real.iter().map(|job| (protocol(job), job.nodes)),
         real_jobs.get(),
@@ -136,9 +142,11 @@ fn measure(line: &CommandLine, all: &[Protocol]) -> Result<Results, Failure> {
         job: job.clone(),
         measurement,
     };
-    let mut runs = parallel::map(&simulated, line.jobs, |job| {
+    let mut runs = Vec::new();
+    runs.extend(parallel::map(&simulated, line.jobs, |job| {
         run(job, job.simulate(protocol(job)))
-    });
+    }));
+    #[cfg(target_os = "linux")]
     if !real.is_empty() {
         let stop = ringwright_testbed::stop_on_interrupt();
         let measured = parallel::map(&real, Some(real_jobs), |job| {

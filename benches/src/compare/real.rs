@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader};
+use std::num::NonZeroUsize;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -27,6 +28,8 @@ use super::member::ip;
 use super::plan::Job;
 use super::protocol::{Kind, Protocol, ring_conf};
 
+/// The clusters of real processes that run at the same time by default. They are mostly idle.
+pub(super) const JOBS_DEFAULT: NonZeroUsize = NonZeroUsize::new(8).unwrap();
 /// The most hosts on the testbed's network.
 const HOSTS_MAX: u32 = 250;
 /// The interval at which the flag for Ctrl-C and the end of a turn are checked.

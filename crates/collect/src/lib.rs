@@ -12,8 +12,7 @@ mod script;
 mod secrets;
 mod shell;
 
-use std::fs::{self, File};
-use std::io::Read;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
@@ -169,6 +168,6 @@ fn report(target: &Target, transcript: &Transcript, script: &Script) {
 /// Returns 32 random hexadecimal digits.
 fn random_token() -> Result<String, Failure> {
     let mut bytes = [0; 16];
-    File::open("/dev/urandom")?.read_exact(&mut bytes)?;
+    getrandom::fill(&mut bytes).map_err(Failure::new)?;
     Ok(format!("{:032x}", u128::from_ne_bytes(bytes)))
 }

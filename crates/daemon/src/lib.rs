@@ -242,7 +242,7 @@ async fn run_node(
     let mut settings = found.settings;
     let state_dir = options.state_dir.clone().unwrap_or(settings.state_dir);
     let me = settings.node.me();
-    let store = FileStore::open(state_dir, me)
+    let store = FileStore::open_protected(state_dir, me)
         .map_err(|error| Failure::with_status(status::STATE_DIR, error))?;
     let followed = interfaces.clone();
     let watch = move |ip| ringwright_linux::watch(ip, followed.clone());

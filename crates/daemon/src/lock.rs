@@ -17,6 +17,7 @@ pub(super) fn take(socket: &Path) -> Result<File, Failure> {
         private_files::open_directory(directory).map_err(fail)?;
     }
     // Anyone who can open the file can lock it and so keep the daemon from starting.
+    private_files::check_owner(&path).map_err(fail)?;
     let file = private_files::open_or_create(&path).map_err(fail)?;
     match file.try_lock() {
         Ok(()) => Ok(file),

@@ -54,7 +54,7 @@ fn main() -> Result<(), Failure> {
         })
     };
     let mut seed = [0; 32];
-    std::io::Read::read_exact(&mut std::fs::File::open("/dev/urandom")?, &mut seed)?;
+    getrandom::fill(&mut seed)?;
     Member::start(me, &nodes, Slots::new(credentials.as_ref(), &seed))?.run(end)
 }
 

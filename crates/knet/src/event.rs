@@ -174,6 +174,9 @@ pub enum Event {
         /// True if its [identity](crate::Identity) has a cluster.
         has_cluster: bool,
     },
+    /// The datagram just received answers a pending ping to this node, to which no link works. It was dropped, because it came from another
+    /// address than the ping was sent to. See [`Config::with_callers`].
+    AnswerFromOtherAddress(NodeId),
     /// The datagram just received is a ping from a disk that has lost its vote. [`Knet::dismiss`](crate::Knet::dismiss) tells the sender
     /// so.
     RetiredCaller {

@@ -294,10 +294,15 @@ impl Link {
         self.unanswered = self.unanswered.saturating_add(1);
     }
 
+    /// Returns true if the ping that was sent at `sent` still waits for its answer, and ends that wait. So a replayed answer doesn't count.
+    pub(crate) fn take_pending_ping(&mut self, sent: Instant) -> bool {
+        self.pending_pings.take_pending_ping(sent)
+    }
+
     /// Handles the pong for the ping that was sent at `sent`. Returns false if there was no such ping, or if a later ping has already been
     /// answered.
     pub(crate) fn on_pong(&mut self, now: Instant, sent: Instant) -> bool {
-        if !self.pending_pings.take_pending_ping(sent) {
+        if !self.take_pending_ping(sent) {
             return false;
         }
         let latency = now - sent;

@@ -392,6 +392,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn links_in_circles_and_sockets_are_left_out() {
         let dir = tempfile::tempdir().expect("a directory");
         fs::write(dir.path().join("log"), LOST).expect("a file");

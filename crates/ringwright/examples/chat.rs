@@ -4,6 +4,8 @@
 //! terminal on the same machine. `chat -c corosync.conf --me 1` takes the nodes from a corosync.conf and also talks to real
 //! corosync nodes. Each input line is sent as a message; end of input leaves the cluster. `RUST_LOG` sets the log level for
 //! cluster events, by default `info`.
+//!
+//! As in corosync, each node needs an IP address of its own. A Mac gets more loopback addresses with `sudo ifconfig lo0 alias 127.0.0.2`.
 
 use std::error::Error;
 use std::net::IpAddr;

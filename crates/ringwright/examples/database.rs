@@ -4,6 +4,8 @@
 //! `nc 127.0.0.1 7000`, and type `set KEY VALUE`, `get KEY` or `status`.
 //!
 //! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that file to other machines.
+//!
+//! Each node needs an IP address of its own. A Mac gets more loopback addresses with `sudo ifconfig lo0 alias 127.0.0.2`.
 
 use std::collections::BTreeMap;
 use std::error::Error;

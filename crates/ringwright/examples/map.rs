@@ -5,6 +5,8 @@
 //!
 //! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that file to other machines.
 #![expect(clippy::disallowed_types, reason = "nothing uses the keys' order")]
+//!
+//! Each node needs an IP address of its own. A Mac gets more loopback addresses with `sudo ifconfig lo0 alias 127.0.0.2`.
 
 use std::collections::{BTreeMap, HashMap};
 use std::error::Error;

@@ -7,6 +7,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use ringwright_knet::PORT;
 
 use crate::host;
+use crate::platform::socket::unbound;
+
+/// Debian resolves a machine's own name to this loopback address, at which no peer can reach it.
+const DEBIAN_OWN_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 
 /// A host's name or IP address, and a UDP port: `app-0.app:7400`, `10.0.0.1:7400` or `[fd00::1]:7400`. The default port is 5405.
 ///
@@ -62,6 +66,9 @@ impl Address {
             (Err(_), Ok(port)) if is_name && port != 0 => {
                 Ok(ParsedAddress::Named(name.to_ascii_lowercase(), port))
             }
+            _ if text.ends_with(":0") => Err(format!(
+                "`{text}` has port 0, at which no peer can find a node: bind a socket first, list its address, and pass it to `Builder::socket`"
+            )),
             _ => Err(format!(
                 "`{text}` is not a valid address: write HOST:PORT, with a port above 0"
             )),
@@ -94,6 +101,20 @@ impl ParsedAddress {
             ),
             _ => Ok(()),
         }
+    }
+
+    /// Resolves this node's own address. The best address to listen on comes first: an address of this machine, and IPv4 before IPv6.
+    pub(crate) async fn resolve_own(&self) -> Vec<SocketAddr> {
+        let is_local = |ip: IpAddr| {
+            let any_port = SocketAddr::new(ip, 0).into();
+            host::simulated().is_some() || unbound(ip).is_ok_and(|it| it.bind(&any_port).is_ok())
+        };
+        let mut found = self.resolve().await;
+        if let Self::Named(..) = self {
+            found.retain(|it| it.ip() != DEBIAN_OWN_ADDRESS);
+            found.sort_by_key(|it| (!is_local(it.ip()), it.is_ipv6()));
+        }
+        found
     }
 
     /// Returns the socket addresses. The list is empty if the name doesn't resolve at the moment.

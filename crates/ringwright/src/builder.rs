@@ -4,8 +4,9 @@
 //! new thread.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_cluster::Profile;
@@ -14,7 +15,7 @@ use ringwright_map::VecMap;
 use ringwright_node::NodeId;
 use ringwright_node::ring::FailureDetection;
 use ringwright_node::ring::timing::{Timing, TimingError, TimingKeys};
-use tokio::sync::watch;
+use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::{sleep, timeout};
 use tracing::{Instrument, info_span};
 
@@ -31,8 +32,6 @@ use crate::{BoxFuture, Driver, FileStore, MemoryStore, Node, StartError, host};
 
 /// How long to wait for the node's own name to resolve. After that, the node listens on all addresses.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Debian resolves a machine's own name to this loopback address, at which no peer can reach it.
-const DEBIAN_OWN_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 /// How often a port that is in use is tried. A previous process that is just ending may still have the port.
 const BIND_ATTEMPTS: u32 = 20;
 /// The pause between two attempts to bind the port.
@@ -48,6 +47,8 @@ pub struct Builder {
     peers: Vec<(u32, Address)>,
     /// See [`Builder::listen`].
     listen: Option<Address>,
+    /// See [`Builder::socket`]. A running node holds the lock, so that no clone of the builder starts a second node on that socket.
+    socket: Option<Arc<Mutex<UdpSocket>>>,
     /// See [`Builder::cluster_name`].
     name: String,
     /// See [`Builder::key`].
@@ -115,6 +116,7 @@ impl Builder {
             me,
             peers: Vec::new(),
             listen: None,
+            socket: None,
             name: String::new(),
             key: None,
             previous_key: None,
@@ -164,9 +166,37 @@ impl Builder {
     /// Sets the address to listen on, such as `0.0.0.0:7400` or `[::]:7400`. Peers are only reached over the same IP version.
     ///
     /// The default is this node's own address in [`Builder::peers`]. If that is a name that resolves to no address of this machine, the
-    /// node listens on all IPv4 addresses.
+    /// node listens on all addresses, with the IP version that its name or its peers turn out to have.
     pub fn listen(mut self, address: impl Into<Address>) -> Self {
         self.listen = Some(address.into());
+        self
+    }
+
+    /// Gives the node a UDP socket that is already bound, instead of an address to [listen](Builder::listen) on. A test can so run nodes on
+    /// ports that the system chooses:
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let (mut sockets, mut peers, mut nodes) = (Vec::new(), Vec::new(), Vec::new());
+    /// for id in 1..=3 {
+    ///     let socket = std::net::UdpSocket::bind("127.0.0.1:0")?;
+    ///     peers.push((id, socket.local_addr()?));
+    ///     sockets.push((id, socket));
+    /// }
+    /// for (id, socket) in sockets {
+    ///     let builder = ringwright::Node::builder(id).peers(peers.clone()).key([7; 32]);
+    ///     nodes.push(builder.socket(socket).start().await?);
+    /// }
+    /// nodes[0].lead("test").await?.won().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// The node changes the socket's options. A clone of this builder keeps the socket open, and can start the node again on the same port.
+    /// [`Builder::start`] refuses a socket that is connected or in use, a socket together with `listen`, and any socket in a simulation.
+    pub fn socket(mut self, socket: UdpSocket) -> Self {
+        self.socket = Some(Arc::new(Mutex::new(socket)));
         self
     }
 
@@ -271,7 +301,8 @@ impl Builder {
     }
 
     /// Starts the node. This runs on `thread`, so that the sockets and the task of the peer directory belong to that thread's runtime.
-    async fn launch(self, thread: NodeThread) -> Result<Node, BuildError> {
+    async fn launch(mut self, thread: NodeThread) -> Result<Node, BuildError> {
+        let socket = self.claim_socket().await.map_err(BuildError::Invalid)?;
         let hang_timeout = HangTimeout::new(self.hang_timeout);
         let hang_timeout = hang_timeout.map_err(|why| BuildError::Invalid(why.to_string()))?;
         let (keys, places) = (
@@ -279,7 +310,8 @@ impl Builder {
             self.parse_peers().map_err(BuildError::Invalid)?,
         );
         Timing::resolve(&self.timing, places.len()).map_err(BuildError::Timing)?;
-        let listens = self.listen_addresses(&places[&self.me]).await?;
+        let own = places[&self.me].clone();
+        let listens = self.listen_addresses(&own).await?;
         let addresses = places.iter().map(|(id, place)| (*id, place.to_string()));
         let addresses: VecMap<_, _> = addresses.collect();
         // A single node with a directory can't tell its first start from the loss of its disk, so it doesn't found a cluster by itself. A
@@ -305,7 +337,11 @@ impl Builder {
             self.directory.clone(),
         )
         .await;
-        let transport = bind(&mut directory, &listens).await?;
+        let mut transport = bind(&mut directory, &listens, socket.as_deref()).await?;
+        transport.given_socket = socket;
+        if self.listen.is_none() {
+            directory.follow_own_name(own);
+        }
         let (config, seed) = (directory.config(), host::unique());
         // The address isn't monitored: if the socket fails, binding is retried until it succeeds.
         let address = watch::channel(true).1;
@@ -333,6 +369,34 @@ impl Builder {
         // Setting the handle can't fail, because no other code has the node yet.
         let _ = node.cluster.set(cluster);
         Ok(node)
+    }
+
+    /// Checks the socket that the program has given, if any, locks it, and makes its address the address to listen on.
+    async fn claim_socket(&mut self) -> Result<Option<OwnedMutexGuard<UdpSocket>>, String> {
+        let Some(socket) = self.socket.take() else {
+            return Ok(None);
+        };
+        // As with a port that is in use, the previous node may be just ending.
+        let socket = timeout(BIND_PAUSE * BIND_ATTEMPTS, socket.lock_owned()).await;
+        let socket = socket.map_err(
+            |_| "the `socket` is in use by a running node: await that node's `leave` first",
+        )?;
+        if self.listen.is_some() {
+            return Err("the node has a `socket`, but `listen` is set too".into());
+        }
+        if host::simulated().is_some() {
+            return Err("a simulated node can't use a real `socket`".into());
+        }
+        if let Ok(peer) = socket.peer_addr() {
+            return Err(format!(
+                "the `socket` is connected to {peer}, so it can't hear other nodes"
+            ));
+        }
+        let own = socket
+            .local_addr()
+            .map_err(|error| format!("the `socket` has no address: {error}"))?;
+        self.listen = Some(own.into());
+        Ok(Some(socket))
     }
 
     /// Converts an error from opening the registry's files.
@@ -410,27 +474,26 @@ impl Builder {
                 ))
             });
         }
-        let mut found = timeout(RESOLVE_TIMEOUT, own.resolve())
+        let mut found = timeout(RESOLVE_TIMEOUT, own.resolve_own())
             .await
             .unwrap_or_default();
         // A name may resolve to an address that is forwarded to this machine, as in a container. So the last resort is all addresses.
         if let ParsedAddress::Named(_, port) = own {
-            found.retain(|it| it.ip() != DEBIAN_OWN_ADDRESS);
-            found.sort_by_key(SocketAddr::is_ipv6);
             found.push((Ipv4Addr::UNSPECIFIED, *port).into());
         }
         Ok(found)
     }
 }
 
-/// Binds the first of these addresses that exists on this machine.
+/// Binds the first of these addresses that exists on this machine, unless the program has `given` a socket.
 async fn bind(
     directory: &mut PeerDirectory,
     listens: &[SocketAddr],
+    given: Option<&UdpSocket>,
 ) -> Result<BoundKnet, BuildError> {
     let (mut index, mut attempts) = (0, 1);
     loop {
-        match directory.bind(listens[index]) {
+        match directory.bind(listens[index], given) {
             Ok(bound) => return Ok(bound),
             Err(error) if error.kind() != io::ErrorKind::AddrInUse && index + 1 < listens.len() => {
                 index += 1;

@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -186,6 +186,12 @@ pub(crate) struct PeerDirectory {
     writer: Option<JoinHandle<()>>,
     /// The transport and its local address, once it is bound.
     bound: Option<(Knet, SocketAddr)>,
+    /// This node's own name, while the node listens on all addresses of an IP version that it has only guessed.
+    own_name: Option<ParsedAddress>,
+    /// The lookup of `own_name`, if one is in progress.
+    own_lookup: JoinSet<Vec<SocketAddr>>,
+    /// An address of a peer that has no address of the IP version in use.
+    other_version: Option<SocketAddr>,
     /// The sender through which the socket reports packets from nodes that have no working link.
     callers: mpsc::Sender<Contact>,
     /// The receiving end of `callers`.
@@ -219,6 +225,9 @@ impl PeerDirectory {
             stored: String::new(),
             writer: None,
             bound: None,
+            own_name: None,
+            own_lookup: JoinSet::new(),
+            other_version: None,
             callers,
             calls,
             lookups: JoinSet::new(),
@@ -312,9 +321,10 @@ impl PeerDirectory {
             .with_callers(self.callers.clone())
     }
 
-    /// Opens the node's socket.
-    pub(crate) fn bind(&mut self, listen: SocketAddr) -> io::Result<BoundKnet> {
+    /// Points each link at its node's listed IP address, if that has the IP version of `listen`. Names are resolved later.
+    fn reset_addresses(&mut self, listen: SocketAddr) {
         for entry in self.entries.values_mut() {
+            entry.stays_until = None;
             entry.address = entry
                 .known_addresses()
                 .into_iter()
@@ -325,10 +335,51 @@ impl PeerDirectory {
                     _ => None,
                 });
         }
+    }
+
+    /// Opens the node's socket, unless the program has `given` a socket.
+    pub(crate) fn bind(
+        &mut self,
+        listen: SocketAddr,
+        given: Option<&UdpSocket>,
+    ) -> io::Result<BoundKnet> {
+        self.reset_addresses(listen);
         let knet = self.transport(listen);
-        let bound = BoundKnet::new(knet.clone())?;
+        let bound = BoundKnet::new(knet.clone(), given)?;
         (self.bound, self.is_changed) = (Some((knet, listen)), false);
         Ok(bound)
+    }
+
+    /// Keeps resolving the node's own name until a link works, if the node had to listen on all addresses. A pod's name appears a few
+    /// seconds after its start, and only then shows which IP version the cluster uses.
+    pub(crate) fn follow_own_name(&mut self, own: ParsedAddress) {
+        let is_guess = self
+            .bound
+            .as_ref()
+            .is_some_and(|(_, listen)| listen.ip().is_unspecified());
+        self.own_name = is_guess.then_some(own);
+    }
+
+    /// Changes to the IP version of the node's own name. If the name still doesn't resolve, the peers' addresses decide.
+    fn on_own_name_resolved(&mut self, found: &[SocketAddr]) {
+        let has_no_path = self.entries.values().all(|it| it.address.is_none());
+        let of_peer = self.other_version.take().filter(|_| has_no_path);
+        if self.own_name.is_some()
+            && let Some(example) = found.first().copied().or(of_peer)
+            && let Some((_, listen)) = &mut self.bound
+            && example.is_ipv6() != listen.is_ipv6()
+        {
+            listen.set_ip(match example.ip() {
+                IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+                IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+            });
+            let listen = *listen;
+            info!(
+                "the cluster has addresses such as {example}, so this node now listens on {listen}"
+            );
+            self.reset_addresses(listen);
+            self.is_changed = true;
+        }
     }
 
     /// Passes changed addresses, identities or keys to the running node.
@@ -371,6 +422,7 @@ impl PeerDirectory {
                     self.check_peers(&node).await;
                 }
                 Some(Ok((id, found))) = self.lookups.join_next() => self.on_resolved(id, found),
+                Some(Ok(found)) = self.own_lookup.join_next() => self.on_own_name_resolved(&found),
                 Some(call) = self.calls.recv() => self.on_contact(&node, call),
                 Some(bytes) = introductions.recv() => {
                     let places: Vec<(u16, SocketAddr)> = postcard::from_bytes(&bytes).unwrap_or_default();
@@ -449,6 +501,12 @@ impl PeerDirectory {
     async fn check_peers(&mut self, node: &Node) {
         let links = node.links().await.unwrap_or_default();
         introduce(node, &links).await;
+        self.own_name
+            .take_if(|_| links.iter().any(|link| link.is_up));
+        if let Some(own) = self.own_name.clone().filter(|_| self.own_lookup.is_empty()) {
+            self.own_lookup
+                .spawn(async move { own.resolve_own().await });
+        }
         for link in links {
             let pongs = link.stats.received.pong.packets;
             if let Some(entry) = self.entries.get_mut(&link.node.0)
@@ -491,7 +549,11 @@ impl PeerDirectory {
             return;
         };
         entry.is_resolving = false;
+        let first = found.first().copied();
         found.retain(|it| it.is_ipv6() == listen.is_ipv6());
+        if found.is_empty() {
+            self.other_version = first.or(self.other_version);
+        }
         found.sort_unstable();
         let was_unknown = std::mem::replace(&mut entry.is_unresolved, found.is_empty());
         if let Some(place) = entry
@@ -517,13 +579,16 @@ impl PeerDirectory {
 
     /// Handles a packet that arrived without a working link.
     fn on_contact(&mut self, node: &Node, call: Contact) {
-        let Contact::Ping {
-            node: id,
-            from,
-            has_cluster,
-        } = call
-        else {
-            return node.coordinate(ClusterInput::Retired.into());
+        let (id, from, has_cluster) = match call {
+            Contact::Ping {
+                node,
+                from,
+                has_cluster,
+            } => (node, from, has_cluster),
+            // The node has received a ping at the address that this node has for it, so it is the right node. It only sends from another
+            // address, as a host with several addresses or behind NAT does.
+            Contact::Pong { node, from } => return self.on_heard(node, from),
+            Contact::Retired => return node.coordinate(ClusterInput::Retired.into()),
         };
         if has_cluster && self.identity.history.is_none() {
             // This empty node may have been given an address that a node of another cluster had before. Its own settings say which cluster

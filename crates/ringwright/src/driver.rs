@@ -27,12 +27,12 @@ use tokio::task::yield_now;
 use tokio::time;
 use tracing::{debug, error, info, warn};
 
-use crate::alarm::Alarm;
 use crate::clock::Clock;
 use crate::coordination::Coordination;
 use crate::feed::Feed;
 use crate::log::Log;
 use crate::optional::{HostEvent, Recorder, ResourceRunner};
+use crate::platform::Alarm;
 use crate::request::{Condition, Control, Inbox, SessionRequest};
 use crate::sessions::{SessionDropped, Sessions};
 use crate::store::SharedStore;

@@ -3,11 +3,11 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::host::{self, Disk};
+use crate::platform;
 use crate::private_files::{self, ignore_missing, with_path};
 
 /// An open file.
@@ -22,7 +22,7 @@ pub(crate) enum File {
 impl File {
     pub(crate) fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         match self {
-            Self::Real(file) => file.write_all_at(bytes, offset),
+            Self::Real(file) => platform::write_all_at(file, bytes, offset),
             Self::Simulated(disk, path) => disk.write(path, offset, bytes),
         }
     }
@@ -43,7 +43,7 @@ impl File {
 
     pub(crate) fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         match self {
-            Self::Real(file) => file.read_exact_at(buffer, offset),
+            Self::Real(file) => platform::read_exact_at(file, buffer, offset),
             Self::Simulated(disk, path) => disk.read_at(path, offset, buffer),
         }
     }
@@ -58,18 +58,14 @@ impl File {
 
     /// Returns the file's length, identity and modification time.
     pub(crate) fn metadata(&self) -> io::Result<FileMetadata> {
-        let since_1970 = |time: io::Result<std::time::SystemTime>| {
-            time.ok()?.duration_since(std::time::UNIX_EPOCH).ok()
-        };
         Ok(match self {
             Self::Real(file) => {
                 let found = file.metadata()?;
-                // The creation time is mixed in, because a new file may get the inode number of a file that was just removed.
-                let born = since_1970(found.created()).unwrap_or_default();
                 FileMetadata {
                     len: found.len(),
-                    identity: (found.ino() ^ born.as_secs() << 32) ^ u64::from(born.subsec_nanos()),
-                    modified: since_1970(found.modified()),
+                    identity: platform::file_identity(file)?,
+                    modified: platform::last_write(&found)
+                        .and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok()),
                 }
             }
             Self::Simulated(disk, path) => FileMetadata {
@@ -83,7 +79,7 @@ impl File {
     /// Returns false if the file was deleted, or replaced without being reopened.
     pub(crate) fn still_exists(&self) -> bool {
         match self {
-            Self::Real(file) => file.metadata().is_ok_and(|it| it.nlink() > 0),
+            Self::Real(file) => platform::link_count(file).is_ok_and(|count| count > 0),
             Self::Simulated(disk, path) => disk.len(path).is_some(),
         }
     }
@@ -129,11 +125,8 @@ pub(crate) fn publish(from: &Path, to: &Path) -> io::Result<()> {
     let published = if let Some(disk) = disk() {
         disk.rename(from, to).and_then(|()| disk.sync())
     } else {
-        let directory = to
-            .parent()
-            .filter(|it| *it != Path::new(""))
-            .unwrap_or(Path::new("."));
-        fs::rename(from, to).and_then(|()| fs::File::open(directory)?.sync_all())
+        fs::rename(from, to)
+            .and_then(|()| platform::open_directory(private_files::directory_of(to))?.sync_all())
     };
     published.map_err(|error| with_path(to, &error))
 }
@@ -143,9 +136,9 @@ fn disk() -> Option<Arc<dyn Disk>> {
     host::simulated().map(|host| host.disk())
 }
 
-/// Creates a directory if necessary; see [`private_files::open_directory`].
+/// Creates a directory if necessary; see [`private_files::open_data_directory`].
 pub(crate) fn open_directory(directory: &Path) -> io::Result<()> {
-    disk().map_or_else(|| private_files::open_directory(directory), |_| Ok(()))
+    disk().map_or_else(|| private_files::open_data_directory(directory), |_| Ok(()))
 }
 
 /// Reads a file; `None` if it doesn't exist.

@@ -10,7 +10,7 @@ mod socket;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -18,7 +18,7 @@ use addresses::Addresses;
 use ringwright_knet as knet;
 use ringwright_knet::{Credentials, Rejected, Rekey, Slots};
 use ringwright_node::{Config, Instant, NodeId};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{OwnedMutexGuard, mpsc, watch};
 use tracing::info;
 
 pub use socket::KnetSocket;
@@ -58,6 +58,13 @@ pub(crate) enum Contact {
         from: SocketAddr,
         /// True if the sender already belongs to a cluster.
         has_cluster: bool,
+    },
+    /// A node has answered this node's ping, but not from the address to which the ping was sent.
+    Pong {
+        /// The sender's id.
+        node: u32,
+        /// The address that the answer came from.
+        from: SocketAddr,
     },
     /// A node of the cluster says that this node's disk is retired.
     Retired,
@@ -162,7 +169,7 @@ impl Transport for Knet {
     type Socket = KnetSocket;
 
     async fn bind(&mut self) -> io::Result<KnetSocket> {
-        let socket = KnetSocket::bind(self)?;
+        let socket = KnetSocket::bind(self, None)?;
         self.was_bound = true;
         Ok(socket)
     }
@@ -234,13 +241,20 @@ pub(crate) struct BoundKnet {
     knet: Knet,
     /// The first socket, until the event loop takes it.
     first: Option<KnetSocket>,
+    /// Keeps other nodes from using the socket that the program has given to this node.
+    pub(crate) given_socket: Option<OwnedMutexGuard<UdpSocket>>,
 }
 
 impl BoundKnet {
-    pub(crate) fn new(mut knet: Knet) -> io::Result<Self> {
-        let first = Some(KnetSocket::bind(&knet)?);
+    /// Binds the first socket, unless the program has `given` a socket.
+    pub(crate) fn new(mut knet: Knet, given: Option<&UdpSocket>) -> io::Result<Self> {
+        let first = Some(KnetSocket::bind(&knet, given)?);
         knet.was_bound = true;
-        Ok(Self { knet, first })
+        Ok(Self {
+            knet,
+            first,
+            given_socket: None,
+        })
     }
 }
 
@@ -250,7 +264,8 @@ impl Transport for BoundKnet {
     async fn bind(&mut self) -> io::Result<KnetSocket> {
         match self.first.take() {
             Some(socket) => Ok(socket),
-            None => self.knet.bind().await,
+            // A socket that the program has given keeps its port, so that port can't be bound anew.
+            None => KnetSocket::bind(&self.knet, self.given_socket.as_deref()),
         }
     }
 

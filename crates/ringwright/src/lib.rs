@@ -51,7 +51,12 @@
 //! | `resources` | Pacemaker's scheduler and the resource manager: `Executor`, `Driver::start_with`, `Node::change` |
 //! | `journal` | the daemon's record of a node's inputs; internal, and includes `resources` |
 //!
+//! # Systems
+//! The crate builds for Linux, macOS and Windows, and needs no privileges. `docs/embedding/systems.md` lists the differences.
+//!
 //! # Testing
+//! [`Builder::socket`] starts real nodes on ports that the system chooses.
+//!
 //! The crate `ringwright-turmoil` runs your program unchanged on simulated hosts. Start its tasks with [`spawn`].
 //!
 //! All time comes from tokio, so a [`Driver`] also runs under a paused or simulated clock, if its transport
@@ -67,7 +72,6 @@
 )]
 
 mod address;
-mod alarm;
 mod builder;
 mod clock;
 mod cluster;
@@ -91,6 +95,7 @@ mod log;
 mod network;
 mod node;
 mod optional;
+mod platform;
 #[doc(hidden)]
 pub mod private_files;
 mod repeats;
@@ -107,8 +112,6 @@ mod store;
 mod udp;
 
 pub use address::Address;
-#[doc(hidden)]
-pub use alarm::Alarm;
 pub use builder::{BuildError, Builder};
 use cluster::Handle as ClusterHandle;
 pub use cluster::{
@@ -123,6 +126,8 @@ pub use host::spawn;
 pub use knet::{Knet, KnetSocket};
 pub use network::{Network, NetworkSocket};
 pub use node::{Node, Refused};
+#[doc(hidden)]
+pub use platform::Alarm;
 use replica::Progress as StateProgress;
 pub use replica::{Replica, State};
 #[cfg(feature = "resources")]
@@ -163,4 +168,5 @@ struct ProjectReadme;
 #[doc = include_str!("../../../docs/embedding/cluster.md")]
 #[doc = include_str!("../../../docs/embedding/replicas.md")]
 #[doc = include_str!("../../../docs/embedding/kubernetes.md")]
+#[doc = include_str!("../../../docs/embedding/systems.md")]
 struct Book;

@@ -90,7 +90,8 @@ impl Node {
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// // A cluster of one node. For more nodes, list them all, and start each with its own id.
-    /// let peers = [(1, "127.77.0.1:7400")];
+    /// let peers = [(1, "127.0.0.1:7400")];
+    /// # let peers = [(1, std::net::UdpSocket::bind("127.0.0.1:0")?.local_addr()?)];
     /// let node = ringwright::Node::builder(1).peers(peers).key(b"use 32 random bytes instead").start().await?;
     ///
     /// let mut chat = node.join("chat").await?;

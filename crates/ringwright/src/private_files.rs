@@ -1,21 +1,35 @@
 //! Creates and opens files safely in a directory that other users may be able to write to.
 //!
-//! The functions here refuse files and directories that belong to anyone but root or this process's user, and don't follow symbolic links.
-//! The node's stores and the daemon use them for all state.
+//! The functions here don't follow symbolic links, and refuse files that another user has left in a shared directory such as `/tmp`. The
+//! daemon runs as root, so it also demands directories that nobody else can change. An embedded node can't demand that, because a
+//! container's volume usually belongs to another user or group.
 
-use std::fs::{self, DirBuilder, File, Metadata, OpenOptions, Permissions};
+use std::fs::{self, File, Metadata};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
+use std::sync::Once;
 
-/// The mode of files. Only the owner may read them, because a configuration contains the passwords of fence devices.
-const FILE_MODE: u32 = 0o600;
-/// The mode of new directories.
-const DIRECTORY_MODE: u32 = 0o750;
-/// The sticky bit of a directory's mode.
-const STICKY: u32 = 0o1000;
+use tracing::warn;
 
-/// Creates a directory with mode 0750 if it does not exist, and refuses a directory in which another user could replace files.
+use crate::platform;
+
+/// Creates a node's directory with mode 0750 if it does not exist, and warns if every user could replace the files in it.
+pub(crate) fn open_data_directory(directory: &Path) -> io::Result<()> {
+    // Each replica opens the directory again.
+    static WARNING: Once = Once::new();
+    let found = platform::create_directory(directory).and_then(|()| fs::metadata(directory));
+    let access = platform::access(&found.map_err(|error| with_path(directory, &error))?);
+    if access.is_world_writable && !access.is_sticky {
+        let shown = directory.display();
+        WARNING.call_once(|| {
+            warn!("every user can write to {shown}, and so replace this node's files");
+        });
+    }
+    Ok(())
+}
+
+/// Creates a directory of the daemon with mode 0750 if it does not exist, and refuses a directory in which another user could replace
+/// files.
 ///
 /// # Errors
 ///
@@ -23,18 +37,13 @@ const STICKY: u32 = 0o1000;
 /// directories such as `/tmp` are accepted.
 pub fn open_directory(directory: &Path) -> io::Result<()> {
     let open = || {
-        let mut builder = DirBuilder::new();
-        builder
-            .recursive(true)
-            .mode(DIRECTORY_MODE)
-            .create(directory)?;
+        platform::create_directory(directory)?;
         // The path may be a symbolic link. Its owner is checked too, because that user could point it elsewhere.
-        for found in [fs::symlink_metadata(directory)?, fs::metadata(directory)?] {
-            if !is_trusted(&found) {
-                return Err(wrong_owner(&found));
-            }
-        }
-        if is_open_to_others(&fs::metadata(directory)?) {
+        refuse_foreign_owner(&fs::symlink_metadata(directory)?)?;
+        let found = fs::metadata(directory)?;
+        refuse_foreign_owner(&found)?;
+        let access = platform::access(&found);
+        if (access.is_world_writable || access.is_writable_by_foreign_group) && !access.is_sticky {
             let why =
                 "other users can write to this directory: change its mode, or use another one";
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, why));
@@ -44,52 +53,43 @@ pub fn open_directory(directory: &Path) -> io::Result<()> {
     open().map_err(|error| with_path(directory, &error))
 }
 
-/// Returns the effective user and group of this process.
-#[cfg(target_os = "linux")]
-#[expect(clippy::unnecessary_wraps, reason = "other systems return `None`")]
-fn effective_ids() -> Option<(u32, u32)> {
-    use nix::unistd::{getegid, geteuid};
-    Some((geteuid().as_raw(), getegid().as_raw()))
+/// Checks that a file of the daemon belongs to root or to this process's user, if the file exists.
+///
+/// # Errors
+/// Fails if the file belongs to another user.
+pub fn check_owner(path: &Path) -> io::Result<()> {
+    let checked = fs::symlink_metadata(path).and_then(|found| refuse_foreign_owner(&found));
+    ignore_missing(checked).map_err(|error| with_path(path, &error))
 }
 
-#[cfg(not(target_os = "linux"))]
-fn process() -> Option<(u32, u32)> {
-    None
+/// Fails unless the owner is root or this process's user.
+fn refuse_foreign_owner(found: &Metadata) -> io::Result<()> {
+    platform::access(found)
+        .foreign_owner
+        .map_or(Ok(()), |user| {
+            let why = format!("it belongs to user {user}, not to this process's user");
+            Err(io::Error::new(io::ErrorKind::PermissionDenied, why))
+        })
 }
 
-/// Returns true if the owner is root or this process's user.
-fn is_trusted(found: &Metadata) -> bool {
-    found.uid() == 0 || effective_ids().is_none_or(|(user, _)| user == found.uid())
-}
-
-/// Returns true if other users could replace the files in this directory.
-fn is_open_to_others(directory: &Metadata) -> bool {
-    let mode = directory.mode();
-    let own_group =
-        directory.gid() == 0 || effective_ids().is_none_or(|(_, group)| group == directory.gid());
-    let open = mode & 0o002 != 0 || mode & 0o020 != 0 && !own_group;
-    // In a sticky directory such as /tmp, users cannot replace each other's files.
-    open && mode & STICKY == 0
-}
-
-/// Returns the error for a file that belongs to another user.
-fn wrong_owner(found: &Metadata) -> io::Error {
-    let why = format!(
-        "it belongs to user {}, not to this process's user",
-        found.uid()
-    );
-    io::Error::new(io::ErrorKind::PermissionDenied, why)
+/// Returns the directory that contains a file.
+pub(crate) fn directory_of(path: &Path) -> &Path {
+    let parent = path.parent().filter(|it| !it.as_os_str().is_empty());
+    parent.unwrap_or(Path::new("."))
 }
 
 /// Opens a file for reading and writing, and creates it if it does not exist. Its mode is 0600, so no other user can open it.
 ///
 /// # Errors
-/// Fails if the file cannot be created or opened, belongs to another user, or is a link.
+/// Fails if the file cannot be created or opened, is a link, or belongs to another user and is in a sticky directory.
 pub fn open_or_create(path: &Path) -> io::Result<File> {
-    let mut options = OpenOptions::new();
+    let mut options = platform::private_options();
     let options = options.read(true).write(true).create_new(true);
-    let opened = match options.mode(FILE_MODE).open(path) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => restrict(path),
+    let opened = match options.open(path) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            // Only a file's owner can change its mode, and some volumes have fixed modes. The file is usable all the same.
+            restrict(path).or_else(|_| open_file(path))
+        }
         other => other.map(Some),
     };
     let opened = opened.and_then(|file| file.ok_or(io::ErrorKind::NotFound.into()));
@@ -106,23 +106,15 @@ pub(crate) fn open_file(path: &Path) -> io::Result<Option<File>> {
     if !named.is_file() {
         return Err(io::Error::other("not a regular file"));
     }
-    if !is_trusted(&named) {
-        return Err(wrong_owner(&named));
+    // In a sticky directory, anybody may have planted the file. Elsewhere, another owner is normal: a pod's user id may change, and a
+    // network file system may show all files under one user.
+    if platform::access(&fs::metadata(directory_of(path))?).is_sticky {
+        refuse_foreign_owner(&named)?;
     }
-    let mut options = OpenOptions::new();
+    let mut options = platform::private_options();
     let options = options.read(true);
-    let file = match options.clone().write(true).open(path) {
-        Ok(file) => file,
-        Err(_) => options.open(path)?,
-    };
-    let opened = file.metadata()?;
-    // Someone may have replaced the file by a link between the check above and the opening.
-    if (opened.dev(), opened.ino()) != (named.dev(), named.ino()) {
-        return Err(io::Error::other(
-            "the file was replaced while it was being opened",
-        ));
-    }
-    Ok(Some(file))
+    let writable = options.clone().write(true).open(path);
+    writable.or_else(|_| options.open(path)).map(Some)
 }
 
 /// Reads a private file; `None` if it does not exist.
@@ -139,11 +131,7 @@ pub(crate) fn read(path: &Path) -> io::Result<Option<Vec<u8>>> {
 /// Opens a private file, if it exists, and removes other users' access to it.
 pub(crate) fn restrict(path: &Path) -> io::Result<Option<File>> {
     let file = open_file(path)?;
-    if let Some(file) = &file
-        && file.metadata()?.mode() & 0o077 != 0
-    {
-        file.set_permissions(Permissions::from_mode(FILE_MODE))?;
-    }
+    file.iter().try_for_each(platform::make_private)?;
     Ok(file)
 }
 
@@ -152,10 +140,10 @@ pub(crate) fn replace(directory: &Path, path: &Path, content: &[u8]) -> io::Resu
     let new = path.with_extension("new");
     let write = || {
         // Open the directory first, so that running out of descriptors leaves nothing half done.
-        let opened = File::open(directory)?;
+        let opened = platform::open_directory(directory)?;
         ignore_missing(fs::remove_file(&new))?;
-        let mut options = OpenOptions::new();
-        let options = options.write(true).create_new(true).mode(FILE_MODE);
+        let mut options = platform::private_options();
+        let options = options.write(true).create_new(true);
         let mut file = options.open(&new)?;
         file.write_all(content)?;
         file.sync_all()?;
@@ -183,9 +171,11 @@ pub(crate) fn with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
+#[cfg(unix)]
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::symlink;
+    use std::fs::Permissions;
+    use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 
     use super::*;
 
@@ -209,11 +199,12 @@ mod tests {
     }
 
     #[test]
-    fn a_world_writable_directory_must_be_sticky() {
+    fn only_the_daemon_refuses_a_world_writable_directory() {
         let root = tempfile::tempdir().unwrap();
         for (bits, accepted) in [(0o755, true), (0o777, false), (0o1777, true)] {
             set_mode(root.path(), bits);
             assert_eq!(open_directory(root.path()).is_ok(), accepted, "{bits:o}");
+            open_data_directory(root.path()).unwrap();
         }
     }
 

@@ -2,17 +2,16 @@
 //! file.
 
 use std::fmt;
-use std::fs::{self, File};
-use std::io::{self, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io::{self, Write};
 use std::path::Path;
 
 use ringwright_knet::{Cipher, Credentials, Hash, Key, Suite};
 use zeroize::Zeroizing;
 
 use crate::error::Refusal;
-use crate::host;
 use crate::private_files::with_path;
+use crate::{host, platform};
 
 /// The shortest accepted secret, in bytes.
 const LEN_MIN: usize = 16;
@@ -57,8 +56,8 @@ pub(crate) fn public_credentials(name: &str) -> Credentials {
 
 /// Returns the secret in a file, for [`Builder::key`](crate::Builder::key).
 ///
-/// If the file doesn't exist, it is created with 32 random bytes, readable only by this user. Copy it to the other machines before their
-/// first start.
+/// If the file doesn't exist, it is created with 32 random bytes, readable only by this user; on Windows, it gets the permissions of its
+/// directory. Copy it to the other machines before their first start.
 ///
 /// # Errors
 ///
@@ -78,12 +77,11 @@ pub fn key_file(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
 /// sees a partly written file.
 fn create(path: &Path) -> io::Result<()> {
     let mut secret = Zeroizing::new([0; LEN_NEW]);
-    File::open("/dev/urandom")?.read_exact(&mut *secret)?;
+    platform::fill_random(&mut *secret)?;
     let draft = path.with_added_extension(format!("{:x}", host::unique()));
-    let mut file = File::options()
+    let mut file = platform::private_options()
         .write(true)
         .create_new(true)
-        .mode(0o600)
         .open(&draft)?;
     let written = file.write_all(&*secret).and_then(|()| file.sync_all());
     // Unlike a rename, a hard link fails if another process has created the file meanwhile.

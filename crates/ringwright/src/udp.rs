@@ -6,8 +6,6 @@ pub(crate) mod coalesce;
 pub(crate) mod echo;
 mod multicast;
 pub(crate) mod port;
-mod receiver;
-pub(crate) mod refusals;
 mod send_thread;
 mod tcp_probe;
 mod unicast;
@@ -96,7 +94,7 @@ impl Transport for Udp {
             Some(group) => Kind::Multicast(Box::new(Multicast::bind(self, group)?)),
         };
         let udp = self.clone();
-        let echo = Echo::default();
+        let echo = Box::default();
         Ok(UdpSocket { kind, echo, udp })
     }
 
@@ -128,7 +126,7 @@ pub struct UdpSocket {
     /// The sockets that carry the ring's datagrams.
     kind: Kind,
     /// Pings other hosts.
-    echo: Echo,
+    echo: Box<Echo>,
     /// The current addresses of all nodes.
     udp: Udp,
 }

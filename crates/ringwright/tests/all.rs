@@ -8,4 +8,5 @@ mod leader;
 mod loopback;
 mod replica;
 mod resources;
+mod socket;
 mod udp;

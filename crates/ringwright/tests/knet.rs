@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use crate::common::{TIME_LIMIT, group, in_ring_of, loopback, members, messages};
+use crate::common::{TIME_LIMIT, group, in_ring_of, lacks_addresses, loopback, members, messages};
 use ringwright::{Driver, Knet, MemoryStore, Node, NodeId};
 use ringwright_knet::{Config as Links, Credentials, Key, Suite};
 use ringwright_node::Config;
@@ -102,6 +102,9 @@ async fn until_up(node: &Node, count: usize) {
 
 #[tokio::test]
 async fn a_ring_lasts_while_one_link_works() {
+    if lacks_addresses() {
+        return;
+    }
     let test = async {
         let started = [1, 2, 3].map(|me| start(1, me));
         let nodes = started.each_ref().map(|(node, _)| node.clone());

@@ -8,7 +8,7 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-use crate::common::loopback;
+use crate::common::localhost;
 
 /// Maximum duration of the test.
 const TIME_LIMIT: Duration = Duration::from_mins(1);
@@ -30,7 +30,7 @@ impl LeaderProcesses {
             .args(["--me", &(index + 1).to_string(), "--peers", &self.peers])
             .arg("--store")
             .arg(self.directory.path().join(index.to_string()))
-            .env("HOME", self.directory.path())
+            .envs(["HOME", "USERPROFILE"].map(|name| (name, self.directory.path())))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .kill_on_drop(true)
@@ -62,7 +62,7 @@ impl LeaderProcesses {
 
 #[tokio::test]
 async fn another_node_takes_over_the_leadership() {
-    let addresses = [1, 2, 3].map(|node| format!("{}:740{node}", loopback(1280)));
+    let addresses = [1, 2, 3].map(|node| localhost(1280 + node).to_string());
     let (sender, lines) = mpsc::unbounded_channel();
     let mut cluster = LeaderProcesses {
         peers: addresses.join(","),

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::task::{Context, Waker};
 
 use crate::common::{
-    Disk, Flaky, LoopbackCluster, ReceiveBlocker, TIME_LIMIT, group, in_ring_of, members, messages,
+    Disk, Flaky, LoopbackCluster, ReceiveBlocker, TIME_LIMIT, group, in_ring_of, lacks_addresses,
+    lacks_error_reports, lacks_multicast, members, messages,
 };
 use bytes::Bytes;
 use ringwright::{
@@ -75,6 +76,9 @@ async fn three_nodes_deliver_the_same_order() {
 
 #[tokio::test]
 async fn three_nodes_deliver_the_same_order_by_multicast() {
+    if lacks_multicast() {
+        return;
+    }
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(12);
         let start = |me| {
@@ -191,7 +195,7 @@ async fn a_failed_socket_loses_no_message() {
         let cluster = LoopbackCluster::of_test(13);
         let fail = Arc::<Notify>::default();
         let flaky = Flaky {
-            udp: cluster.udp(3),
+            network: cluster.network(3),
             fail: Arc::clone(&fail),
         };
         let (store, address) = (MemoryStore::default(), watch::channel(true).1);
@@ -289,7 +293,7 @@ async fn senders_wait_while_the_queue_is_full() {
             let timing = Timing::resolve(&keys, 3).unwrap();
             let config = cluster.config(me).with_timing(timing);
             let transport = ReceiveBlocker {
-                udp: cluster.udp(me),
+                network: cluster.network(me),
                 is_blocked,
             };
             let (store, address) = (MemoryStore::default(), watch::channel(true).1);
@@ -358,6 +362,9 @@ fn listed(cluster: &LoopbackCluster, me: u8, nodes: u8) -> Config {
 
 #[tokio::test]
 async fn a_node_can_be_added_to_the_nodelist() {
+    if lacks_addresses() {
+        return;
+    }
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(14);
         let start = |me, nodes| {
@@ -413,6 +420,9 @@ async fn an_operators_call_is_answered() {
 
 #[tokio::test]
 async fn datagrams_from_unlisted_addresses_are_dropped() {
+    if lacks_addresses() {
+        return;
+    }
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(9);
         let node = cluster.start(1);
@@ -476,9 +486,7 @@ async fn a_node_with_a_full_disk_can_leave() {
 async fn binding_is_retried() {
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(11);
-        let taken = UdpSocket::bind(SocketAddr::new(cluster.address(1), 5405))
-            .await
-            .unwrap();
+        let taken = UdpSocket::bind(cluster.socket_address(1)).await.unwrap();
         let node = cluster.start(1);
         assert!(matches!(node.query(|_| ()).await, Err(Refused::NotStarted)));
         drop(taken);
@@ -490,6 +498,9 @@ async fn binding_is_retried() {
 /// With transports `udpu` and `udp`, the host reports a closed port, and the socket keeps working.
 #[tokio::test]
 async fn a_closed_port_is_reported() {
+    if lacks_error_reports() {
+        return;
+    }
     let cluster = LoopbackCluster::of_test(24);
     for mut transport in [cluster.udp(1), cluster.multicast(1)] {
         let mut socket = transport.bind().await.unwrap();

@@ -1,6 +1,5 @@
 //! Replicas on three nodes of this process.
 
-use std::net::IpAddr;
 use std::path::Path;
 use std::sync::{Mutex, mpsc};
 use std::time::Duration;
@@ -11,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::common::{LoopbackCluster, loopback};
+use crate::common::{LoopbackCluster, localhost};
 
 /// Numbers in the order in which they were committed.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -44,9 +43,9 @@ async fn start(me: u32, directory: &Path) -> (Node, Replica<List>) {
     start_at(120, me, directory).await
 }
 
-/// Starts node `me` of three whose loopback addresses follow `base`.
+/// Starts node `me` of three whose host numbers follow `base`.
 async fn start_at<S: State + Default>(base: u8, me: u32, directory: &Path) -> (Node, Replica<S>) {
-    let address = |id: u8| IpAddr::V4(loopback(768 + u16::from(base + id)));
+    let address = |id: u8| localhost(768 + u16::from(base + id));
     let node = Node::builder(me)
         .key([7; 32])
         .peers((1..=3).map(|id| (u32::from(id), address(id))))
@@ -128,7 +127,7 @@ async fn a_returning_node_gets_a_state_longer_than_any_group_message() {
 
 #[tokio::test]
 async fn commands_fail_without_a_majority() {
-    let address = |id: u8| IpAddr::V4(loopback(768 + u16::from(130 + id)));
+    let address = |id: u8| localhost(768 + u16::from(130 + id));
     let peers = || (1..=3).map(|id| (u32::from(id), address(id)));
     let node = Node::builder(1)
         .key([7; 32])
@@ -189,9 +188,9 @@ async fn a_directory_serves_one_process_at_a_time() {
     assert_eq!(read(&second).await, [7]);
 }
 
-/// Starts a cluster of one node, at the loopback address after `base`.
+/// Starts a cluster of one node, with the host number after `base`.
 async fn lone_node(base: u8) -> Node {
-    let address = IpAddr::V4(loopback(768 + u16::from(base + 1)));
+    let address = localhost(768 + u16::from(base + 1));
     let builder = Node::builder(1).key([7; 32]).peers([(1, address)]);
     builder
         .token_timeout(Duration::from_secs(1))
@@ -282,7 +281,7 @@ impl State for Blocking {
 async fn start_voter(me: u8, is_built: bool) -> Node {
     let hang_timeout = Duration::from_secs(2);
     if is_built {
-        let peers = (1..=2).map(|id| (u32::from(id), IpAddr::V4(loopback(768 + 160 + id))));
+        let peers = (1..=2).map(|id| (u32::from(id), localhost(768 + 160 + id)));
         let builder = Node::builder(me.into()).key([7; 32]).peers(peers);
         let builder = builder.token_timeout(Duration::from_secs(1));
         return builder.hang_timeout(hang_timeout).start().await.unwrap();

@@ -101,7 +101,7 @@ fn start_on(cluster: &LoopbackCluster, agent: Agent, store: impl Store) -> Node 
     let me = agent.node;
     let config = cluster.config(me).with_resources(Some(Settings::default()));
     let address = watch::channel(true).1;
-    Driver::start_with(config, 7, cluster.udp(me), store, address, agent).unwrap()
+    Driver::start_with(config, 7, cluster.network(me), store, address, agent).unwrap()
 }
 
 async fn agree(node: &Node, members: usize) {
@@ -136,7 +136,10 @@ fn an_address_moves_from_a_dead_node() {
             hangs: None,
         };
         let config = cluster.config(me).with_resources(Some(Settings::default()));
-        let (transport, address) = (OnCallersRuntime(cluster.udp(me)), watch::channel(true).1);
+        let (transport, address) = (
+            OnCallersRuntime(cluster.network(me)),
+            watch::channel(true).1,
+        );
         let node = Driver::start_with(config, 7, transport, MemoryStore::default(), address, agent);
         nodes.push(node.unwrap());
     }

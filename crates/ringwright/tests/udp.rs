@@ -3,7 +3,9 @@
 use std::future::ready;
 use std::net::SocketAddr;
 
-use crate::common::{LoopbackCluster, TIME_LIMIT};
+use crate::common::{
+    LoopbackCluster, TIME_LIMIT, lacks_addresses, lacks_error_reports, lacks_multicast,
+};
 use bytes::Bytes;
 use ringwright::{Batch, Socket, Transport, UdpSocket};
 use ringwright_node::{NodeId, Target};
@@ -31,6 +33,9 @@ fn messages(lens: &[usize]) -> Vec<(Target, Bytes)> {
 
 #[tokio::test]
 async fn each_node_receives_datagrams_in_order() {
+    if lacks_addresses() {
+        return;
+    }
     let cluster = LoopbackCluster::of_test(31);
     let mut sockets = Vec::new();
     for me in 1..=3 {
@@ -55,6 +60,9 @@ async fn each_node_receives_datagrams_in_order() {
 
 #[tokio::test]
 async fn a_token_arrives_after_earlier_multicast_messages() {
+    if lacks_multicast() {
+        return;
+    }
     let cluster = LoopbackCluster::of_test(32);
     let mut sender = cluster.multicast(1).bind().await.unwrap();
     let mut receiver = cluster.multicast(2).bind().await.unwrap();
@@ -67,6 +75,9 @@ async fn a_token_arrives_after_earlier_multicast_messages() {
 
 #[tokio::test]
 async fn datagrams_from_unlisted_addresses_are_counted() {
+    if lacks_addresses() {
+        return;
+    }
     let cluster = LoopbackCluster::of_test(33);
     let mut listed = cluster.udp(1);
     listed.nodes.retain(|(id, _)| *id != NodeId(3));
@@ -81,6 +92,9 @@ async fn datagrams_from_unlisted_addresses_are_counted() {
 
 #[tokio::test]
 async fn an_old_error_report_does_not_keep_a_socket_busy() {
+    if lacks_error_reports() {
+        return;
+    }
     let cluster = LoopbackCluster::of_test(34);
     let udp = cluster.multicast(1);
     let at = |node| SocketAddr::new(cluster.address(node), udp.port).into();

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Read};
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use ringwright_config::lint::{ClusterConfigs, KeyFile, key_hash};
@@ -31,8 +30,8 @@ pub struct File {
     pub bytes: Vec<u8>,
     /// The size, mode and hash of the `authkey` in the same directory, if there is one.
     key: Option<KeyFile>,
-    /// The device and inode numbers, to detect a file that is named twice. `None` if it isn't a regular file.
-    identity: Option<(u64, u64)>,
+    /// The canonical path, to detect a file that is named twice. `None` if it isn't a regular file.
+    identity: Option<PathBuf>,
 }
 
 impl File {
@@ -78,7 +77,11 @@ pub fn read(paths: &[PathBuf]) -> Result<Vec<File>, Failure> {
         }
     }
     let mut known = BTreeSet::new();
-    files.retain(|file| file.identity.is_none_or(|identity| known.insert(identity)));
+    files.retain(|file| {
+        file.identity
+            .clone()
+            .is_none_or(|identity| known.insert(identity))
+    });
     Ok(files)
 }
 
@@ -113,7 +116,7 @@ fn open(path: &Path) -> Result<File, Failure> {
     let name = path.display().to_string();
     let opened = fs::File::open(path).map_err(|error| unusable(&name, error))?;
     let found = opened.metadata().map_err(|error| unusable(&name, error))?;
-    let identity = found.is_file().then(|| (found.dev(), found.ino()));
+    let identity = fs::canonicalize(path).ok().filter(|_| found.is_file());
     Ok(File {
         key: key_file(&path.with_file_name("authkey")),
         ..file(name, identity, opened)?
@@ -133,11 +136,15 @@ pub fn key_file(path: &Path) -> Option<KeyFile> {
     Some(KeyFile {
         hash: read(),
         bytes: found.len(),
-        mode: found.permissions().mode() & 0o7777,
+        mode: cfg_select! {
+            unix => std::os::unix::fs::MetadataExt::mode(&found) & 0o7777,
+            // A copy on Windows says nothing about the mode on its node.
+            _ => 0,
+        },
     })
 }
 
-fn file(name: String, identity: Option<(u64, u64)>, from: impl Read) -> Result<File, Failure> {
+fn file(name: String, identity: Option<PathBuf>, from: impl Read) -> Result<File, Failure> {
     let mut bytes = Vec::new();
     let read = from.take(BYTES_MAX + 1).read_to_end(&mut bytes);
     read.map_err(|error| unusable(&name, error))?;

@@ -1,4 +1,4 @@
-//! Three nodes in one process, over real UDP on loopback addresses. Takes ten seconds, and needs neither root nor files.
+//! Three nodes in one process, over real UDP on 127.0.0.1. Takes ten seconds, and needs neither root nor files.
 //!
 //! The nodes run the protocol from `ringwright-totem` with only `std` around it: `node.rs` is a loop that any program could use.
 
@@ -39,7 +39,7 @@ impl Show {
 
 /// Runs the demo from start to end.
 ///
-/// Fails if writing to `out` fails, if there is no free UDP port on three loopback addresses, or if a ring takes longer than 18 s
+/// Fails if writing to `out` fails, if there are no three free UDP ports, or if a ring takes longer than 18 s
 /// to form.
 pub fn run(out: &mut dyn Write, show: Show) -> io::Result<()> {
     let setup = Setup::new()?;

@@ -303,6 +303,6 @@ fn is_transient(kind: ErrorKind) -> bool {
     use ErrorKind as E;
     matches!(
         kind,
-        E::WouldBlock | E::TimedOut | E::Interrupted | E::ConnectionRefused
+        E::WouldBlock | E::TimedOut | E::Interrupted | E::ConnectionRefused | E::ConnectionReset
     )
 }

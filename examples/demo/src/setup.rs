@@ -1,9 +1,9 @@
 //! Builds the demo's configuration from the corosync.conf of a real bug report.
 //!
-//! The file is used as it is, except that its network and port are replaced by free loopback addresses on this machine.
+//! The file is used as it is, except that each node gets a free port on 127.0.0.1 instead of its address.
 
 use std::io::{self, Write};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, UdpSocket};
 
 use ringwright_config::{Config, Diagnostic};
 
@@ -11,12 +11,6 @@ use crate::node::Settings;
 
 /// The report's corosync.conf, unchanged.
 const REPORT: &str = include_str!("corosync.conf");
-/// The network in that file, which is replaced.
-const NETWORK: &str = "192.168.56.";
-/// The port in that file, which is replaced.
-const PORT: &str = "mcastport: 5405";
-/// Maximum number of attempts to find a port, in case another process takes one of the three in the meantime.
-const PORT_ATTEMPTS: usize = 64;
 
 /// The configuration and names of the three nodes.
 pub(crate) struct Setup {
@@ -26,45 +20,30 @@ pub(crate) struct Setup {
     pub(crate) names: Vec<String>,
     /// The warnings about the file.
     findings: Vec<Diagnostic>,
-    /// The first three bytes of the nodes' addresses, such as `127.1.2.`.
-    network: String,
-    /// The UDP port of all nodes.
-    port: u16,
     /// The token timeout.
     token_ms: u128,
 }
 
 impl Setup {
     pub(crate) fn new() -> io::Result<Self> {
-        // Use a part of the loopback network that is unique to this process, so that several demos can run at once.
-        let [_, _, high, low] = std::process::id().to_be_bytes();
-        let network = format!("127.{}.{}.", high % 254 + 1, low);
-        let port = free_port(&network).map_err(|error| {
-            io::Error::other(format!("no free UDP port on {network}2 to 4: {error}"))
-        })?;
-        let text = REPORT
-            .replace(NETWORK, &network)
-            .replace(PORT, &format!("mcastport: {port}"));
-        let parsed = ringwright_config::parse("corosync.conf", text);
+        let parsed = ringwright_config::parse("corosync.conf", REPORT);
         let findings = parsed.diagnostics.clone();
         let config = parsed.accepted().map_err(io::Error::other)?;
         let names = config.nodes.iter().map(ringwright_config::Node::label);
         Ok(Self {
-            nodes: settings(&config, port),
+            nodes: settings(&config)?,
             names: names.collect(),
             token_ms: config.totem.timing.token().as_millis(),
             findings,
-            network,
-            port,
         })
     }
 
     /// Describes the demo that is about to run.
     pub(crate) fn introduce(&self, out: &mut dyn Write) -> io::Result<()> {
-        let (network, port, token_ms) = (&self.network, self.port, self.token_ms);
+        let token_ms = self.token_ms;
         writeln!(
             out,
-            "Three nodes on {network}2 to 4, port {port}, with the corosync.conf of a real\n\
+            "Three nodes on UDP ports of 127.0.0.1, with the corosync.conf of a real\n\
              report: token timeout {token_ms} ms. They send messages all the time, and all\n\
              receive them in the same order. ringwright's findings about the file:"
         )?;
@@ -75,14 +54,15 @@ impl Setup {
     }
 }
 
-fn settings(config: &Config, port: u16) -> Vec<Settings> {
-    let nodes = config
-        .nodes
-        .iter()
-        .filter_map(|node| node.id.zip(node.address));
-    let addresses: Vec<_> = nodes
-        .map(|(id, address)| (id, SocketAddr::new(address, port)))
-        .collect();
+/// Returns the settings of each node, with a port that is free at the moment.
+fn settings(config: &Config) -> io::Result<Vec<Settings>> {
+    // The sockets stay open until all are bound, so that their ports differ.
+    let (mut sockets, mut addresses) = (Vec::new(), Vec::new());
+    for id in config.nodes.iter().filter_map(|node| node.id) {
+        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
+        addresses.push((id, socket.local_addr()?));
+        sockets.push(socket);
+    }
     let ids: Vec<_> = addresses.iter().map(|(id, _)| *id).collect();
     let node = |&(me, _): &(_, _)| Settings {
         config: ringwright_totem::Config::new(me, &ids)
@@ -91,28 +71,7 @@ fn settings(config: &Config, port: u16) -> Vec<Settings> {
             .with_quorum(Some(config.quorum_options())),
         addresses: addresses.clone(),
     };
-    addresses.iter().map(node).collect()
-}
-
-/// Returns a port that is currently free on all three addresses.
-fn free_port(network: &str) -> io::Result<u16> {
-    let address = |last: u8| {
-        let address: Ipv4Addr = format!("{network}{last}")
-            .parse()
-            .map_err(io::Error::other)?;
-        Ok::<_, io::Error>(IpAddr::V4(address))
-    };
-    let mut failed = io::Error::other("all ports are taken");
-    for _ in 0..PORT_ATTEMPTS {
-        let first = UdpSocket::bind((address(2)?, 0))?;
-        let port = first.local_addr()?.port();
-        let others = [3, 4].map(|last| UdpSocket::bind((address(last)?, port)));
-        match others.into_iter().find_map(Result::err) {
-            None => return Ok(port),
-            Some(error) => failed = error,
-        }
-    }
-    Err(failed)
+    Ok(addresses.iter().map(node).collect())
 }
 
 #[cfg(test)]
@@ -121,7 +80,7 @@ mod tests {
 
     #[test]
     fn the_reports_findings_include_two_node() {
-        let setup = Setup::new().expect("three loopback addresses");
+        let setup = Setup::new().expect("three free ports");
         assert_eq!(setup.names, ["primary", "secondary", "terciary"]);
         assert_eq!(setup.nodes.len(), 3);
         let mut text = Vec::new();

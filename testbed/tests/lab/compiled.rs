@@ -1,5 +1,6 @@
 //! C programs that use corosync's libraries.
 
+use std::ffi::OsStr;
 use std::path::Path;
 use std::process::Command;
 
@@ -15,13 +16,18 @@ pub(crate) struct Compiled {
 
 /// Compiles a program of the directory `libraries`.
 pub(crate) fn compile(source: &str) -> Compiled {
+    compile_with(source, &LIBRARIES.map(|library| format!("-l{library}")))
+}
+
+/// Compiles a file of the directory `libraries` with these options for the linker.
+pub(crate) fn compile_with(source: &str, options: &[impl AsRef<OsStr>]) -> Compiled {
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/lab/libraries");
     let directory = TempDir::new().unwrap();
     let path = format!("{}/ringwright-{source}", directory.path().display());
     let status = Command::new("cc")
         .args(["-O2", "-Wall", "-Werror", "-o", &path])
         .arg(sources.join(source).with_extension("c"))
-        .args(LIBRARIES.map(|library| format!("-l{library}")))
+        .args(options)
         .status();
     let is_built = status.is_ok_and(|status| status.success());
     assert!(is_built, "a C compiler and corosync's headers are needed");

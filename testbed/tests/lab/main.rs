@@ -9,6 +9,7 @@ mod client;
 mod collect;
 mod compiled;
 mod conflicts;
+mod containers;
 mod detection;
 mod faults;
 mod garbage;

@@ -69,6 +69,19 @@ impl Knet {
             }
         }
         let index = index.ok_or(DropReason::Node)?;
+        let host = &mut self.hosts[index];
+        if self.config.reports_callers
+            && let Body::Pong(pong) = packet.body
+            && !host.is_direct()
+            && host.link_to(pong.link, from).is_none()
+            && let Ok(sent) = u64::try_from(read_clock(pong.time)).map(Instant::from_nanos)
+            && host
+                .link(pong.link)
+                .is_some_and(|link| link.take_pending_ping(sent))
+        {
+            self.outbox.event(Event::AnswerFromOtherAddress(node));
+            return Ok(());
+        }
         self.on_packet(now, index, (link, from), packet.body, len)
     }
 

@@ -260,7 +260,7 @@ impl WorkingSet<'_> {
                 self.rscs[rsc].allowed.set(node, -INFINITY);
             }
         }
-        debug_assert!(
+        assert!(
             self.rscs[rsc].allowed.iter().all(|(_, s)| s != ABSENT),
             "an absent node has no score"
         );

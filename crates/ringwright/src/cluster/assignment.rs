@@ -48,7 +48,8 @@ impl Node {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let node = ringwright::Node::builder(1).peers([(1, "127.77.0.3:7400")]).clear_text().start().await?;
+    /// # let socket = std::net::UdpSocket::bind("127.0.0.1:0")?;
+    /// # let node = ringwright::Node::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
     /// # async fn serve(_: u32) {}
     /// let mut mine = node.assign("shards", 0..48).await?;
     /// // A real program calls `next` in a loop, for as long as it runs.

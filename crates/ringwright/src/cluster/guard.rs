@@ -2,13 +2,15 @@
 //! when to stop.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ringwright_map::VecMap;
 use ringwright_replica::Fence;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::sleep_until;
 
 use super::candidacy::CandidacyHandle;
+use crate::clock::Clock;
 
 /// The state of an ownership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,8 +35,10 @@ pub(super) struct Ownership {
     pub(super) fence: Fence,
     /// Whether the item is held, recalled or lost.
     pub(super) phase: watch::Sender<Phase>,
-    /// When the node's lease ends.
-    pub(super) until: watch::Receiver<Instant>,
+    /// When the node's lease ends, as the time since the start of `clock`.
+    pub(super) until: watch::Receiver<Duration>,
+    /// The node's clock.
+    pub(super) clock: Clock,
 }
 
 /// All of this node's ownerships, by fencing token.
@@ -43,7 +47,7 @@ pub(super) type Ownerships = VecMap<u64, Arc<Ownership>>;
 impl Ownership {
     /// Returns true if the lease hasn't expired and the item hasn't been lost.
     pub(super) fn is_valid(&self) -> bool {
-        Instant::now() < *self.until.borrow() && *self.phase.borrow() != Phase::Lost
+        self.clock.elapsed() < *self.until.borrow() && *self.phase.borrow() != Phase::Lost
     }
 
     /// Returns a guard for the item, unless the item is recalled or lost.
@@ -61,10 +65,10 @@ impl Ownership {
     pub(super) async fn wait_for_expiry(&self) {
         loop {
             let until = *self.until.borrow();
-            if until <= Instant::now() {
+            if until <= self.clock.elapsed() {
                 return;
             }
-            sleep_until(until).await;
+            sleep_until(self.clock.after(until)).await;
         }
     }
 }
@@ -101,7 +105,7 @@ impl LeaseGuard {
     }
 
     /// Returns true while no other node can own the item. It compares the lease with the clock, so the answer is also right just after the
-    /// process was paused.
+    /// process was paused or the machine was suspended. A hypervisor that pauses a virtual machine may stop that clock too.
     #[must_use]
     pub fn is_valid(&self) -> bool {
         self.ownership.is_valid()

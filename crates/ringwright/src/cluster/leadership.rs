@@ -183,7 +183,8 @@ impl Node {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let node = ringwright::Node::builder(1).peers([(1, "127.77.0.2:7400")]).clear_text().start().await?;
+    /// # let socket = std::net::UdpSocket::bind("127.0.0.1:0")?;
+    /// # let node = ringwright::Node::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
     /// # async fn build_index(_fencing_token: u64) {}
     /// let indexer = node.lead("indexer").await?;
     /// let guard = indexer.won().await?; // Returns once this node is the leader.

@@ -10,7 +10,6 @@ use std::time::Duration;
 use ringwright_cluster::{Loss, Registry};
 use ringwright_node::coordination::{ClusterInput, Output, View};
 use tokio::sync::{mpsc, watch};
-use tokio::time::Instant;
 use tracing::{error, info, warn};
 
 use super::guard::{Ownership, Ownerships, Phase};
@@ -36,7 +35,7 @@ pub(super) struct PublishedChannels {
 pub(crate) struct Publisher {
     /// This node's id.
     me: u32,
-    /// Converts the node's times to tokio's instants.
+    /// The node's clock, with which guards compare the lease.
     clock: Clock,
     /// Tells the event loop when the last guard of a recalled item has been dropped.
     node: mpsc::UnboundedSender<CoordinationRequest>,
@@ -48,8 +47,8 @@ pub(crate) struct Publisher {
     changed_ownerships: Option<Ownerships>,
     /// The length of the lease that was last written to the metrics.
     lease: Duration,
-    /// When this process's lease ends.
-    until: watch::Sender<Instant>,
+    /// When this process's lease ends, as the time since the start of `clock`.
+    until: watch::Sender<Duration>,
     /// See [`PublishedChannels::view`].
     view: watch::Sender<View>,
     /// See [`PublishedChannels::registry`].
@@ -85,7 +84,7 @@ impl Publisher {
             compared: BTreeSet::new(),
             changed_ownerships: None,
             lease: Duration::ZERO,
-            until: watch::Sender::new(Instant::now()),
+            until: watch::Sender::new(Duration::ZERO),
             view: watch::Sender::default(),
             registry: watch::Sender::default(),
             members: watch::Sender::default(),
@@ -118,6 +117,7 @@ impl Publisher {
                     fence,
                     phase,
                     until,
+                    clock: self.clock,
                 };
                 self.ownerships_mut().insert(token, Arc::new(ownership));
             }
@@ -146,7 +146,7 @@ impl Publisher {
                 }
             }
             Output::Lease { until, length } => {
-                self.until.send_replace(self.clock.after(until));
+                self.until.send_replace(until);
                 if std::mem::replace(&mut self.lease, length) != length {
                     metrics::gauge!("ringwright_lease_seconds", "node" => self.me.to_string())
                         .set(length);

@@ -3,9 +3,8 @@
 //! The part that is being written is called `FILE`. Once it is complete, it is renamed to `FILE.N`, where N is its number. The writer holds
 //! a lock on `FILE.lock`.
 
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -17,6 +16,7 @@ use tracing::error;
 
 use super::opening::Opening;
 use super::part::MAGIC;
+use crate::platform;
 use crate::private_files::open_or_create;
 
 /// Default maximum size of all parts of a journal, in bytes: 64 MiB.
@@ -174,9 +174,9 @@ impl Disk {
                     fs::rename(&self.path, numbered(&self.path, number))?;
                 }
                 self.delete_oldest(bytes.len() as u64)?;
-                let mut options = OpenOptions::new();
+                let mut options = platform::private_options();
                 // The file may contain messages between processes: only its owner may read it.
-                let options = options.append(true).create_new(true).mode(0o600);
+                let options = options.append(true).create_new(true);
                 let mut file = options.open(&self.path)?;
                 file.write_all(&bytes)?;
                 self.file = Some((file, number));

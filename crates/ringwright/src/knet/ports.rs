@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use ringwright_knet::LINKS_MAX;
@@ -64,6 +64,8 @@ pub(super) struct Ports {
     states: watch::Receiver<AddressStates>,
     /// The states of the addresses at the last update.
     seen: AddressStates,
+    /// The socket that the program has given for link 0. That socket keeps its port, so it is also used again after a failure.
+    given: Option<UdpSocket>,
     /// When to retry binding.
     retry: Option<Instant>,
     /// The counters of closed sockets.
@@ -71,16 +73,18 @@ pub(super) struct Ports {
 }
 
 impl Ports {
-    /// Binds a socket for each address that is present. Fails if none can be bound.
+    /// Binds a socket for each address that is present. Fails if none can be bound. Link 0 uses the socket `given`, if there is one.
     pub(super) fn bind(
         own: &BTreeMap<u8, SocketAddr>,
         mut states: watch::Receiver<AddressStates>,
+        given: Option<&UdpSocket>,
     ) -> io::Result<Self> {
         let seen = *states.borrow_and_update();
         let mut ports = Self {
             ends: Default::default(),
             states,
             seen,
+            given: given.map(UdpSocket::try_clone).transpose()?,
             retry: None,
             counters: Counters::default(),
         };
@@ -126,7 +130,10 @@ impl Ports {
         let Some(address) = end.address.filter(|_| self.seen[index].is_present) else {
             return Ok(());
         };
-        end.port = Some(Port::bind_unfragmented(address)?);
+        end.port = Some(match self.given.as_ref().filter(|_| link == 0) {
+            Some(socket) => Port::adopt_unfragmented(socket)?,
+            None => Port::bind_unfragmented(address)?,
+        });
         end.is_failed = false;
         info!("link {link} is bound to {address}");
         Ok(())

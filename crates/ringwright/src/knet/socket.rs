@@ -4,9 +4,8 @@
 //! sends or waits to receive.
 
 use std::collections::VecDeque;
-use std::fs::File;
-use std::io::{self, Read};
-use std::net::SocketAddr;
+use std::io;
+use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -23,7 +22,7 @@ use super::{Contact, Knet, log};
 use crate::host::Report;
 use crate::udp::coalesce::Coalescer;
 use crate::udp::port::Port;
-use crate::{Alarm, BATCH_MAX, Batch, Counters, KnetStatistics, Socket, host};
+use crate::{Alarm, BATCH_MAX, Batch, Counters, KnetStatistics, Socket, host, platform};
 
 /// Maximum number of consecutive batches of datagrams before the protocol's timers get a turn.
 const CONSECUTIVE_BATCHES_MAX: u32 = 64;
@@ -100,13 +99,13 @@ struct Layer {
     measured: KnetStatistics,
 }
 
-/// The protocol's clock. It follows the kernel's monotonic clock, which keeps running when this process restarts, so that the timestamps in
+/// The protocol's clock. It starts at the machine's time, which keeps running when this process restarts, so that the timestamps in
 /// this node's pings never go back.
 #[derive(Debug)]
 struct Clock {
     /// The instant of tokio's clock at which this clock was started.
     origin: time::Instant,
-    /// The kernel's monotonic time at that instant.
+    /// The machine's time at that instant.
     at_origin: Duration,
 }
 
@@ -114,7 +113,8 @@ impl Clock {
     fn start() -> io::Result<Self> {
         Ok(Self {
             origin: time::Instant::now(),
-            at_origin: host::simulated().map_or_else(ping_clock, |host| Ok(host.since_1970()))?,
+            at_origin: host::simulated()
+                .map_or_else(platform::machine_time, |host| Ok(host.since_1970()))?,
         })
     }
 
@@ -129,27 +129,12 @@ impl Clock {
     }
 }
 
-/// Reads the clock from which the times in pings count. On Linux, this is the monotonic clock.
-#[cfg(target_os = "linux")]
-fn ping_clock() -> io::Result<Duration> {
-    use nix::time::{ClockId, clock_gettime};
-    Ok(clock_gettime(ClockId::CLOCK_MONOTONIC)?.into())
-}
-
-/// Reads the clock from which the times in pings count. Outside Linux, this is the wall clock.
-#[cfg(not(target_os = "linux"))]
-fn ping_clock() -> io::Result<Duration> {
-    use std::time::{SystemTime, UNIX_EPOCH};
-    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
-    since_1970.map_err(io::Error::other)
-}
-
 /// Returns a random seed for the encryption. In a simulation, it is derived from the simulation's seed.
 fn random_seed() -> io::Result<[u8; 32]> {
     let mut secret = [0; 32];
     match host::simulated() {
         Some(host) => secret[..8].copy_from_slice(&host.random().to_le_bytes()),
-        None => File::open("/dev/urandom")?.read_exact(&mut secret)?,
+        None => platform::fill_random(&mut secret)?,
     }
     Ok(secret)
 }
@@ -192,6 +177,9 @@ impl Layer {
                         from,
                         has_cluster,
                     }));
+                }
+                Output::Event(Event::AnswerFromOtherAddress(NodeId(node))) => {
+                    self.pass_call(self.sender.map(|from| Contact::Pong { node, from }));
                 }
                 Output::Event(Event::Retired) => self.pass_call(Some(Contact::Retired)),
                 Output::Event(Event::RetiredCaller { node, disk }) => {
@@ -247,7 +235,8 @@ impl Layer {
 }
 
 impl KnetSocket {
-    pub(super) fn bind(knet: &Knet) -> io::Result<Self> {
+    /// Opens the sockets of all links. Link 0 uses the socket `given`, if there is one.
+    pub(super) fn bind(knet: &Knet, given: Option<&UdpSocket>) -> io::Result<Self> {
         let seed = random_seed()?;
         let clock = Clock::start()?;
         let mut slots = Slots::new(knet.links.credentials.as_ref(), &seed);
@@ -273,7 +262,7 @@ impl KnetSocket {
                 inputs: 0,
                 measured: KnetStatistics::default(),
             },
-            ports: Ports::bind(&knet.links.own, knet.addresses.states())?,
+            ports: Ports::bind(&knet.links.own, knet.addresses.states(), given)?,
             coalescer: Coalescer::default(),
             alarm: Alarm::kernel(),
             consecutive_batches: 0,

@@ -283,6 +283,9 @@ impl LogFile {
 
     /// Atomically replaces the file by a new file with these records, the first of which has the whole log.
     fn replace(&mut self, records: &[Record]) -> io::Result<()> {
+        // Some file systems, mostly on Windows, can't replace a file that is open. The old file isn't needed after an error either,
+        // because the next attempt repeats the whole log.
+        self.file = None;
         let draft = self.path.with_extension("new");
         let write = || {
             files::remove(&draft)?;
@@ -482,19 +485,24 @@ mod tests {
             (replayed(&records), LogCondition::Sound, false)
         );
 
-        let (path, copy) = (file.path(), directory.path().join("copy"));
+        let (path, copy) = (&file.path().to_owned(), directory.path().join("copy"));
         let opened = fs::File::options().write(true).open(path).unwrap();
         let written = opened.metadata().unwrap().modified().unwrap();
         opened.set_modified(written + STAMP_SLACK * 2).unwrap();
-        assert_eq!(
-            open(directory.path()).2,
-            LogCondition::Copied,
-            "written over"
-        );
+        // Windows doesn't tell when a file was last written.
+        if cfg!(unix) {
+            assert_eq!(
+                open(directory.path()).2,
+                LogCondition::Copied,
+                "written over"
+            );
+        }
 
+        drop((file, reopened, opened));
         fs::copy(path, &copy).unwrap();
         fs::rename(&copy, path).unwrap();
-        fs::File::open(path).unwrap().set_modified(written).unwrap();
+        let replaced = fs::File::options().write(true).open(path).unwrap();
+        replaced.set_modified(written).unwrap();
         assert_eq!(
             open(directory.path()).2,
             LogCondition::Copied,

@@ -12,9 +12,9 @@ use crate::files::{self, replace, set_aside};
 use crate::private_files;
 
 /// The file with the current configuration.
-const CURRENT: &str = "cib.xml";
+pub(super) const CURRENT: &str = "cib.xml";
 /// The file with the configuration before the last change.
-const PREVIOUS: &str = "cib.previous.xml";
+pub(super) const PREVIOUS: &str = "cib.previous.xml";
 /// The file with another cluster's configuration, which this node had before it joined this cluster.
 const FOREIGN: &str = "cib.foreign.xml";
 

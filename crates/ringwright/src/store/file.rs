@@ -48,8 +48,7 @@ impl FileStore {
     /// Opens the store of node `me` in a directory, which is created if it does not exist.
     ///
     /// # Errors
-    /// Fails if the directory cannot be created, belongs to another user, or is writable by others; sticky ones such as `/tmp`
-    /// are accepted.
+    /// Fails if the directory cannot be created. A directory that every user can write to only gets a warning in the log.
     pub fn open(directory: impl Into<PathBuf>, me: NodeId) -> io::Result<Self> {
         let directory = directory.into();
         files::open_directory(&directory)?;
@@ -63,6 +62,28 @@ impl FileStore {
             directory,
             saved: Stable::default(),
         })
+    }
+
+    /// Like [`FileStore::open`], for a program such as the daemon, which runs the stored configuration's agents as root.
+    ///
+    /// # Errors
+    /// Also fails if a user other than root and this process's user owns the directory or a file of the store, or could replace such a
+    /// file.
+    #[cfg(feature = "resources")]
+    pub fn open_protected(directory: impl Into<PathBuf>, me: NodeId) -> io::Result<Self> {
+        use crate::private_files::{check_owner, open_directory};
+
+        let directory = directory.into();
+        open_directory(&directory)?;
+        for name in [
+            &format!("ringid_{me}"),
+            "ev_tracking",
+            config::CURRENT,
+            config::PREVIOUS,
+        ] {
+            check_owner(&directory.join(name))?;
+        }
+        Self::open(directory, me)
     }
 
     fn write(&mut self, stable: Stable) -> io::Result<()> {
@@ -249,7 +270,12 @@ mod tests {
     #[test]
     fn a_write_error_names_the_file() {
         let directory = tempfile::tempdir().unwrap();
-        let mut store = saved(directory.path(), BEFORE);
+        // Not every file system on Windows can remove the open files of a store that has saved something.
+        let mut store = if cfg!(windows) {
+            open(directory.path())
+        } else {
+            saved(directory.path(), BEFORE)
+        };
         fs::remove_dir_all(directory.path()).unwrap();
         let error = store.write(AFTER).unwrap_err().to_string();
         assert!(error.contains("ringid_1: "), "{error}");

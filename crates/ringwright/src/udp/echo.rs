@@ -3,7 +3,7 @@
 //! The failure detector asks for these pings. A host that answers while its node is silent has a slow or paused process, and gets more time
 //! than a host that is dead or cut off.
 
-use std::future::{pending, poll_fn};
+use std::future::poll_fn;
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -32,7 +32,7 @@ pub(crate) struct Echo {
     open: Option<OpenSocket>,
     /// True if this process may not ping.
     forbidden: bool,
-    /// Probes hosts over TCP if they don't answer pings.
+    /// Probes hosts over TCP if they don't answer pings, or if this process may not ping.
     tcp_probes: TcpProbes,
     /// On a simulated machine, the socket that replaces all of the above.
     simulated: Option<Box<dyn Endpoint>>,
@@ -43,8 +43,6 @@ pub(crate) struct Echo {
 struct OpenSocket {
     /// The socket. It has tokio's type for UDP sockets, because the calls are the same.
     socket: UdpSocket,
-    /// True for a raw socket, which also receives other ICMP packets.
-    raw: bool,
     /// Random data that each ping carries. An attacker who can't see the pings can't forge an answer.
     cookie: Cookie,
     /// When the last ping was sent.
@@ -54,7 +52,7 @@ struct OpenSocket {
 type Cookie = [u8; 8];
 
 impl Echo {
-    /// Pings a host once. Does nothing if this process may not ping.
+    /// Pings a host once. If this process may not ping, an attempt to connect over TCP stands in for the ping.
     pub(crate) fn ping(&mut self, own: IpAddr, host: IpAddr) {
         if let Some(machine) = host::simulated() {
             if self.simulated.is_none() {
@@ -70,7 +68,9 @@ impl Echo {
             self.forbidden = self.open.is_none();
         }
         let Some(open) = &mut self.open else {
-            return;
+            return self
+                .tcp_probes
+                .instead_of_ping(own, host, time::Instant::now());
         };
         open.last = time::Instant::now();
         let request = request(own, open.cookie);
@@ -93,7 +93,7 @@ impl Echo {
                 _ = open.socket.readable() => {}
                 () = self.tcp_probes.ready() => {}
             },
-            None => pending().await,
+            None => self.tcp_probes.ready().await,
         }
     }
 
@@ -113,7 +113,7 @@ impl Echo {
         let mut packet = [0; 128];
         loop {
             match open.socket.try_recv_from(&mut packet) {
-                Ok((len, from)) if is_answer(from.ip(), open.raw, open.cookie, &packet[..len]) => {
+                Ok((len, from)) if is_answer(from.ip(), open.cookie, &packet[..len]) => {
                     return Some(from.ip());
                 }
                 Ok(_) if open.last.elapsed() < OPEN_TIME => {}
@@ -135,13 +135,11 @@ impl OpenSocket {
         };
         // Users in the group range of `net.ipv4.ping_group_range` may ping without a privilege. Otherwise a raw socket is needed.
         let plain = Socket::new(domain, Type::DGRAM, Some(protocol));
-        let raw = plain.is_err();
         let socket = plain.or_else(|_| Socket::new(domain, Type::RAW, Some(protocol)))?;
         socket.set_nonblocking(true)?;
         socket.bind(&SocketAddr::new(own, 0).into())?;
         Ok(Self {
             socket: UdpSocket::from_std(socket.into())?,
-            raw,
             cookie: RandomState::new().hash_one(own).to_ne_bytes(),
             last: time::Instant::now(),
         })
@@ -168,11 +166,12 @@ fn ones_complement_sum(bytes: &[u8]) -> u16 {
     })
 }
 
-/// Returns true if a packet answers a ping with this cookie. Only raw IPv4 sockets include the IP header.
-fn is_answer(from: IpAddr, raw: bool, cookie: Cookie, packet: &[u8]) -> bool {
+/// Returns true if a packet answers a ping with this cookie. Raw IPv4 sockets include the IP header, and so do all
+/// IPv4 sockets for pings on macOS. The header begins with the version 4, whereas a reply begins with 0.
+fn is_answer(from: IpAddr, cookie: Cookie, packet: &[u8]) -> bool {
     let (_, reply) = if from.is_ipv4() { TYPES_V4 } else { TYPES_V6 };
     let header = match packet.first() {
-        Some(first) if raw && from.is_ipv4() => usize::from(first & 15) * 4,
+        Some(first) if first >> 4 == 4 && from.is_ipv4() => usize::from(first & 15) * 4,
         _ => 0,
     };
     let packet = packet.get(header..).unwrap_or_default();
@@ -201,12 +200,12 @@ mod tests {
         let mut packet = [0; 36];
         packet[0] = 0x45;
         packet[28..].copy_from_slice(&cookie);
-        assert!(is_answer(host, true, cookie, &packet));
-        assert!(is_answer(host, false, cookie, &packet[20..]));
-        assert!(!is_answer(host, true, [8; 8], &packet));
-        assert!(!is_answer(host, false, cookie, &packet[20..28]));
+        assert!(is_answer(host, cookie, &packet));
+        assert!(is_answer(host, cookie, &packet[20..]));
+        assert!(!is_answer(host, [8; 8], &packet));
+        assert!(!is_answer(host, cookie, &packet[20..28]));
         packet[20] = 8;
-        assert!(!is_answer(host, false, cookie, &packet[20..]));
-        assert!(!is_answer(host, true, cookie, &[]));
+        assert!(!is_answer(host, cookie, &packet[20..]));
+        assert!(!is_answer(host, cookie, &[]));
     }
 }

@@ -8,8 +8,9 @@ use bytes::Bytes;
 use ringwright_node::Target;
 
 use super::coalesce::Coalescer;
-use super::port::{Port, socket};
+use super::port::Port;
 use super::{MulticastGroup, Udp};
+use crate::platform::{self, socket::unbound};
 use crate::{BATCH_MAX, Batch, Counters};
 
 /// The sockets of the transport `udp`.
@@ -31,6 +32,11 @@ pub(super) struct Multicast {
 
 impl Multicast {
     pub(super) fn bind(udp: &Udp, group: MulticastGroup) -> io::Result<Self> {
+        if !platform::BINDS_MULTICAST {
+            let why =
+                "the transport udp (multicast) is not supported on this system: use knet or udpu";
+            return Err(io::Error::new(io::ErrorKind::Unsupported, why));
+        }
         let own = udp.own()?;
         let group_address = SocketAddr::new(group.address, udp.port);
         let sending = SocketAddr::new(own.ip(), udp.port.wrapping_sub(1));
@@ -124,7 +130,7 @@ impl Multicast {
 }
 
 fn reusable_socket(own: IpAddr) -> io::Result<socket2::Socket> {
-    let socket = socket(own)?;
+    let socket = unbound(own)?;
     socket.set_reuse_address(true)?;
     Ok(socket)
 }

@@ -3,8 +3,8 @@
 //! With `udpu` the kernel handles each packet once for every node, in the sender's thread. That would limit a ring to one core.
 
 use std::net::SocketAddr;
-use std::sync::OnceLock;
 use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use bytes::Bytes;
@@ -12,13 +12,13 @@ use ringwright_node::{NodeId, Target};
 use tokio::sync::oneshot;
 
 use super::coalesce::{Coalescer, Run};
-use super::port::Sender;
+use crate::platform::{self, socket::KernelSocket};
 
 /// The datagrams that the thread sends to its share of the nodes.
 #[derive(Debug)]
 pub(super) struct Burst {
     /// The node's socket.
-    pub(super) sender: Sender,
+    pub(super) sender: Arc<KernelSocket>,
     /// The datagrams, in order.
     pub(super) datagrams: Vec<(Target, Bytes)>,
     /// The nodes that the thread serves, with their addresses.
@@ -101,7 +101,7 @@ impl SendThread {
         let (bursts, queue) = sync_channel::<(Burst, oneshot::Sender<_>)>(1);
         let (started, id) = sync_channel(1);
         let serve = move || {
-            let _ = started.send(own_id());
+            let _ = started.send(platform::thread_id());
             let mut coalescer = Coalescer::default();
             for (burst, done) in queue {
                 // The node may be gone.
@@ -122,14 +122,4 @@ impl SendThread {
         self.bursts.try_send((burst, done)).ok()?;
         Some(unsent)
     }
-}
-
-#[cfg(target_os = "linux")]
-fn own_id() -> Option<u32> {
-    nix::unistd::gettid().as_raw().try_into().ok()
-}
-
-#[cfg(not(target_os = "linux"))]
-fn own_id() -> Option<u32> {
-    None
 }

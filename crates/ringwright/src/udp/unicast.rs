@@ -135,12 +135,14 @@ impl Unicast {
     }
 }
 
+// These tests rely on how Linux treats the broadcast address of its loopback network.
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
 
-    /// Binds nodes 1 to 3 on the loopback network. Node 1 takes sending for slow.
-    fn nodes(port: u16) -> Vec<(Udp, Unicast)> {
+    /// Binds nodes 1 to 3 on the loopback network. Node 1 takes sending for slow. Returns `None` if the machine only has 127.0.0.1.
+    fn nodes(port: u16) -> Option<Vec<(Udp, Unicast)>> {
+        std::net::UdpSocket::bind("127.0.0.2:0").ok()?;
         let all: Vec<_> = (1..=3)
             .map(|id| (NodeId(id.into()), IpAddr::from([127, 54, 5, id])))
             .collect();
@@ -155,7 +157,7 @@ mod tests {
             };
             (udp, socket)
         };
-        all.iter().map(bind).collect()
+        Some(all.iter().map(bind).collect())
     }
 
     /// Returns a burst with a token for node 3 in its middle.
@@ -182,7 +184,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_shared_burst_arrives_in_order() {
-        let mut nodes = nodes(5405);
+        let Some(mut nodes) = nodes(5405) else { return };
         let (udp, socket) = &mut nodes[0];
         socket.send(udp, &burst()).await.unwrap();
         if SendThread::get().is_some() {
@@ -202,7 +204,7 @@ mod tests {
 
     #[tokio::test]
     async fn failures_of_the_thread_are_counted_and_returned() {
-        let mut nodes = nodes(5406);
+        let Some(mut nodes) = nodes(5406) else { return };
         let (udp, socket) = &mut nodes[0];
         // The socket may not broadcast.
         udp.nodes[1].1 = IpAddr::from([127, 255, 255, 255]);

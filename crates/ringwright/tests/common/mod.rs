@@ -1,15 +1,16 @@
 //! Nodes over real UDP on loopback addresses.
 
+use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
-use std::sync::Arc;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright::{
-    Batch, Driver, GroupSession, MemoryStore, MulticastGroup, Node, Socket, Store, Transport, Udp,
-    UdpSocket,
+    Batch, Driver, GroupSession, Knet, MemoryStore, MulticastGroup, Network, NetworkSocket, Node,
+    Socket, Store, Transport, Udp,
 };
 use ringwright_node::group::Event;
 use ringwright_node::manager::StoredCib;
@@ -27,6 +28,60 @@ pub(crate) fn loopback(host: u16) -> Ipv4Addr {
     let [low, high, ..] = std::process::id().to_le_bytes();
     let [last, block] = host.to_le_bytes();
     Ipv4Addr::new(127, high ^ (block << 5), low, last)
+}
+
+/// Returns true if the machine has all of 127.0.0.0/8. A Mac only has 127.0.0.1, and wine 8 treats the other addresses as one.
+fn has_loopback_network() -> bool {
+    static ANSWER: OnceLock<bool> = OnceLock::new();
+    let share_a_port = || {
+        let first = std::net::UdpSocket::bind((loopback(2), 0))?;
+        std::net::UdpSocket::bind((loopback(3), first.local_addr()?.port()))
+    };
+    *ANSWER.get_or_init(|| share_a_port().is_ok())
+}
+
+/// Returns true, and says so, if this machine can't run a test that needs several IP addresses. corosync's transports `udpu` and `udp` tell
+/// nodes apart by their addresses alone.
+pub(crate) fn lacks_addresses() -> bool {
+    is_skipped(!has_loopback_network(), "several loopback addresses")
+}
+
+/// Like [`lacks_addresses`], for a test that needs multicast between loopback addresses.
+pub(crate) fn lacks_multicast() -> bool {
+    lacks_addresses()
+        || is_skipped(
+            !cfg!(target_os = "linux"),
+            "multicast on the loopback interface",
+        )
+}
+
+/// Like [`lacks_multicast`], for a test that also needs the Linux variant's reports of closed ports.
+pub(crate) fn lacks_error_reports() -> bool {
+    let is_portable = std::env::var("RINGWRIGHT_PLATFORM").is_ok_and(|it| it == "portable");
+    lacks_multicast() || is_skipped(is_portable, "the error queue")
+}
+
+fn is_skipped(is_missing: bool, what: &str) -> bool {
+    if is_missing {
+        eprintln!("skipped: this test needs {what}");
+    }
+    is_missing
+}
+
+/// Returns the address of a host number on 127.0.0.1. The system chooses the port at the first call, and no other number gets that port.
+pub(crate) fn localhost(host: u16) -> SocketAddr {
+    static CHOSEN: Mutex<BTreeMap<u16, SocketAddr>> = Mutex::new(BTreeMap::new());
+    let mut chosen = CHOSEN.lock().unwrap();
+    while !chosen.contains_key(&host) {
+        let free = std::net::UdpSocket::bind("127.0.0.1:0")
+            .unwrap()
+            .local_addr()
+            .unwrap();
+        if !chosen.values().any(|taken| *taken == free) {
+            chosen.insert(host, free);
+        }
+    }
+    chosen[&host]
 }
 
 /// Three nodes that can be started.
@@ -50,6 +105,28 @@ impl LoopbackCluster {
     /// Returns an address in 127.0.0.0/8 that no other test or concurrent run uses.
     pub(crate) fn address(&self, node: u8) -> IpAddr {
         loopback(u16::from(self.test) * 10 + u16::from(node)).into()
+    }
+
+    /// Returns the address on which a node of [`Self::network`] listens.
+    pub(crate) fn socket_address(&self, node: u8) -> SocketAddr {
+        if has_loopback_network() {
+            (self.address(node), self.udp(node).port).into()
+        } else {
+            localhost(u16::from(self.test) * 10 + u16::from(node))
+        }
+    }
+
+    /// Returns the transport `udpu`, or on a machine with only 127.0.0.1, knet with a port for each node.
+    pub(crate) fn network(&self, me: u8) -> Network {
+        if has_loopback_network() {
+            return Network::Udp(self.udp(me));
+        }
+        let mut links = ringwright_knet::Config::new(NodeId(me.into()), self.timing.token());
+        for node in (1..=3).filter(|node| *node != me) {
+            links = links.with_path(NodeId(node.into()), 0, self.socket_address(node));
+        }
+        let own = [(0, self.socket_address(me))].into();
+        Network::Knet(Box::new(Knet::new(links, own, None).unwrap()))
     }
 
     pub(crate) fn udp(&self, me: u8) -> Udp {
@@ -87,7 +164,7 @@ impl LoopbackCluster {
         store: impl Store,
         address: watch::Receiver<bool>,
     ) -> Node {
-        Driver::start(self.config(me), 7, self.udp(me), store, address).unwrap()
+        Driver::start(self.config(me), 7, self.network(me), store, address).unwrap()
     }
 }
 
@@ -184,16 +261,16 @@ impl Store for Disk {
 }
 
 /// A transport that keeps its node on the test's runtime, so that the node dies with that runtime.
-pub(crate) struct OnCallersRuntime(pub(crate) Udp);
+pub(crate) struct OnCallersRuntime(pub(crate) Network);
 
 impl Transport for OnCallersRuntime {
-    type Socket = UdpSocket;
+    type Socket = NetworkSocket;
 
-    async fn bind(&mut self) -> io::Result<UdpSocket> {
+    async fn bind(&mut self) -> io::Result<NetworkSocket> {
         self.0.bind().await
     }
 
-    fn reconfigure(&mut self, config: &Config, socket: Option<&mut UdpSocket>) {
+    fn reconfigure(&mut self, config: &Config, socket: Option<&mut NetworkSocket>) {
         self.0.reconfigure(config, socket);
     }
 
@@ -204,13 +281,13 @@ impl Transport for OnCallersRuntime {
 
 /// A transport whose sockets fail on demand.
 pub(crate) struct Flaky {
-    pub(crate) udp: Udp,
+    pub(crate) network: Network,
     pub(crate) fail: Arc<Notify>,
 }
 
 /// A socket of [`Flaky`].
 pub(crate) struct FlakySocket {
-    socket: UdpSocket,
+    socket: NetworkSocket,
     fail: Arc<Notify>,
 }
 
@@ -218,13 +295,13 @@ impl Transport for Flaky {
     type Socket = FlakySocket;
 
     async fn bind(&mut self) -> io::Result<FlakySocket> {
-        let (socket, fail) = (self.udp.bind().await?, Arc::clone(&self.fail));
+        let (socket, fail) = (self.network.bind().await?, Arc::clone(&self.fail));
         Ok(FlakySocket { socket, fail })
     }
 
     fn reconfigure(&mut self, config: &Config, socket: Option<&mut FlakySocket>) {
         let socket = socket.map(|socket| &mut socket.socket);
-        self.udp.reconfigure(config, socket);
+        self.network.reconfigure(config, socket);
     }
 }
 
@@ -252,13 +329,13 @@ impl Socket for FlakySocket {
 
 /// A transport whose sockets stop receiving on demand.
 pub(crate) struct ReceiveBlocker {
-    pub(crate) udp: Udp,
+    pub(crate) network: Network,
     pub(crate) is_blocked: watch::Receiver<bool>,
 }
 
 /// A socket of [`ReceiveBlocker`].
 pub(crate) struct BlockableSocket {
-    socket: UdpSocket,
+    socket: NetworkSocket,
     is_blocked: watch::Receiver<bool>,
 }
 
@@ -266,13 +343,13 @@ impl Transport for ReceiveBlocker {
     type Socket = BlockableSocket;
 
     async fn bind(&mut self) -> io::Result<BlockableSocket> {
-        let (socket, is_blocked) = (self.udp.bind().await?, self.is_blocked.clone());
+        let (socket, is_blocked) = (self.network.bind().await?, self.is_blocked.clone());
         Ok(BlockableSocket { socket, is_blocked })
     }
 
     fn reconfigure(&mut self, config: &Config, socket: Option<&mut BlockableSocket>) {
         let socket = socket.map(|socket| &mut socket.socket);
-        self.udp.reconfigure(config, socket);
+        self.network.reconfigure(config, socket);
     }
 }
 

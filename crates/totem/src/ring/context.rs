@@ -577,7 +577,7 @@ impl Context {
 
 /// Returns the stored form of a message: its datagram and the header fields needed for delivery.
 pub(super) fn stored_form(mcast: &Mcast, datagram: &Bytes) -> StoredMessage {
-    debug_assert!(
+    assert!(
         datagram.len() > HEADER_LEN,
         "an MCAST is longer than its header"
     );

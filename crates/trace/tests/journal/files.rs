@@ -1,6 +1,7 @@
 //! Nodes over UDP on loopback addresses, with their journals in files.
 
 use std::fs;
+#[cfg(unix)]
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
@@ -95,8 +96,11 @@ async fn a_replay_reaches_the_recorded_state() {
             outcome.agreed >= 4 && outcome.torn.is_empty(),
             "{outcome:?}"
         );
-        let mode = fs::metadata(&path).unwrap().permissions().mode();
-        assert_eq!(mode & 0o777, 0o600);
+        #[cfg(unix)]
+        assert_eq!(
+            fs::metadata(&path).unwrap().permissions().mode() & 0o777,
+            0o600
+        );
     })
     .await
     .unwrap();
