@@ -20,3 +20,19 @@ jobs:
       - uses: actions/checkout@v4
       - run: rustup component add clippy rustfmt
       - run: .ci/run
+
+  laptop:
+    # What a new user does first. The daemon and the tests on real hosts need Linux.
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install 1.95 --profile minimal --no-self-update
+      - run: cargo +1.95 run --locked
+      - run: cargo +1.95 test --locked --no-fail-fast
+      - run: cargo +1.95 run --locked -p ringwright-demo -- --fast
+      - run: cargo +1.95 build --locked -p ringwright-lab -p ringwright-benches

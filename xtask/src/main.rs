@@ -12,7 +12,7 @@ const TASKS: &[(&str, &str)] = &[
     ("api", "list the public API in api/; --check"),
     (
         "audit",
-        "lints of tests, licences, duplicates, the core without std, scripts, the workflow, the book",
+        "lints of tests, licences, duplicates, scripts, the workflow, the book",
     ),
     ("coverage", "the lines that tests reach; -p PACKAGE"),
     (
@@ -104,6 +104,10 @@ const TASKS: &[(&str, &str)] = &[
         "the tests of the crate with unsafe code, under valgrind",
     ),
     (
+        "systems",
+        "compile for macOS, Windows and bare metal; or run the README's example with musl or wine",
+    ),
+    (
         "unseen",
         "measure `explain` on faults that are drawn at random; record or score",
     ),
@@ -138,6 +142,7 @@ const LONG: &[&str] = &[
     "xtask/mutants",
     "xtask/fuzz 6",
     "xtask/sanitize",
+    "xtask/systems musl wine",
     "xtask/lab",
     "xtask/installed",
     "xtask/first-cluster",

@@ -1,0 +1,96 @@
+"""What a new user does with the README's example, for the scripts `outside` and `systems`."""
+
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from contextlib import ExitStack
+from pathlib import Path
+
+from hosts import ROOT, TARGET
+
+# The test crates share this target directory, so that their dependencies stay built between runs.
+ENVIRONMENT = {**os.environ, "CARGO_TARGET_DIR": str(TARGET / "outside"), "CARGO_PROFILE_DEV_DEBUG": "false"}
+# Seconds after which a wait fails. Only a broken cluster takes that long.
+TIME_LIMIT = 120
+# Runs a command as an ordinary user without capabilities, as a restricted pod does.
+UNPRIVILEGED = "setpriv --reuid 65534 --regid 65534 --clear-groups --inh-caps=-all --bounding-set=-all --no-new-privs".split()
+
+
+def until(what, find):
+    """Returns the first true result of `find`."""
+    deadline = time.monotonic() + TIME_LIMIT
+    while not (found := find()):
+        if time.monotonic() > deadline:
+            sys.exit(f"this did not happen: {what}")
+        time.sleep(0.02)
+    print(f"ok: {what}", flush=True)
+    return found
+
+
+def start(stack, command, **options):
+    """Starts a process. It and its children end when `stack` is closed."""
+    process = subprocess.Popen(command, env=ENVIRONMENT, start_new_session=True, **options)
+
+    def stop():
+        if process.poll() is None:
+            os.killpg(process.pid, signal.SIGTERM)
+        process.wait()
+
+    stack.callback(stop)
+    return process
+
+
+def block(page, language):
+    """Returns a page's first block of code in a language."""
+    return re.search(rf"^```{language}.*\n((?s:.*?))^```", (ROOT / page).read_text(), re.M)[1]
+
+
+def write_example(crate, dependencies):
+    """Makes a crate of the README's example."""
+    (crate / "src").mkdir(parents=True, exist_ok=True)
+    (crate / "Cargo.toml").write_text(f'[workspace]\n[package]\nname = "app"\nversion = "0.1.0"\nedition = "2024"\n{dependencies}')
+    (crate / "src/main.rs").write_text(block("README.md", "rust"))
+    # Use our lock file, so that the result doesn't depend on new releases of other crates.
+    shutil.copy(ROOT / "Cargo.lock", crate)
+
+
+def run_example(program, prefix=(), drops_root=True):
+    """Runs three processes of the README's example behind the words in `prefix`. Kills the leader, and then kills and restarts all."""
+    with ExitStack() as stack:
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        command = [*prefix, shutil.copy(program, directory)]
+        if drops_root and os.geteuid() == 0:
+            os.chown(directory, 65534, 65534)
+            command = UNPRIVILEGED + command
+        log = directory / "log"
+
+        def start_all():
+            return {node: start(stack, [*command, str(node)], cwd=directory, stdout=log.open("a")) for node in (1, 2, 3)}
+
+        def counts():
+            """Returns the fencing token, the count and the node of each line so far."""
+            lines = re.findall(r"node (\d) leads with token (\d+): count (\d+)\n", log.read_text())
+            return [(int(token), int(count), int(node)) for node, token, count in lines]
+
+        def kill(*processes):
+            for process in processes:
+                process.kill()
+                process.wait()
+            return max(counts())
+
+        def goes_on(what, last):
+            first = until(what, lambda: min((it for it in counts() if it[0] > last[0]), default=None))
+            if first[1] <= last[1]:
+                sys.exit(f"the count went from {last[1]} to {first[1]}")
+
+        nodes = start_all()
+        leader = max(until("a leader counts", counts))[2]
+        goes_on("another node leads with a higher token", kill(nodes[leader]))
+        last = kill(*nodes.values())
+        start_all()
+        goes_on("the count goes on after all nodes were killed", last)
