@@ -15,9 +15,9 @@ use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
 use ringwright_node::NodeId;
 use ringwright_node::manager::RevocationNonce;
-use ringwright_node::resource::{ExitCode, Lease, Operation};
+use ringwright_node::resource::{Execution, ExitCode, Lease, Operation};
 use socket2::{Domain, Socket, Type};
-use tokio::time::{Instant, interval};
+use tokio::time::{Instant, interval, timeout};
 
 use crate::support::{PeerHost, TIME_LIMIT, action, entry, inside, ip};
 
@@ -221,4 +221,32 @@ async fn stop_during(script: &str, ready: &str, length: Duration) -> Lease<Insta
     shell.wait().unwrap();
     assert_eq!(entry("eth0", "10.0.0.56"), None);
     lease
+}
+
+#[tokio::test]
+#[ignore = "needs root, for network namespaces"]
+async fn a_monitor_after_the_end_of_the_lease_is_no_failure() {
+    if !inside("executor::a_monitor_after_the_end_of_the_lease_is_no_failure") || !is_exact() {
+        return;
+    }
+    let _host = PeerHost::beyond_eth0();
+    let (executor, mut tables) = (member().await, ringwright_linux::follow().await.unwrap());
+    let [start, mut monitor] = [Operation::Start, Operation::Monitor]
+        .map(|it| action("ocf:heartbeat:IPaddr2", it, "ip=10.0.0.56 probe_count=0"));
+    let started = executor
+        .execute(&start, Some(lease(Duration::from_secs(3))))
+        .await;
+    assert_eq!(started.to_string(), "ok");
+    let removed = tables.wait_for(|_| entry("eth0", "10.0.0.56").is_none());
+    timeout(TIME_LIMIT, removed).await.unwrap().unwrap();
+    monitor.interval = Duration::ZERO;
+    assert_eq!(
+        executor.execute(&monitor, None).await.code,
+        ExitCode::NotRunning
+    );
+    monitor.interval = Duration::from_secs(5);
+    assert_eq!(
+        executor.execute(&monitor, None).await.execution,
+        Execution::Cancelled
+    );
 }

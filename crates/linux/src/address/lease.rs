@@ -98,7 +98,7 @@ impl AddressLease {
     }
 
     /// Returns true if the lease has expired or was revoked, so that another host may have the address now.
-    async fn may_be_taken_over(&self) -> Result<bool, AddressError> {
+    pub(super) async fn may_be_taken_over(&self) -> Result<bool, AddressError> {
         let shared = self.shared.clone();
         let lease = shared.lock().lease;
         let may_be_taken_over = move || match lease {

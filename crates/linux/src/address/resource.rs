@@ -280,9 +280,18 @@ impl AddressExecutor {
         });
         match checked.await {
             Err(AddressError::TooLate) if action.is_probe() => Outcome::done(ExitCode::NotRunning),
-            Ok(outcome) => match known.filter(|_| outcome.code == ExitCode::Ok) {
-                Some(lease) => complete_monitor(&lease, refresh).await,
-                None => outcome,
+            Ok(outcome) => match known {
+                Some(lease) if outcome.code == ExitCode::Ok => {
+                    complete_monitor(&lease, refresh).await
+                }
+                // The address was removed because its lease ended, for example while this process was paused between the start and the
+                // first monitor. The resource hasn't failed.
+                Some(lease)
+                    if !action.is_probe() && lease.may_be_taken_over().await.unwrap_or(false) =>
+                {
+                    failure(&AddressError::TooLate)
+                }
+                _ => outcome,
             },
             Err(AddressError::NoRoute(_) | AddressError::NoInterface(_)) if action.is_probe() => {
                 Outcome::done(ExitCode::NotRunning)
