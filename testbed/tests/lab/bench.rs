@@ -13,7 +13,14 @@ fn namespaces() -> String {
 fn runs(args: &[&str]) -> Vec<serde_json::Value> {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("runs.json");
-    let mut command = Command::new(ringwright_testbed::program(RINGWRIGHT));
+    // Saturated daemons with real-time priority would starve the rings of the tests that run at the same time.
+    let mut command = Command::new("setpriv");
+    command.args([
+        "--bounding-set=-sys_nice,-sys_resource",
+        "prlimit",
+        "--rtprio=0",
+    ]);
+    command.arg(ringwright_testbed::program(RINGWRIGHT));
     command.arg("bench").args(args).arg("--json").arg(&file);
     let child = command.spawn().unwrap();
     let id = child.id();

@@ -6,7 +6,7 @@ use std::process::Child;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
-use ringwright_testbed::{Lab, RINGWRIGHT, TIME_LIMIT};
+use ringwright_testbed::{Lab, QUORUM_PLAIN, RINGWRIGHT, TIME_LIMIT};
 
 use crate::compiled::compile;
 
@@ -204,7 +204,12 @@ pub(crate) fn bursts_from_all(lab: &Lab) {
 #[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn while_a_corosync_node_is_killed_and_rejoins() {
-    messages_in_the_same_order(&Lab::up("msgc", "RCC"));
+    let lab = Lab::up("msgc", "RCC");
+    // On a busy machine, an unoptimised daemon may need more than the lab's token timeout for a burst. The ring would then split, and each
+    // client would rightly miss messages of the other client.
+    let conf = lab.conf(QUORUM_PLAIN).replace("token: 1000", "token: 4000");
+    lab.hosts().for_each(|host| lab.configure(host, &conf));
+    messages_in_the_same_order(&lab);
 }
 
 /// More cases, only run by `cargo xtask lab`.
