@@ -5,11 +5,11 @@
 use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use ringwright_node::{Instant, NodeId};
 use ringwright_sims::run::run_until;
 use ringwright_sims::scenario::{self, Options};
 use ringwright_sims::script::{ScriptCommand, Store};
 use ringwright_sims::{Implementation, Settings, Step, Turmoil, World};
+use ringwright_stack::{Instant, NodeId};
 
 const NODES: u32 = 3;
 const LENGTH: Duration = Duration::from_mins(1);

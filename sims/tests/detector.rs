@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use ringwright_node::ring::PhaseName;
-use ringwright_node::{Event, NodeId};
 use ringwright_sims::ScriptedCluster;
 use ringwright_sims::script::{Link, ScriptCommand, Store};
+use ringwright_stack::ring::PhaseName;
+use ringwright_stack::{Event, NodeId};
 use ringwright_totem::wire::{Header, Join, Observations};
 
 use crate::large::{assert_together, idle, without};

@@ -1,7 +1,7 @@
 //! Messages from before a node's restart are ignored after it.
 
-use ringwright_node::ring::PhaseName;
-use ringwright_node::{Config, Input, Instant, Node, NodeId, Output, RingId, Stable};
+use ringwright_stack::ring::PhaseName;
+use ringwright_stack::{Config, Input, Instant, Node, NodeId, Output, RingId, Stable};
 use ringwright_totem::wire::{Commit, CommitEntry, Frame, Header, Join};
 
 /// Returns a node that has filled in its entry in the commit token of a ring of two, and the token that it forwarded.

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
-use ringwright_node::Instant;
 use ringwright_sims::scenario::{Case, Run};
 use ringwright_sims::script::text;
 use ringwright_sims::{Implementation, Settings, Setup, Step};
+use ringwright_stack::Instant;
 
 use Implementation::{Corosync3_1_7 as COROSYNC, Ringwright as RINGWRIGHT};
 

@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
-use ringwright_node::ring::{self, GatherReason, PhaseName};
-use ringwright_node::{Event, Instant, NodeId};
 use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{ScriptedCluster, Settings, Step, World};
+use ringwright_stack::ring::{self, GatherReason, PhaseName};
+use ringwright_stack::{Event, Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
 const TOKEN: Duration = Duration::from_millis(3650);

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use ringwright_node::ring;
-use ringwright_node::ring::timing::{Timing, TimingKeys};
-use ringwright_node::{Event, NodeId, PAYLOAD_MAX};
 use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{MessageId, ScriptedCluster, Settings, Step, World};
+use ringwright_stack::ring;
+use ringwright_stack::ring::timing::{Timing, TimingKeys};
+use ringwright_stack::{Event, NodeId, PAYLOAD_MAX};
 use ringwright_totem::wire::Kind;
 
 fn ring_of(nodes: u32) -> ScriptedCluster {

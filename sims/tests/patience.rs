@@ -6,14 +6,14 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use ringwright_faults::{Fault, FaultGenerator, FaultKind};
-use ringwright_node::ring::GatherReason::JoinInRecovery;
-use ringwright_node::ring::{self, Cause, Mode, PhaseName};
-use ringwright_node::{Event, Instant, NodeId};
 use ringwright_sims::schedule::script_of;
 use ringwright_sims::script::{Link, Store};
 use ringwright_sims::{
     Implementation, Record, RecordKind, Rng, ScriptedCluster, Settings, Setup, Step, World,
 };
+use ringwright_stack::ring::GatherReason::JoinInRecovery;
+use ringwright_stack::ring::{self, Cause, Mode, PhaseName};
+use ringwright_stack::{Event, Instant, NodeId};
 
 /// Returns corosync.conf for nodes 1 to `nodes`, with these lines in its section `totem`.
 pub(crate) fn conf(nodes: u32, totem: &str) -> String {

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright_node::NodeId;
 use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, World as _};
+use ringwright_stack::NodeId;
 
 fn start(nodes: u32, algorithm: &str) -> ScriptedCluster {
     let node = |n| format!("  node {{\n    ring0_addr: 10.0.0.{n}\n    nodeid: {n}\n  }}\n");

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright_node::{Event, NodeId, ring};
 use ringwright_sims::script::{ScriptCommand, Store};
 use ringwright_sims::{
     Implementation, ScriptedCluster, Settings, Setup, Step, World, turmoil::Turmoil,
 };
+use ringwright_stack::{Event, NodeId, ring};
 
 /// Longer than any ring takes to form.
 const QUIET: Duration = Duration::from_secs(30);

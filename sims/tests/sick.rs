@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use ringwright_node::{Event, NodeId, ring};
 use ringwright_sims::script::{End, Link, Store};
 use ringwright_sims::{Rng, ScriptedCluster};
+use ringwright_stack::{Event, NodeId, ring};
 use ringwright_totem::wire::Kind;
 
 use crate::large::{assert_together, idle, without};

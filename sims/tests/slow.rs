@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use ringwright_node::NodeId;
 use ringwright_sims::script::{Link, Store};
 use ringwright_sims::{Rng, ScriptedCluster, Settings};
+use ringwright_stack::NodeId;
 
 use crate::patience::{conf, settings};
 

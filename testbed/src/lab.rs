@@ -112,7 +112,7 @@ impl Lab {
     pub fn start(&self, host: usize) {
         match self.kind(host) {
             Kind::Corosync => self.launch(host, "daemon", &["corosync", "-f"]),
-            Kind::Ringwright => self.launch(host, "daemon", &ringwright_node()),
+            Kind::Ringwright => self.launch(host, "daemon", &ringwright_stack()),
         }
     }
 
@@ -259,7 +259,7 @@ pub const QUORUM_PLAIN: &str = "";
 pub const RINGWRIGHT: &str = "ringwright";
 
 /// Returns the command of ringwright's daemon, with corosync's configuration and state.
-pub fn ringwright_node() -> [&'static str; 6] {
+pub fn ringwright_stack() -> [&'static str; 6] {
     let (conf, state) = ("/etc/corosync/corosync.conf", "/var/lib/corosync");
     [RINGWRIGHT, "node", "-c", conf, "--state-dir", state]
 }

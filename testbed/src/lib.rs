@@ -20,7 +20,7 @@ mod programs;
 mod view;
 
 pub use hosts::{HUB, NamespaceHosts, Sent, address};
-pub use lab::{Kind, Lab, QUORUM_PLAIN, RINGWRIGHT, TIME_LIMIT, ringwright_node};
+pub use lab::{Kind, Lab, QUORUM_PLAIN, RINGWRIGHT, TIME_LIMIT, ringwright_stack};
 pub use loopback::{Daemon, Loopback};
 pub use machine::{check_machine, stop_on_interrupt};
 pub use programs::{is_installed, program};

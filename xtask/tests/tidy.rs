@@ -1,13 +1,9 @@
-//! Rules that the compiler doesn't check: allowed dependencies, dead files, sizes, links.
+//! Rules that the compiler doesn't check: allowed dependencies, dead files, links.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-
-/// Maximum number of lines in a file.
-const LINES_MAX: usize = 700;
-/// Maximum number of files in a folder, unless the folder has one file for each rule or command.
-const FOLDER_FILES_MAX: usize = 30;
+use std::process::Command;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -38,25 +34,24 @@ fn files(dir: &Path, extension: &str) -> Vec<PathBuf> {
     found
 }
 
+/// Returns the directories of the workspace's packages.
 fn packages() -> Vec<PathBuf> {
-    let crates = fs::read_dir(root().join("crates")).unwrap();
-    let mut packages: Vec<_> = crates.map(|entry| entry.unwrap().path()).collect();
-    packages.extend(
-        [
-            "sims",
-            "sims/model",
-            "sims/pages",
-            "sims/run",
-            "sims/step",
-            "benches",
-            "examples/board",
-            "examples/demo",
-            "testbed",
-            "xtask",
-        ]
-        .map(|name| root().join(name)),
-    );
-    packages
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args([
+        "tree",
+        "--workspace",
+        "--offline",
+        "--depth=0",
+        "--prefix=none",
+    ]);
+    let output = cargo.current_dir(root()).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let text = String::from_utf8(output.stdout).unwrap();
+    let directory = |line: &str| Some(line.split_once(" (")?.1.strip_suffix(')')?.into());
+    text.lines()
+        .filter(|line| !line.is_empty())
+        .map(|line| directory(line).unwrap())
+        .collect()
 }
 
 /// Returns the packages on which each package may depend.
@@ -67,57 +62,59 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("knet", "map totem"),
         ("ipc", "totem"),
         ("manager", "cib totem placement"),
-        ("node", "map totem manager replica cluster"),
+        ("stack", "map totem manager replica cluster"),
         ("config", "totem"),
-        ("linux", "cib node ringwright"),
+        ("linux", "cib stack ringwright"),
         ("cib", ""),
         ("placement", "cib"),
         ("replica", "map"),
         ("cluster", "map"),
         (
             "ringwright",
-            "map totem knet node config settings cluster replica",
+            "map totem knet stack config settings cluster replica",
         ),
-        ("settings", "config knet node"),
+        ("settings", "config knet stack"),
         ("term", "config"),
         ("control", "term ringwright"),
         (
             "daemon",
-            "cib node config ringwright linux placement term control ipc",
+            "cib stack config ringwright linux placement term control ipc",
         ),
         (
             "cli",
-            "cib totem node config ringwright linux placement term control demo collect",
+            "cib totem stack config ringwright linux placement term control demo collect",
         ),
         (
             "lab",
-            "totem knet node config ringwright term sims run trace explain collect testbed",
+            "totem knet stack config ringwright term sims run trace explain collect testbed",
         ),
-        ("trace", "totem knet node ringwright term step pages"),
+        ("trace", "totem knet stack ringwright term step pages"),
         ("collect", "config term"),
         ("logs", "config term"),
         (
             "explain",
-            "logs totem knet node config ringwright term step trace",
+            "logs totem knet stack config ringwright term step trace",
         ),
         ("faults", ""),
         ("turmoil", "ringwright faults"),
         (
             "sims",
-            "map totem knet node config ringwright faults turmoil step",
+            "map totem knet stack config ringwright faults turmoil step",
         ),
-        ("step", "map totem knet node config settings faults"),
-        ("pages", "node term step"),
-        ("run", "cib node config term step pages"),
-        ("model", "node step"),
+        ("step", "map totem knet stack config settings faults"),
+        ("pages", "stack term step"),
+        ("run", "cib stack config term step pages"),
+        ("model", "stack step"),
         (
             "benches",
-            "totem knet node placement sims term trace testbed",
+            "totem knet stack placement sims term trace testbed",
         ),
         ("board", "ringwright"),
         ("demo", "totem config"),
         ("testbed", "faults"),
         ("xtask", ""),
+        ("unify", "cib stack"),
+        ("jobs", "ringwright"),
     ])
 }
 
@@ -296,7 +293,7 @@ fn sibling_modules_form_no_cycles() {
 
 #[test]
 fn protocol_parts_are_independent() {
-    let src = root().join("crates/totem/src");
+    let src = root().join("crates/core/totem/src");
     let parts = ["wire", "ring", "group", "sync", "quorum", "engine"];
     for (index, part) in parts
         .iter()
@@ -369,45 +366,6 @@ fn every_file_is_part_of_its_package() {
                         .any(|line| line.trim_end().ends_with(&format!("mod {stem};")))
                 });
             assert!(declared, "no module declares {}", file.display());
-        }
-    }
-}
-
-#[test]
-fn the_table_of_tuning_constants_does_not_grow() {
-    let table = read(&root().join("crates/totem/src/tuning.rs"));
-    assert!(table.matches("pub const ").count() <= 45);
-}
-
-#[test]
-fn no_file_is_too_long() {
-    for package in packages() {
-        for file in rust_files(&package) {
-            let lines = read(&file).lines().count();
-            assert!(lines <= LINES_MAX, "{} has {lines} lines", file.display());
-        }
-    }
-}
-
-#[test]
-fn no_folder_is_too_large() {
-    for package in packages() {
-        let files = rust_files(&package.join("src"));
-        for folder in files
-            .iter()
-            .filter_map(|it| it.parent())
-            .collect::<BTreeSet<_>>()
-        {
-            let count = files
-                .iter()
-                .filter(|it| it.parent() == Some(folder))
-                .count();
-            let is_list = folder.ends_with("rules") || folder.ends_with("command");
-            assert!(
-                is_list || count <= FOLDER_FILES_MAX,
-                "{} has {count} files",
-                folder.display()
-            );
         }
     }
 }

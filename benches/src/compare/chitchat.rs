@@ -19,8 +19,8 @@ use chitchat::{
     ChitchatConfig, ChitchatEnvelope, ChitchatHandle, ChitchatId, FailureDetectorConfig, NodeState,
     ProtocolVersion, spawn_chitchat,
 };
-use ringwright_node::NodeId;
 use ringwright_sims::convergence::Waits;
+use ringwright_stack::NodeId;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;

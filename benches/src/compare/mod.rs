@@ -28,7 +28,7 @@ use ringwright_trace::html;
 
 pub use member::{Input, Member, Outbox, StartParameters};
 pub use protocol::Protocol;
-pub use ringwright_node::NodeId;
+pub use ringwright_stack::NodeId;
 
 use plan::{Job, PlanOptions, Results, Run, Study};
 

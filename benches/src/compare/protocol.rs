@@ -6,9 +6,9 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ringwright_node::ring::timing::Timing;
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::{Driver, Measurement, TotemCluster, Trial, Waits, default_conf};
+use ringwright_stack::ring::timing::Timing;
 
 use super::member::{Member, NewMember, StartParameters};
 use super::simulated::Simulation;

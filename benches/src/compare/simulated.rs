@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use ringwright_node::{Instant, NodeId};
 use ringwright_sims::Rng;
 use ringwright_sims::convergence::{Change, Driver, Report};
 use ringwright_sims::host::{Arrival, Bound, Encryption, Network, PacketsInFlight, Socket};
 use ringwright_sims::script::ScriptCommand;
+use ringwright_stack::{Instant, NodeId};
 
 use super::member::{Input, Member, NewMember, Outbox, PORT, StartParameters, ip};
 

@@ -12,8 +12,8 @@ use std::net::IpAddr;
 
 use ringwright::from_conf;
 use ringwright::{Driver, FileStore, MemoryStore, Network, Node, Store, Udp};
-use ringwright_node::group::Event;
-use ringwright_node::{Config, GroupName, NodeId};
+use ringwright_stack::group::Event;
+use ringwright_stack::{Config, GroupName, NodeId};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::watch;
 use tracing_subscriber::EnvFilter;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringwright_node::Instant;
+use ringwright_stack::Instant;
 use tokio::time;
 
 use crate::{host, platform};

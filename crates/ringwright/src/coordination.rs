@@ -7,8 +7,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow::{self, Break};
 
 use ringwright_map::VecMap;
-use ringwright_node::Rejected;
-use ringwright_node::coordination::{
+use ringwright_stack::Rejected;
+use ringwright_stack::coordination::{
     ClusterInput, Coordinator, Input, Output, ReplicaId, ReplicaInput,
 };
 use tokio::sync::{mpsc, oneshot};

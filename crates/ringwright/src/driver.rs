@@ -18,8 +18,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::coordination::Topic;
-use ringwright_node::{
+use ringwright_stack::coordination::Topic;
+use ringwright_stack::{
     Config, Input, Instant, LinkHint, Node as Core, Rejected, Stable, Target, manager,
 };
 use tokio::sync::{mpsc, watch};

@@ -4,7 +4,7 @@
 use std::io;
 use std::sync::Arc;
 
-use ringwright_node::{ConfigError, NodeId};
+use ringwright_stack::{ConfigError, NodeId};
 
 use crate::error::Stopped;
 

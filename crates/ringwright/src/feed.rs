@@ -6,8 +6,8 @@
 use std::fmt;
 
 #[cfg(feature = "resources")]
-use ringwright_node::manager;
-use ringwright_node::{Event, group};
+use ringwright_stack::manager;
+use ringwright_stack::{Event, group};
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 

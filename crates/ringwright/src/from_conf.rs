@@ -27,8 +27,8 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use ringwright_config::{Config, InvalidConfig, Transport};
-use ringwright_node::NodeId;
 use ringwright_settings::{UdpAddresses, udp_addresses};
+use ringwright_stack::NodeId;
 use tokio::net::lookup_host;
 
 pub use ringwright_config::parse;
@@ -41,7 +41,7 @@ use crate::{MulticastGroup, Network, Udp};
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The node's configuration.
-    pub node: ringwright_node::Config,
+    pub node: ringwright_stack::Config,
     /// The node's transport.
     pub transport: Network,
     /// The node's address on its first link.

@@ -6,7 +6,7 @@
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use ringwright_node::coordination::{ClusterInput, HEARTBEATS};
+use ringwright_stack::coordination::{ClusterInput, HEARTBEATS};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 

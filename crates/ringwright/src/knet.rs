@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use addresses::Addresses;
 use ringwright_knet as knet;
 use ringwright_knet::{Credentials, Rejected, Rekey, Slots};
-use ringwright_node::{Config, Instant, NodeId};
+use ringwright_stack::{Config, Instant, NodeId};
 use tokio::sync::{OwnedMutexGuard, mpsc, watch};
 use tracing::info;
 

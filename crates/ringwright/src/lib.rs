@@ -34,7 +34,7 @@
 //! Logs go to `tracing`, within a span `node`, and gauges to the `metrics` facade. `docs/embedding/cluster.md` has the guarantees.
 //!
 //! # Beside corosync
-//! [`Driver::start`] runs a [`ringwright_node::Node`] with any transport and store, for example in a ring of corosync nodes.
+//! [`Driver::start`] runs a [`ringwright_stack::Node`] with any transport and store, for example in a ring of corosync nodes.
 //!
 //! - [`Transport`] and [`Socket`]: send and receive datagrams. [`Udp`] implements corosync's `udpu` and `udp`, [`Knet`] its `knet`,
 //!   and [`Network`] is the one configured in a corosync.conf.
@@ -133,10 +133,10 @@ pub use replica::{Replica, State};
 #[cfg(feature = "resources")]
 pub use resources::{Executor, NoExecutor};
 pub use ringwright_knet::{LinkStats, LinkStatus};
-pub use ringwright_node as sans_io;
+pub use ringwright_stack as sans_io;
 #[doc(no_inline)]
-pub use ringwright_node::group;
-pub use ringwright_node::{GroupName, NodeId};
+pub use ringwright_stack::group;
+pub use ringwright_stack::{GroupName, NodeId};
 pub use secret::key_file;
 pub use session::{GroupSender, GroupSession, SendError};
 pub use sessions::{SESSION_BYTES_MAX, SESSION_EVENTS_MAX, SessionEnded};

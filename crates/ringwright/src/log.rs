@@ -9,9 +9,9 @@ mod resources;
 
 use std::fmt::Display;
 
-use ringwright_node::group::PartialKind;
-use ringwright_node::ring::Configuration;
-use ringwright_node::{Event, ring};
+use ringwright_stack::group::PartialKind;
+use ringwright_stack::ring::Configuration;
+use ringwright_stack::{Event, ring};
 use tokio::time::Instant;
 use tracing::{Level, debug, error, info, warn};
 

@@ -5,7 +5,7 @@ use std::io;
 use std::net::IpAddr;
 
 use bytes::Bytes;
-use ringwright_node::{Config, LinkHint, NodeId, Target};
+use ringwright_stack::{Config, LinkHint, NodeId, Target};
 use tokio::sync::watch;
 
 use crate::{

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use bytes::Bytes;
-use ringwright_node::group::Process;
+use ringwright_stack::group::Process;
 #[cfg(feature = "resources")]
-use ringwright_node::manager::ChangeError;
-use ringwright_node::{
+use ringwright_stack::manager::ChangeError;
+use ringwright_stack::{
     Config, Event, GroupName, Input, Instant, KillReason, Node as Core, NodeId, QuorumCall,
     Rejected,
 };
@@ -396,7 +396,7 @@ impl Node {
         self.call(Input::StopResources).await?;
         self.until(|node| {
             node.manager()
-                .is_none_or(ringwright_node::manager::Manager::can_leave)
+                .is_none_or(ringwright_stack::manager::Manager::can_leave)
         })
         .await
     }

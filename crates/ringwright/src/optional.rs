@@ -3,7 +3,7 @@
 //! The loop holds them as trait objects, so it is the same code whichever features are switched on, and it is compiled once for each
 //! transport instead of once for each combination of transport, store and executor.
 
-use ringwright_node::{Config, Input, Instant, Node, NodeEntry, Output, Stable, manager};
+use ringwright_stack::{Config, Input, Instant, Node, NodeEntry, Output, Stable, manager};
 
 use crate::BoxFuture;
 use crate::clock::Clock;

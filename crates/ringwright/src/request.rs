@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ringwright_node::group::Part;
+use ringwright_stack::group::Part;
 #[cfg(feature = "resources")]
-use ringwright_node::manager::{Change, ChangeError, CibVersion};
-use ringwright_node::{Config, Input, Node, NodeId, Rejected};
+use ringwright_stack::manager::{Change, ChangeError, CibVersion};
+use ringwright_stack::{Config, Input, Node, NodeId, Rejected};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::sessions::{Mailbox, Member, SessionDropped};

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::io;
 
 use bytes::Bytes;
-use ringwright_node::{Config, LinkHint, NodeId, Target};
+use ringwright_stack::{Config, LinkHint, NodeId, Target};
 
 use crate::{Alarm, KnetStatistics};
 

@@ -15,9 +15,9 @@ use std::time::Duration;
 
 pub use file::FileStore;
 pub use memory::MemoryStore;
-use ringwright_node::Stable;
+use ringwright_stack::Stable;
 #[cfg(feature = "resources")]
-use ringwright_node::manager::StoredCib;
+use ringwright_stack::manager::StoredCib;
 use tokio::sync::Mutex;
 
 use crate::BoxFuture;

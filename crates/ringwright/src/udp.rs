@@ -16,7 +16,7 @@ use std::net::{IpAddr, SocketAddr};
 use bytes::Bytes;
 use echo::Echo;
 use multicast::Multicast;
-use ringwright_node::{Config, LinkHint, NodeId, Target};
+use ringwright_stack::{Config, LinkHint, NodeId, Target};
 pub use send_thread::SendThread;
 use unicast::Unicast;
 
@@ -73,7 +73,7 @@ impl Udp {
 
 impl Udp {
     /// Returns a node's address from its entry in a new configuration, or its current address if the entry has none.
-    fn address_of(&self, node: &ringwright_node::NodeEntry) -> Option<IpAddr> {
+    fn address_of(&self, node: &ringwright_stack::NodeEntry) -> Option<IpAddr> {
         let known = || {
             self.nodes
                 .iter()

@@ -3,7 +3,7 @@
 use ringwright::Network;
 use ringwright::from_conf::{ConfError, Settings, resolve, settings, unsupported};
 use ringwright_config::Config;
-use ringwright_node::NodeId;
+use ringwright_stack::NodeId;
 
 const NODES: &str = "nodelist {
   node {

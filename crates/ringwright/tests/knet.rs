@@ -7,8 +7,8 @@ use std::time::Duration;
 use crate::common::{TIME_LIMIT, group, in_ring_of, lacks_addresses, loopback, members, messages};
 use ringwright::{Driver, Knet, MemoryStore, Node, NodeId};
 use ringwright_knet::{Config as Links, Credentials, Key, Suite};
-use ringwright_node::Config;
-use ringwright_node::ring::timing::{Timing, TimingKeys};
+use ringwright_stack::Config;
+use ringwright_stack::ring::timing::{Timing, TimingKeys};
 use tokio::sync::watch;
 use tokio::time::timeout;
 

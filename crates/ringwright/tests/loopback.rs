@@ -15,8 +15,8 @@ use ringwright::{
     Batch, Counters, Driver, Ended, MemoryStore, Node, NodeEvent, Refused, SendError, SessionEnded,
     Socket, Transport,
 };
-use ringwright_node::ring::timing::{Timing, TimingKeys};
-use ringwright_node::{
+use ringwright_stack::ring::timing::{Timing, TimingKeys};
+use ringwright_stack::{
     Config, LinkHint, Node as Core, NodeEntry, NodeId, PAYLOAD_MAX, QuorumCall, Rejected, Target,
     group,
 };

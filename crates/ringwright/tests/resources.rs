@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use crate::common::{Disk, LoopbackCluster, OnCallersRuntime, TIME_LIMIT};
 use ringwright::{Driver, Executor, MemoryStore, Node, Refused, Store};
-use ringwright_node::manager::{Change, ChangeError, Event, Settings};
-use ringwright_node::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
+use ringwright_stack::manager::{Change, ChangeError, Event, Settings};
+use ringwright_stack::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -105,7 +105,7 @@ fn start_on(cluster: &LoopbackCluster, agent: Agent, store: impl Store) -> Node 
 }
 
 async fn agree(node: &Node, members: usize) {
-    let agreed = move |node: &ringwright_node::Node| {
+    let agreed = move |node: &ringwright_stack::Node| {
         let manager = node.manager().unwrap();
         manager.is_quorate() && manager.is_idle() && manager.members().len() == members
     };
@@ -114,7 +114,7 @@ async fn agree(node: &Node, members: usize) {
 
 /// Waits until the resource has been started on a node.
 async fn started(node: &Node, at: u32) {
-    let runs = move |node: &ringwright_node::Node| {
+    let runs = move |node: &ringwright_stack::Node| {
         let nodes = &node.manager().unwrap().shared().nodes;
         let status = nodes.iter().find(|(id, _)| id.0 == at);
         status.is_some_and(|(_, status)| status.possibly_held().any(|held| held == "ip"))
@@ -199,7 +199,7 @@ async fn a_hanging_start_fails_over() {
             }
         }
         started(&nodes[1], 2).await;
-        let failed = |node: &ringwright_node::Node| {
+        let failed = |node: &ringwright_stack::Node| {
             let shared = node.manager().unwrap().shared();
             let one = shared.nodes.values().next().unwrap();
             one.attributes.get("fail-count-ip#start_0").cloned()
@@ -234,7 +234,7 @@ async fn a_change_needs_a_quorum() {
         agree(&two, 2).await;
         let version = two.change(configuration("20s")).await.unwrap();
         let stored =
-            |node: &ringwright_node::Node| node.manager().unwrap().shared().config.version();
+            |node: &ringwright_stack::Node| node.manager().unwrap().shared().config.version();
         assert!(one.query(stored).await.unwrap() >= version);
     };
     timeout(TIME_LIMIT, test)

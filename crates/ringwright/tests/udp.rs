@@ -8,7 +8,7 @@ use crate::common::{
 };
 use bytes::Bytes;
 use ringwright::{Batch, Socket, Transport, UdpSocket};
-use ringwright_node::{NodeId, Target};
+use ringwright_stack::{NodeId, Target};
 use socket2::{Domain, Type};
 use tokio::time::timeout;
 

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::GroupName;
-use ringwright_node::coordination::registry::Command;
-use ringwright_node::coordination::{ClusterInput, Coordinator, Output, RingRequest};
+use ringwright_stack::GroupName;
+use ringwright_stack::coordination::registry::Command;
+use ringwright_stack::coordination::{ClusterInput, Coordinator, Output, RingRequest};
 use ringwright_step::coordination::{HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine};
 
 /// The time that a cluster gets to react to a fault. It is enough for a lease to end, and the next leader to begin.

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use ringwright_node::{Instant, NodeId};
 use ringwright_pages::story;
+use ringwright_stack::{Instant, NodeId};
 use ringwright_step::scenario::master1::{MASTER1, remedies};
 use ringwright_step::scenario::{Case, Options, REPORT, REPORT_NAMES, Run, Scenario};
 use ringwright_step::schedule::Plan;

@@ -2,7 +2,7 @@
 //!
 //! The module `case` uses it for `ringwright sim run SCENARIO --conf FILE`.
 
-use ringwright_node::NodeId;
+use ringwright_stack::NodeId;
 use ringwright_step::script::{Script, ScriptCommand};
 use ringwright_term::{Failure, counted};
 

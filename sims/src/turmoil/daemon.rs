@@ -4,9 +4,9 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, PoisonError};
 
-use ringwright_node::manager::Settings as Resources;
-use ringwright_node::ring::PhaseName;
-use ringwright_node::{Instant, NodeId};
+use ringwright_stack::manager::Settings as Resources;
+use ringwright_stack::ring::PhaseName;
+use ringwright_stack::{Instant, NodeId};
 use tokio::sync::mpsc;
 
 use super::report::Reporter;

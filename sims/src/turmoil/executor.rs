@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use ringwright::Executor;
-use ringwright_node::manager::RevocationNonce;
-use ringwright_node::resource::{Action, Lease, Outcome, Renewal};
-use ringwright_node::{Instant, NodeId};
+use ringwright_stack::manager::RevocationNonce;
+use ringwright_stack::resource::{Action, Lease, Outcome, Renewal};
+use ringwright_stack::{Instant, NodeId};
 use tokio::sync::oneshot;
 use tokio::time::{self, sleep};
 

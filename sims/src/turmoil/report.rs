@@ -4,8 +4,8 @@
 use std::sync::mpsc;
 
 use ringwright::NodeEvent;
-use ringwright_node::manager::RevocationNonce;
-use ringwright_node::{Instant, NodeId};
+use ringwright_stack::manager::RevocationNonce;
+use ringwright_stack::{Instant, NodeId};
 use tokio::sync::oneshot;
 
 use ringwright_step::history::{Incarnation, MessageId};

@@ -10,8 +10,8 @@ use ringwright::host::in_process;
 use ringwright::{Driver, FileStore, GroupSession, Knet, Network, Node, Udp, from_conf};
 use ringwright_knet::{Credentials, Key, Suite};
 use ringwright_map::VecMap;
-use ringwright_node::manager::Change;
-use ringwright_node::{GroupName, Node as Core, NodeId};
+use ringwright_stack::manager::Change;
+use ringwright_stack::{GroupName, Node as Core, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{mpsc, watch};
 

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use bytes::Bytes;
 use ringwright::host::QUOTED_LEN;
-use ringwright_node::{Instant, NodeId};
+use ringwright_stack::{Instant, NodeId};
 
 use super::{Turmoil, host_name};
 use ringwright_step::history::RecordKind;

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::{
+use ringwright_stack::{
     Config, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, RingId, Stable,
 };
 use ringwright_totem::wire::packet::Packet;

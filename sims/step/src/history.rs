@@ -9,9 +9,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::group::{self, Process, Reason};
-use ringwright_node::manager;
-use ringwright_node::{Event, GroupName, Instant, NodeId, RingId};
+use ringwright_stack::group::{self, Process, Reason};
+use ringwright_stack::manager;
+use ringwright_stack::{Event, GroupName, Instant, NodeId, RingId};
 
 use crate::digest::Digest;
 use crate::host::{Exit, HeldResource};

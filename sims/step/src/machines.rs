@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ringwright_config::{Config, parse};
-use ringwright_node::NodeId;
+use ringwright_stack::NodeId;
 
 use crate::implementation::Implementation;
 use crate::setup::{Machine, Setup, SetupError};

@@ -4,7 +4,7 @@
 
 use std::fmt::Write;
 
-use ringwright_node::Event;
+use ringwright_stack::Event;
 
 use crate::history::{AppliedCommand, History, Record, RecordKind};
 use crate::script::ScriptCommand;

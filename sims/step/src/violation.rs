@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use ringwright_node::Instant;
+use ringwright_stack::Instant;
 
 use crate::history::History;
 use crate::settings::Settings;

@@ -3,8 +3,8 @@
 //! Schedules, scenarios and checkers only use this interface, so they run unchanged on [`Step`](crate::Step) and on
 //! `ringwright_sims::Turmoil`.
 
-use ringwright_node::ring::PhaseName;
-use ringwright_node::{Instant, Node, NodeId, RingId};
+use ringwright_stack::ring::PhaseName;
+use ringwright_stack::{Instant, Node, NodeId, RingId};
 
 use crate::history::History;
 use crate::host::Losses;

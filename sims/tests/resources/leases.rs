@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright_node::Instant;
-use ringwright_node::manager::{Change, Event, wait_of};
 use ringwright_sims::script::Link;
 use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, Step};
+use ringwright_stack::Instant;
+use ringwright_stack::manager::{Change, Event, wait_of};
 
 use super::{ADDRESS, configuration, n, settled, start, started};
 

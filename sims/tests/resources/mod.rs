@@ -17,12 +17,12 @@ mod running;
 mod totals;
 mod watchdog;
 
-use ringwright_node::NodeId;
-use ringwright_node::manager::Change;
-use ringwright_node::ring::FailureDetection;
-use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_sims::script::{ScriptCommand, Store};
 use ringwright_sims::{ScriptedCluster, Settings, Step};
+use ringwright_stack::NodeId;
+use ringwright_stack::manager::Change;
+use ringwright_stack::ring::FailureDetection;
+use ringwright_stack::ring::timing::{Timing, TimingKeys};
 
 fn n(id: u32) -> NodeId {
     NodeId(id)

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use ringwright_node::manager::Change;
-use ringwright_node::resource::{ExitCode, Operation};
 use ringwright_sims::{ScriptedCluster, Step};
+use ringwright_stack::manager::Change;
+use ringwright_stack::resource::{ExitCode, Operation};
 
 use super::{actions, configuration, settled};
 

@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ringwright_faults::{FaultGenerator, FaultKind};
-use ringwright_node::manager::{Change, ChangeError, Manager};
-use ringwright_node::{Instant, Node};
 use ringwright_sims::schedule::script_of;
 use ringwright_sims::script::Link;
 use ringwright_sims::{Call, Rng, ScriptedCluster, Step, World};
+use ringwright_stack::manager::{Change, ChangeError, Manager};
+use ringwright_stack::{Instant, Node};
 
 use super::environment_faults::{EnvironmentFault, EnvironmentFaults};
 use super::totals::{Totals, lapses, starts};

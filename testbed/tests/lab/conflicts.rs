@@ -72,7 +72,7 @@ enum Outcome {
 fn daemon(lab: &Lab) -> Child {
     let words = match lab.kind(1) {
         Kind::Corosync => &["corosync", "-f"][..],
-        Kind::Ringwright => &ringwright_testbed::ringwright_node(),
+        Kind::Ringwright => &ringwright_testbed::ringwright_stack(),
     };
     let mut command = Command::new(words[0]);
     command

@@ -2,11 +2,11 @@
 
 use std::process::{Command, Output};
 
-use ringwright_testbed::{Lab, RINGWRIGHT, ringwright_node};
+use ringwright_testbed::{Lab, RINGWRIGHT, ringwright_stack};
 
 /// Starts host 1's node with a journal, after the shell commands in `before`.
 fn start_first(lab: &Lab, before: &str, journal: &str) {
-    let node = ringwright_node().join(" ");
+    let node = ringwright_stack().join(" ");
     let command = format!("{before} exec {node} --journal {journal}");
     lab.launch(1, "daemon", &["sh", "-c", &command]);
 }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::io::Read;
 
-use ringwright_testbed::{Kind, Lab, QUORUM_PLAIN, ringwright_node};
+use ringwright_testbed::{Kind, Lab, QUORUM_PLAIN, ringwright_stack};
 
 use crate::compiled::{LIBRARIES, compile};
 
@@ -411,7 +411,7 @@ fn a_running_cluster_migrates_from_corosync_and_back() {
     lab.until_quorum(&[1, 2, 3], true);
     lab.hosts().for_each(|host| start_pacemaker(&lab, host));
     until_placed(&lab, 1, 1, "Online: [ n1 n2 n3 ]");
-    let ours = ringwright_node();
+    let ours = ringwright_stack();
     for daemon in [&ours[..], &["corosync", "-f"]] {
         for host in lab.hosts() {
             replace_daemon(&lab, host, daemon);

@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
 
-use ringwright_testbed::{Lab, RINGWRIGHT, ringwright_node};
+use ringwright_testbed::{Lab, RINGWRIGHT, ringwright_stack};
 use serde_json::{Value, json};
 
 const FLOATING: &str = "192.168.56.99";
@@ -270,7 +270,7 @@ fn other_nodes_hold_addresses_if_capabilities_are_missing() {
         "--bounding-set=-net_admin,-net_raw",
         "--inh-caps=-net_admin,-net_raw",
     ];
-    lab.launch(1, "daemon", &[&less[..], &ringwright_node()[..]].concat());
+    lab.launch(1, "daemon", &[&less[..], &ringwright_stack()[..]].concat());
     for host in [2, 3] {
         lab.start(host);
     }

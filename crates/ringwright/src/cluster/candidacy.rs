@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ringwright_cluster::Candidacy;
 use ringwright_map::VecMap;
-use ringwright_node::coordination::ClusterInput;
+use ringwright_stack::coordination::ClusterInput;
 
 use crate::Node;
 use crate::error::Refusal;

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use ringwright_cluster::{Candidacy, Command, Profile, Registry};
 use ringwright_map::VecMap;
-use ringwright_node::coordination::{Input, ReplicaId, Start};
+use ringwright_stack::coordination::{Input, ReplicaId, Start};
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::Instrument;
 

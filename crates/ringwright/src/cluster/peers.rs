@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use ringwright_cluster::Command;
-use ringwright_node::coordination::{ClusterInput, View};
 use ringwright_replica::Voters;
+use ringwright_stack::coordination::{ClusterInput, View};
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 

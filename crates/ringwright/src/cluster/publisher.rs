@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_cluster::{Loss, Registry};
-use ringwright_node::coordination::{ClusterInput, Output, View};
+use ringwright_stack::coordination::{ClusterInput, Output, View};
 use tokio::sync::{mpsc, watch};
 use tracing::{error, info, warn};
 

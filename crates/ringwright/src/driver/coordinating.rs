@@ -1,7 +1,7 @@
 //! The step of the event loop that feeds the node its inputs for replicas, leaders and shards. The module `coordination` prepares those
 //! inputs.
 
-use ringwright_node::{Input, Node};
+use ringwright_stack::{Input, Node};
 
 use super::Driver;
 use crate::coordination::InputKind;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ringwright_node::{Event, Node, NodeId, Output};
+use ringwright_stack::{Event, Node, NodeId, Output};
 use tokio::task::yield_now;
 use tokio::time;
 use tracing::warn;

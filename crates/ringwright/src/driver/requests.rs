@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 
 #[cfg(feature = "resources")]
-use ringwright_node::manager;
-use ringwright_node::{Config, Input, Instant, Node, Rejected, Target};
+use ringwright_stack::manager;
+use ringwright_stack::{Config, Input, Instant, Node, Rejected, Target};
 use tracing::{debug, info};
 
 use super::Driver;

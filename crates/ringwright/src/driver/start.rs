@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_node::{Config, ConfigError, Instant, Node as Core, Stable};
+use ringwright_stack::{Config, ConfigError, Instant, Node as Core, Stable};
 use tokio::sync::{Mutex, mpsc, watch};
 use tracing::error;
 

@@ -8,7 +8,7 @@ use std::path::Path;
 use ringwright_config::{Config, Crypto, KeySource};
 use ringwright_knet as knet;
 use ringwright_knet::{Credentials, Key, Suite};
-use ringwright_node::NodeId;
+use ringwright_stack::NodeId;
 use zeroize::Zeroizing;
 
 use super::{ConfError, links_of};

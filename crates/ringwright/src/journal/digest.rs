@@ -3,8 +3,8 @@
 
 use std::fmt::{self, Write};
 
-use ringwright_node::group::{Event, Process};
-use ringwright_node::{Output, Target};
+use ringwright_stack::group::{Event, Process};
+use ringwright_stack::{Output, Target};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// A running digest of outputs: equal runs have equal digests.
@@ -53,7 +53,7 @@ impl Digest {
             Output::Left => self.number(7),
             Output::Resource(output) => match &**output {
                 // The `Debug` output would contain the whole configuration twice.
-                ringwright_node::manager::Output::Store(config) => {
+                ringwright_stack::manager::Output::Store(config) => {
                     self.number(8);
                     self.bytes(config.encode().as_bytes());
                 }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
-use ringwright_node::ConfigError;
+use ringwright_stack::ConfigError;
 
 use super::head::FORMAT;
 

@@ -1,6 +1,6 @@
 //! The types that a journal's records contain. The recorder writes them as CBOR, and `ringwright-trace` reads them.
 
-use ringwright_node::{Config, Input, Instant, Stable};
+use ringwright_stack::{Config, Input, Instant, Stable};
 use serde::{Deserialize, Serialize};
 
 use crate::Counters;

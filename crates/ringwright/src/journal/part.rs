@@ -1,6 +1,6 @@
 //! Encodes the records of one part of a journal as bytes. The recorder passes these bytes to the thread that writes the files.
 
-use ringwright_node::{Input, Instant};
+use ringwright_stack::{Input, Instant};
 use serde::Serialize;
 
 use super::chain::{Chain, put_varint};

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use ringwright_node::{Config, Event, Input, Instant, Node, Output, Stable};
+use ringwright_stack::{Config, Event, Input, Instant, Node, Output, Stable};
 use tracing::warn;
 
 use super::digest::Digest;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_knet::{Event, Input, Knet as Protocol, Output, PacketType, Rekey, Slots};
-use ringwright_node::{Instant, LinkHint, NodeId, Target};
+use ringwright_stack::{Instant, LinkHint, NodeId, Target};
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time;

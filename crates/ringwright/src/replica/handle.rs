@@ -9,8 +9,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use ringwright_cluster::Registry;
-use ringwright_node::coordination::{Input, Open, ReplicaId, group_name};
 use ringwright_replica::{Condition, Identity, Status};
+use ringwright_stack::coordination::{Input, Open, ReplicaId, group_name};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio::time::timeout;
 

@@ -11,8 +11,8 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use ringwright_cluster::Registry;
 use ringwright_map::VecMap;
-use ringwright_node::coordination::{self, Coordinator, Input, Outcome, ReplicaInput, Report};
 use ringwright_replica::{Condition, Failure, Output, Voters};
+use ringwright_stack::coordination::{self, Coordinator, Input, Outcome, ReplicaInput, Report};
 use tokio::sync::{mpsc, watch};
 use tracing::{error, info, warn};
 

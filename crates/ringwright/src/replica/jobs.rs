@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::coordination::ReplicaInput;
 use ringwright_replica::{Compaction, Part, Record, Replica, SnapshotFile as Id};
+use ringwright_stack::coordination::ReplicaInput;
 use tokio::sync::oneshot;
 use tracing::{error, info};
 

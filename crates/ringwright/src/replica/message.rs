@@ -7,8 +7,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ringwright_node::coordination::ReplicaId;
 use ringwright_replica::{Applied, Condition, Part, Record, SnapshotFile as Id, Status};
+use ringwright_stack::coordination::ReplicaId;
 use tokio::sync::{mpsc, oneshot};
 
 use super::callers::{Caller, Reply};

@@ -1,6 +1,6 @@
 //! The methods of [`Node`] for its resource manager: changing the resource configuration, and reading resource events.
 
-use ringwright_node::manager::{Change, CibVersion, Event};
+use ringwright_stack::manager::{Change, CibVersion, Event};
 use tokio::sync::oneshot;
 
 use crate::feed::{NodeEvent, Reader};

@@ -3,11 +3,11 @@
 //!
 //! The daemon implements it with the kernel and OCF agents, and the simulations implement it with a model.
 
-use ringwright_node::manager::RevocationNonce;
-use ringwright_node::resource::{
+use ringwright_stack::manager::RevocationNonce;
+use ringwright_stack::resource::{
     Action, Execution, ExitCode, Fencing, Lease, Outcome, Renewal, WatchdogLease,
 };
-use ringwright_node::{NodeEntry, NodeId};
+use ringwright_stack::{NodeEntry, NodeId};
 use tokio::time::Instant;
 
 /// Carries out the resource manager's actions on this host.

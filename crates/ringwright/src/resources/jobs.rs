@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ringwright_node::manager::{Input, RevocationNonce};
-use ringwright_node::resource::{
+use ringwright_stack::manager::{Input, RevocationNonce};
+use ringwright_stack::resource::{
     Action, AttemptId, Execution, ExitCode, Fencing, Lease, Outcome, Renewal, WatchdogLease,
 };
-use ringwright_node::{NodeEntry, NodeId};
+use ringwright_stack::{NodeEntry, NodeId};
 use tokio::sync::oneshot;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout_at};
@@ -77,7 +77,7 @@ impl<E: Executor> Jobs<E> {
         &mut self,
         clock: Clock,
         resource: String,
-        until: ringwright_node::Instant,
+        until: ringwright_stack::Instant,
     ) {
         let executor = Arc::clone(&self.executor);
         let at = clock.at(until);
@@ -104,7 +104,7 @@ impl<E: Executor> Jobs<E> {
         attempt: AttemptId,
         node: NodeId,
         nonce: RevocationNonce,
-        until: ringwright_node::Instant,
+        until: ringwright_stack::Instant,
     ) {
         let executor = Arc::clone(&self.executor);
         let until = clock.at(until);

@@ -11,8 +11,8 @@ mod saver;
 use std::collections::BTreeMap;
 use std::io;
 
-use ringwright_node::manager::{Change, Event, Input, Output};
-use ringwright_node::{Config, NodeEntry};
+use ringwright_stack::manager::{Change, Event, Input, Output};
+use ringwright_stack::{Config, NodeEntry};
 
 pub use executor::{Executor, NoExecutor};
 

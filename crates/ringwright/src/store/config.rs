@@ -5,7 +5,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use ringwright_node::manager::StoredCib;
+use ringwright_stack::manager::StoredCib;
 use tracing::{error, warn};
 
 use crate::files::{self, replace, set_aside};

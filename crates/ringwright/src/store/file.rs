@@ -5,9 +5,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 #[cfg(feature = "resources")]
-use ringwright_node::manager::StoredCib;
-use ringwright_node::ring::RING_SEQ_MAX;
-use ringwright_node::{NodeId, Stable};
+use ringwright_stack::manager::StoredCib;
+use ringwright_stack::ring::RING_SEQ_MAX;
+use ringwright_stack::{NodeId, Stable};
 
 use super::Store;
 #[cfg(feature = "resources")]

@@ -3,9 +3,9 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ringwright_node::Stable;
+use ringwright_stack::Stable;
 #[cfg(feature = "resources")]
-use ringwright_node::manager::StoredCib;
+use ringwright_stack::manager::StoredCib;
 
 use super::Store;
 

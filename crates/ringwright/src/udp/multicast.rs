@@ -5,7 +5,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use bytes::Bytes;
-use ringwright_node::Target;
+use ringwright_stack::Target;
 
 use super::coalesce::Coalescer;
 use super::port::Port;

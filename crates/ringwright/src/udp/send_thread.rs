@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use bytes::Bytes;
-use ringwright_node::{NodeId, Target};
+use ringwright_stack::{NodeId, Target};
 use tokio::sync::oneshot;
 
 use super::coalesce::{Coalescer, Run};

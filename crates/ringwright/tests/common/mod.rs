@@ -12,10 +12,10 @@ use ringwright::{
     Batch, Driver, GroupSession, Knet, MemoryStore, MulticastGroup, Network, NetworkSocket, Node,
     Socket, Store, Transport, Udp,
 };
-use ringwright_node::group::Event;
-use ringwright_node::manager::StoredCib;
-use ringwright_node::ring::timing::{Timing, TimingKeys};
-use ringwright_node::{Config, GroupName, LinkHint, Node as Core, NodeId, Stable, Target};
+use ringwright_stack::group::Event;
+use ringwright_stack::manager::StoredCib;
+use ringwright_stack::ring::timing::{Timing, TimingKeys};
+use ringwright_stack::{Config, GroupName, LinkHint, Node as Core, NodeId, Stable, Target};
 use tokio::sync::{Notify, watch};
 
 /// Maximum duration of a test, only reached if something is broken.

@@ -2,7 +2,7 @@
 //!
 //! For example, `crash 1` becomes "master1's daemon is killed". The modules `events` and `faults` use it.
 
-use ringwright_node::NodeId;
+use ringwright_stack::NodeId;
 use ringwright_step::Timeline;
 use ringwright_step::script::{Link, ScriptCommand, Store, text};
 use ringwright_step::timeline::Fault;

@@ -1,6 +1,6 @@
 //! Condenses the script commands of a timeline into the faults that a figure shows as flags.
 
-use ringwright_node::NodeId;
+use ringwright_stack::NodeId;
 use ringwright_step::Timeline;
 use ringwright_step::script::{ScriptCommand, text};
 use ringwright_step::timeline::Fault;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_node::Instant;
+use ringwright_stack::Instant;
 
 use super::{Violation, ensure};
 use crate::history::{History, Incarnation, MessageId, RecordKind};

@@ -1,8 +1,8 @@
 //! Builds histories by hand. The unit tests of the checkers use them to show that each checker detects a violation.
 
-use ringwright_node::group::{Process, Reason};
-use ringwright_node::ring::Configuration;
-use ringwright_node::{Event, GroupName, Instant, NodeId, RingId};
+use ringwright_stack::group::{Process, Reason};
+use ringwright_stack::ring::Configuration;
+use ringwright_stack::{Event, GroupName, Instant, NodeId, RingId};
 
 use crate::history::{History, Incarnation, MessageId, RecordKind, SentMessage};
 use crate::script::Store;

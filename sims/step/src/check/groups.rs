@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_node::group::{Process, Reason};
-use ringwright_node::{Event, GroupName, NodeId};
+use ringwright_stack::group::{Process, Reason};
+use ringwright_stack::{Event, GroupName, NodeId};
 
 use super::{Violation, ensure};
 use crate::history::{History, Incarnation, RecordKind};

@@ -18,7 +18,7 @@ pub mod self_delivery;
 pub mod settled;
 pub mod virtual_synchrony;
 
-use ringwright_node::Instant;
+use ringwright_stack::Instant;
 
 use crate::history::History;
 use crate::settings::Settings;

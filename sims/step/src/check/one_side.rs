@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_node::quorum::TwoNode;
-use ringwright_node::{Event, NodeId};
+use ringwright_stack::quorum::TwoNode;
+use ringwright_stack::{Event, NodeId};
 
 use super::{Violation, ensure};
 use crate::history::{History, RecordKind};

@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_node::Event;
-use ringwright_node::ring::RING_SEQ_MAX;
+use ringwright_stack::Event;
+use ringwright_stack::ring::RING_SEQ_MAX;
 
 use super::{Violation, ensure};
 use crate::history::{History, RecordKind};

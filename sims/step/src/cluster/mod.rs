@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::ring::{Configuration, PhaseName};
-use ringwright_node::{Event, Instant, NodeId};
+use ringwright_stack::ring::{Configuration, PhaseName};
+use ringwright_stack::{Event, Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
 use crate::check::{self, Violation};
@@ -67,7 +67,7 @@ impl ScriptedCluster {
     /// # Panics
     /// Panics if the node isn't running.
     #[must_use]
-    pub fn node(&self, node: u32) -> &ringwright_node::Node {
+    pub fn node(&self, node: u32) -> &ringwright_stack::Node {
         self.world.node(NodeId(node)).expect("the node is running")
     }
 

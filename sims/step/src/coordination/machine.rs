@@ -8,11 +8,11 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::coordination::registry::{Candidacy, Command, Profile, Registry, Shard};
-use ringwright_node::coordination::replica::{
+use ringwright_stack::coordination::registry::{Candidacy, Command, Profile, Registry, Shard};
+use ringwright_stack::coordination::replica::{
     self, Answer, Condition, Config, Failure, Fence, Log, LogCondition, SnapshotFile, State, Stop,
 };
-use ringwright_node::coordination::{
+use ringwright_stack::coordination::{
     ClusterInput, Input, Open, Output, ReplicaId, ReplicaInput, Start,
 };
 

@@ -6,7 +6,7 @@ use std::collections::BinaryHeap;
 use std::net::IpAddr;
 
 use bytes::Bytes;
-use ringwright_node::{Instant, NodeId};
+use ringwright_stack::{Instant, NodeId};
 
 use super::Encryption;
 

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_node::Instant;
-use ringwright_node::manager::RevocationNonce;
-use ringwright_node::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
+use ringwright_stack::Instant;
+use ringwright_stack::manager::RevocationNonce;
+use ringwright_stack::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
 
 /// A resource that a kernel holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ringwright_config::network;
 use ringwright_map::VecMap;
-use ringwright_node::{Instant, NodeId, Target};
+use ringwright_stack::{Instant, NodeId, Target};
 
 use super::flight::{FlightKind, PacketInFlight};
 use super::losses::{LossCause, Losses};

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use ringwright_config::network;
-use ringwright_node::{Instant, NodeId};
+use ringwright_stack::{Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
 use super::flight::{FlightKind, PacketInFlight, kind_number};

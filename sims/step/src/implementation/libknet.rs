@@ -12,7 +12,7 @@ use ringwright_config as conf;
 use ringwright_config::LinkMode;
 use ringwright_knet::packet::{Body, Data, Packet, Ping, Probe};
 use ringwright_knet::{Input, Output, PacketType};
-use ringwright_node::{Instant, NodeId, Target};
+use ringwright_stack::{Instant, NodeId, Target};
 
 /// The interval at which libknet checks its links.
 const TICK: Duration = Duration::from_millis(200);

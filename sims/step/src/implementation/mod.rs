@@ -12,8 +12,8 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use ringwright_config::CorosyncVersion;
-use ringwright_node::quorum::TwoNode;
-use ringwright_node::ring::timing::TimingKeys;
+use ringwright_stack::quorum::TwoNode;
+use ringwright_stack::ring::timing::TimingKeys;
 use serde::{Deserialize, Serialize};
 
 use crate::Rng;

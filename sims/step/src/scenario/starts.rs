@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{ALONE, CaseBuilder, Scenario, ScenarioText};
 use crate::implementation::Implementation;
-use ringwright_node::NodeId;
+use ringwright_stack::NodeId;
 
 pub(super) const ALL: &[Scenario] = &[
     Scenario {

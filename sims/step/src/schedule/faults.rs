@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use ringwright_faults::{Fault, FaultKind, NARROW_KBIT, Rng, SLOW_SYNC};
-use ringwright_node::ring::PhaseName;
-use ringwright_node::{Instant, NodeId};
+use ringwright_stack::ring::PhaseName;
+use ringwright_stack::{Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
 use crate::implementation::Implementation;

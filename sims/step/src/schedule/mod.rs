@@ -12,7 +12,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use ringwright_node::Instant;
+use ringwright_stack::Instant;
 
 use crate::check::healthy::Healthy;
 use crate::script::Script;

@@ -11,8 +11,8 @@ mod words;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::ring::{self, PhaseName};
-use ringwright_node::{Event, GroupName, Instant, NodeId};
+use ringwright_stack::ring::{self, PhaseName};
+use ringwright_stack::{Event, GroupName, Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
 use crate::implementation::Implementation;

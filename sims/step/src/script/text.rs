@@ -19,8 +19,8 @@
 use std::fmt;
 use std::sync::LazyLock;
 
-use ringwright_node::NodeId;
-use ringwright_node::ring::PhaseName;
+use ringwright_stack::NodeId;
+use ringwright_stack::ring::PhaseName;
 use ringwright_totem::wire::Kind;
 
 use super::words::{Expected, Nodes, Time, Words, hex, instant, permille, time, unhex};
@@ -82,7 +82,7 @@ pub fn print(script: &Script) -> String {
     let lines = script.iter().map(|(at, command)| {
         format!(
             "{} {command}\n",
-            Time(at.since(ringwright_node::Instant::ZERO))
+            Time(at.since(ringwright_stack::Instant::ZERO))
         )
     });
     lines.collect()

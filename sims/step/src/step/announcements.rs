@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use ringwright_node::resource::{Action, ExitCode, Operation, Outcome};
-use ringwright_node::{Instant, NodeId};
+use ringwright_stack::resource::{Action, ExitCode, Operation, Outcome};
+use ringwright_stack::{Instant, NodeId};
 
 use super::Step;
 use super::resources::Work;

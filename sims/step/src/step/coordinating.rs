@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ringwright_node::{Input, Instant, NodeId, coordination};
+use ringwright_stack::{Input, Instant, NodeId, coordination};
 
 use super::Step;
 

@@ -5,7 +5,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use ringwright_node::{Input, LinkHint, Node, NodeId, Stable};
+use ringwright_stack::{Input, LinkHint, Node, NodeId, Stable};
 
 use super::Step;
 use super::host::{Daemon, LATE_MAX, Running};

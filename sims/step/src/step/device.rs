@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use ringwright_map::VecMap;
-use ringwright_node::quorum::CallError;
-use ringwright_node::ring::PhaseName;
-use ringwright_node::{
+use ringwright_stack::quorum::CallError;
+use ringwright_stack::ring::PhaseName;
+use ringwright_stack::{
     DeviceCall, DeviceName, Input, Instant, NodeId, QuorumCall, Rejected, RingId,
 };
 

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_node::Instant;
-use ringwright_node::manager::{ChangeError, CibVersion, RevocationNonce, StoredCib};
-use ringwright_node::resource::{Action, ExitCode, Operation, WatchdogLease};
+use ringwright_stack::Instant;
+use ringwright_stack::manager::{ChangeError, CibVersion, RevocationNonce, StoredCib};
+use ringwright_stack::resource::{Action, ExitCode, Operation, WatchdogLease};
 
 use crate::host::Kernel;
 

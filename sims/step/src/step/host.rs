@@ -4,8 +4,8 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use ringwright_node::ring::PhaseName;
-use ringwright_node::{Instant, LinkHint, Node, Stable};
+use ringwright_stack::ring::PhaseName;
+use ringwright_stack::{Instant, LinkHint, Node, Stable};
 
 use crate::history::Incarnation;
 use crate::host::Clock;

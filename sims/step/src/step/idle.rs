@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use ringwright_config as conf;
-use ringwright_node::ring::PhaseName;
-use ringwright_node::{Config, Instant};
+use ringwright_stack::ring::PhaseName;
+use ringwright_stack::{Config, Instant};
 
 use super::Step;
 use super::host::StepHost;

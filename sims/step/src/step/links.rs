@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use bytes::Bytes;
 use ringwright_config as conf;
 use ringwright_knet::{Input, Knet, Output, Slots};
-use ringwright_node::{self as node, Instant, LinkHint, NodeId};
+use ringwright_stack::{self as node, Instant, LinkHint, NodeId};
 
 use super::Step;
 use crate::host::PacketInFlight;

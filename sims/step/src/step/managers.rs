@@ -1,7 +1,7 @@
 //! The methods of [`Step`] with which tests inspect the resource managers, send them requests, and find out which machines hold a resource.
 
-use ringwright_node::manager::{self, ChangeError, CibVersion, Manager};
-use ringwright_node::{Input, Node, NodeId};
+use ringwright_stack::manager::{self, ChangeError, CibVersion, Manager};
+use ringwright_stack::{Input, Node, NodeId};
 
 use super::Step;
 use super::environment::Environment;

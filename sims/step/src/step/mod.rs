@@ -24,8 +24,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_map::VecMap;
-use ringwright_node::ring::{self, GatherReason, PhaseName};
-use ringwright_node::{
+use ringwright_stack::ring::{self, GatherReason, PhaseName};
+use ringwright_stack::{
     Event, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, Target, coordination, group,
     manager,
 };

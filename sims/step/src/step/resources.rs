@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ringwright_node::manager::{
+use ringwright_stack::manager::{
     Change, Input as Answer, Output, RevocationNonce, Settings, StoredCib,
 };
-use ringwright_node::resource::{Action, AttemptId, ExitCode, Fencing, Outcome};
-use ringwright_node::{Input, Instant, NodeId};
+use ringwright_stack::resource::{Action, AttemptId, ExitCode, Fencing, Outcome};
+use ringwright_stack::{Input, Instant, NodeId};
 
 use super::Step;
 use super::environment::{Call, Environment, describe};

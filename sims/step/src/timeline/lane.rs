@@ -1,7 +1,7 @@
 //! Builds one machine's [`Lane`] by replaying its records. A new span begins whenever its state, members or quorum change.
 
-use ringwright_node::ring;
-use ringwright_node::{Event, NodeId};
+use ringwright_stack::ring;
+use ringwright_stack::{Event, NodeId};
 
 use super::{Lane, Micros, Ring, Span, State, micros};
 use crate::history::{History, Record, RecordKind};

@@ -11,14 +11,14 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use ringwright_faults::{Fault, FaultGenerator, FaultKind as Kind, SLOW_SYNC, minority, swarm};
-use ringwright_node::coordination::registry::{Command, Loss};
-use ringwright_node::coordination::replica::LogCondition;
-use ringwright_node::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
-use ringwright_node::{Instant, NodeId};
 use ringwright_sims::coordination::{Disk, HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine, SHARDS};
 use ringwright_sims::schedule::link_under;
 use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{Rng, Settings, Step, World};
+use ringwright_stack::coordination::registry::{Command, Loss};
+use ringwright_stack::coordination::replica::LogCondition;
+use ringwright_stack::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
+use ringwright_stack::{Instant, NodeId};
 
 /// The faults that may hit any machine.
 const MACHINE_FAULTS: &[Kind] = &[

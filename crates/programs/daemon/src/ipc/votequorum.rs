@@ -1,0 +1,158 @@
+//! The `votequorum` service, as used by `corosync-quorumtool` and `corosync-qdevice`. Through it, a client reads and changes votes, and
+//! registers and operates this node's quorum device.
+
+use std::cell::Cell;
+use std::rc::Rc;
+
+use bytes::Bytes;
+use ringwright::{Node, Refused};
+use ringwright_ipc::message::Malformed;
+use ringwright_ipc::message::quorum::track;
+use ringwright_ipc::message::votequorum::{self, Request};
+use ringwright_ipc::{Code, Message};
+use ringwright_stack::quorum::CallError;
+use ringwright_stack::{DeviceCall, Event, QuorumCall, Rejected};
+
+use super::hub::Hub;
+use super::outbox::Outbox;
+use super::subscribers::Subscription;
+use super::view::{Update, UpdateListener, View};
+
+/// One client's connection to the `votequorum` service.
+pub(super) struct Session {
+    /// The state that all sessions share.
+    hub: Rc<Hub>,
+    /// Sends updates to the client. It is registered in the hub for as long as the session exists.
+    tracker: Rc<Tracker>,
+    /// Keeps the ring on corosync's timeouts while the client tracks changes.
+    subscription: Option<Subscription>,
+}
+
+/// The part of a session that receives events.
+struct Tracker {
+    /// The queue of events for this client.
+    outbox: Rc<Outbox>,
+    /// A value chosen by the client, which is sent back with each event; `None` if the client isn't tracking.
+    context: Cell<Option<u64>>,
+}
+
+impl Session {
+    pub(super) fn new(hub: Rc<Hub>, outbox: Rc<Outbox>) -> Self {
+        let tracker = Rc::new(Tracker {
+            outbox,
+            context: Cell::new(None),
+        });
+        hub.listeners.add(&tracker);
+        Self {
+            hub,
+            tracker,
+            subscription: None,
+        }
+    }
+
+    pub(super) async fn answer(&mut self, request: &Bytes) -> Result<Message, Malformed> {
+        let handle = &self.hub.daemon.handle;
+        Ok(match Request::decode(request)? {
+            Request::Info(id) => {
+                let info = handle.query(move |node| node.engine().quorum()?.info(id));
+                votequorum::info(info.await.ok().flatten().as_ref())
+            }
+            Request::Call(call) => votequorum::done(code(&self.call(call).await)),
+            Request::Track(context, flags) => {
+                if flags & (track::CHANGES | track::CHANGES_ONLY) != 0 {
+                    self.subscription = Some(self.hub.subscribe_to_membership().await);
+                }
+                votequorum::done(self.track(context, flags))
+            }
+            Request::Untrack => {
+                self.subscription = None;
+                let tracked = self.tracker.context.take();
+                votequorum::done(tracked.map_or(Code::NotExist, |_| Code::Ok))
+            }
+        })
+    }
+
+    fn track(&self, context: u64, flags: u32) -> Code {
+        if flags & (track::CURRENT | track::CHANGES) != 0 {
+            let view = self.hub.view.borrow();
+            let nodes = votequorum::nodes(context, view.ring, &view.members);
+            self.tracker.outbox.push(nodes);
+            self.tracker.state(context, &view);
+        }
+        if self.tracker.context.get().is_some() {
+            return Code::Exist;
+        }
+        if flags & (track::CHANGES | track::CHANGES_ONLY) != 0 {
+            self.tracker.context.set(Some(context));
+        }
+        Code::Ok
+    }
+
+    /// Passes a call to votequorum. If the services are being synchronised, it waits for the end and tries once more.
+    async fn call(&self, call: QuorumCall) -> Result<(), Refused> {
+        let handle = &self.hub.daemon.handle;
+        if let QuorumCall::Device(DeviceCall::Register(_)) = call {
+            return register(handle, call).await;
+        }
+        match handle.quorum_call(call.clone()).await {
+            Err(Refused::Rejected(Rejected::Synchronising)) => {
+                let done = |node: &ringwright_stack::Node| node.engine().is_synchronised();
+                handle.until(done).await?;
+                handle.quorum_call(call).await
+            }
+            done => done,
+        }
+    }
+}
+
+/// Registers the quorum device, and waits until all members know about it.
+async fn register(handle: &Node, call: QuorumCall) -> Result<(), Refused> {
+    let mut events = handle.events();
+    handle.quorum_call(call).await?;
+    while let Ok(event) = events.recv().await {
+        if let Event::DeviceRegistered(result) = event {
+            return result.map_err(|error| Refused::Rejected(Rejected::Quorum(error)));
+        }
+    }
+    Err(Refused::Ended(handle.ended().await))
+}
+
+fn code(result: &Result<(), Refused>) -> Code {
+    match result {
+        Ok(()) => Code::Ok,
+        Err(Refused::Rejected(Rejected::Quorum(error))) => match error {
+            CallError::TryAgain => Code::TryAgain,
+            CallError::InvalidParam => Code::InvalidParam,
+            CallError::Access => Code::Access,
+            CallError::NotExist => Code::NotExist,
+            CallError::Exist => Code::Exist,
+            CallError::NameNotFound => Code::NameNotFound,
+            CallError::MessageError => Code::MessageError,
+        },
+        Err(_) => Code::TryAgain,
+    }
+}
+
+impl Tracker {
+    fn state(&self, context: u64, view: &View) {
+        let votes = &view.votes;
+        let event = votequorum::state(context, view.quorate, &votes.nodes, votes.device);
+        self.outbox.push(event);
+    }
+}
+
+impl UpdateListener for Tracker {
+    fn notify(&self, update: Update<'_>) {
+        let Some(context) = self.context.get() else {
+            return;
+        };
+        match update {
+            Update::Ring(ring, members) => {
+                self.outbox.push(votequorum::nodes(context, ring, members));
+            }
+            Update::Quorum(view) => self.state(context, view),
+            Update::ExpectedVotes(votes) => self.outbox.push(votequorum::expected(context, votes)),
+            Update::Synchronised { .. } => {}
+        }
+    }
+}

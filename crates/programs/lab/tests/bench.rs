@@ -1,0 +1,144 @@
+//! Runs `ringwright bench` in virtual time, and checks its output and files.
+
+#[path = "../../cli/tests/support/mod.rs"]
+mod support;
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+use support::run;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_ringwright-lab");
+
+/// The corosync.conf of the report that this project began with.
+const REPORT: &str = include_str!("../../../../sims/step/src/scenario/conf/report.conf");
+
+/// Runs `bench convergence` in a directory in which `my.conf` has this content. Returns the exit status, the output, the errors and
+/// the directory.
+fn convergence(conf: &str, args: &str) -> (i32, String, String, tempfile::TempDir) {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::write(dir.path().join("my.conf"), conf).expect("a writable directory");
+    let seeds = if args.contains("--seeds") {
+        ""
+    } else {
+        " --seeds 2"
+    };
+    let args = format!("convergence --hours 0.1{seeds} {args}");
+    let args: Vec<&str> = args.split(' ').collect();
+    let (status, out, err) = run(PROGRAM, "bench", dir.path(), &args, b"");
+    assert!(out.lines().all(|line| line.chars().count() <= 100), "{out}");
+    (status, out, err, dir)
+}
+
+/// Returns a text with its lines joined.
+fn unwrapped(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn the_reports_file_is_answered_in_words_and_tables() {
+    let args = "--conf my.conf --faults cold-start,kill,crashes --token 1000 --json runs.json --svg token.svg";
+    let (status, out, err, dir) = convergence(REPORT, args);
+    assert_eq!(status, 0, "{err}");
+    let text = unwrapped(&out);
+    for said in [
+        "With my.conf and 3 nodes, ringwright detects failures fast. Under Pacemaker",
+        "When a node's process is killed, the time without a ring is",
+        "the time without quorum is unlimited in 2 of 2 runs",
+        "no healthy node was excluded",
+        "over udpu, with a token timeout of 3.65 s",
+    ] {
+        assert!(text.contains(said), "`{said}` is not in {out}");
+    }
+    let read = |name: &str| fs::read_to_string(dir.path().join(name)).expect("a file");
+    let runs: Vec<Value> = serde_json::from_str(&read("runs.json")).expect("JSON");
+    let cuts_with_token = runs.iter().filter(|run| run["token"] == 1000);
+    let seconds: Vec<_> = cuts_with_token
+        .map(|run| run["measurement"]["seconds"].as_f64())
+        .collect();
+    // Both programs wait for a token timeout of 1.65 s and a consensus timeout of 1.98 s.
+    assert_eq!(seconds.len(), 2);
+    assert!(
+        seconds.iter().all(|it| (Some(3.2)..Some(3.8)).contains(it)),
+        "{seconds:?}"
+    );
+    assert!(read("token.svg").contains("ringwright, patient"));
+}
+
+#[test]
+fn a_file_with_timers_is_not_measured_as_fast() {
+    let conf = REPORT.replace("version: 2", "version: 2\n token: 5000");
+    let (_, out, ..) = convergence(&conf, "--conf my.conf --faults kill --token none");
+    let text = unwrapped(&out);
+    assert!(
+        text.contains("ringwright is patient") && !text.contains("fast"),
+        "{out}"
+    );
+    assert!(text.contains("a token timeout of 5.65 s"), "{out}");
+}
+
+#[test]
+fn what_a_median_would_hide_is_said() {
+    let plain = REPORT.replace("two_node: 1", "");
+    for (conf, args, said) in [
+        (
+            plain.replace("nodeid: 1", "nodeid: 1\n quorum_votes: 5"),
+            "--faults kill --seeds 12",
+            "the time without quorum is unlimited in",
+        ),
+        (
+            REPORT.replace("two_node: 1", "expected_votes: 9"),
+            "--faults kill --seeds 1",
+            "never had quorum",
+        ),
+        (
+            plain,
+            "--faults kill --seeds 1 --loss 100",
+            "broke the ring even before the fault",
+        ),
+    ] {
+        let (_, out, err, _) = convergence(&conf, &format!("--conf my.conf --token none {args}"));
+        assert!(unwrapped(&out).contains(said), "{out}{err}");
+    }
+}
+
+#[test]
+fn the_same_options_give_the_same_figures() {
+    let args = "--nodes 4 --faults heal --loss 5 --token none --jobs 2";
+    let [one, other] = [(); 2].map(|()| convergence("", args).1);
+    assert!(one.contains("5 % loss"), "{one}");
+    assert_eq!(one, other);
+}
+
+#[test]
+fn a_file_without_a_cluster_is_refused() {
+    for (conf, args) in [
+        ("totem {\n", "--conf my.conf"),
+        ("", "--conf my.conf"),
+        ("", "--conf missing.conf"),
+    ] {
+        let (status, out, err, _) = convergence(conf, args);
+        assert_eq!((status, out.as_str()), (2, ""), "{err}");
+        assert!(err.contains(".conf"), "{err}");
+    }
+}
+
+#[test]
+fn invalid_options_are_rejected() {
+    for args in [
+        "convergence --nodes 1",
+        "convergence --nodes 385",
+        "convergence --faults flood",
+        "convergence --loss 101",
+        "convergence --seeds 0",
+        "convergence --conf my.conf --nodes 5",
+        "lab --nodes 1",
+        "throughput --sizes 0",
+        "throughput --sizes 2000000",
+    ] {
+        let args: Vec<&str> = args.split(' ').collect();
+        let (status, out, err) = run(PROGRAM, "bench", Path::new("/"), &args, b"");
+        assert_eq!((status, out.as_str()), (1, ""), "{args:?}: {err}");
+    }
+}
