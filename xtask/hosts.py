@@ -1,4 +1,4 @@
-"""Shared helpers for the Python scripts in xtask/: the testbed's virtual hosts, a corosync.conf for them, and waiting.
+"""Shared helpers for the Python scripts in xtask/ and benches/scripts/: the testbed's virtual hosts, a corosync.conf for them, and waiting.
 
 The class here wraps the testbed's program `hosts`. Run as a script, this file prints that program's path.
 """

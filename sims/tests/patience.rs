@@ -45,7 +45,7 @@ fn idle(settings: Settings) -> ScriptedCluster {
     c
 }
 
-/// The faults that `cargo xtask patience` also causes on real hosts.
+/// The faults that `python3 benches/scripts/patience` also causes on real hosts.
 const FAULTS: [FaultKind; 8] = {
     use FaultKind::{Cut, Delay, Kill, Pause, ReceiveOnly, SendOnly, Stall, Unplug};
     [

@@ -1,4 +1,4 @@
-//! `cargo xtask TASK [ARGUMENT…]`: runs measurements, generators of documents, and tests that take too long for CI.
+//! `cargo xtask TASK [ARGUMENT…]`: runs checks, generators of documents, and tests that take too long for CI.
 //!
 //! Each task is a shell or Python script in `xtask/`; this program only lists and starts them. The task `long` runs all long tests in turn.
 
@@ -16,22 +16,10 @@ const TASKS: &[(&str, &str)] = &[
     ),
     ("coverage", "the lines that tests reach; -p PACKAGE"),
     (
-        "clients",
-        "programs written for corosync on both daemons: latency, idle clients, Pacemaker; --docs updates its table in docs/measurements",
-    ),
-    (
         "dashboard",
         "check the example dashboard against Grafana's schema",
     ),
-    (
-        "databases",
-        "cost of faults for PostgreSQL, MariaDB, Galera, Redis or haproxy; --agent NAME, --system pacemaker",
-    ),
     ("deb", "build Debian packages in target/deb"),
-    (
-        "failover",
-        "fail-over of an address after nine faults, compared with Pacemaker; --docs updates docs/measurements/failover.md",
-    ),
     (
         "features",
         "lint each crate with each of its features alone",
@@ -42,31 +30,10 @@ const TASKS: &[(&str, &str)] = &[
     ),
     ("fuzz", "run each fuzz target from its corpus; TIMES"),
     (
-        "idle",
-        "resources used by an idle node, compared with corosync; SECONDS",
-    ),
-    (
         "installed",
         "install, upgrade and remove the package on hosts with systemd",
     ),
-    ("journal", "cost of a journal; SECONDS"),
-    (
-        "k3s",
-        "downtime of real Kubernetes API servers behind a floating address; --timers etcd",
-    ),
-    (
-        "kubestore",
-        "examples/kubestore under real Kubernetes and faults, and compared with etcd; stack or compare",
-    ),
     ("lab", "tests with real corosync in one ring; NAME"),
-    (
-        "links",
-        "cost of failing links, compared with corosync; --repeats N",
-    ),
-    (
-        "lockd",
-        "the example service under load, with DNS: new addresses, new nodes, a new key; its elections beside etcd's",
-    ),
     (
         "logs",
         "record the logs of corosync during faults, for the tests of `explain`; FAULT",
@@ -80,24 +47,8 @@ const TASKS: &[(&str, &str)] = &[
         "use the packaged crates and the examples as a new user would; readme, lockd or kubestore",
     ),
     (
-        "patience",
-        "random pauses, outages and delays must cost no node that corosync keeps; --faults N",
-    ),
-    (
-        "performance",
-        "update the tables and plots in docs/measurements; TABLE",
-    ),
-    (
         "pictures",
         "update the pictures and figures of docs/diagnosing/master1.md",
-    ),
-    (
-        "place-speed",
-        "placement of large clusters, compared with crm_simulate; RESOURCES",
-    ),
-    (
-        "replicas",
-        "a replicated map, compared with etcd and hiqlite (--docs updates its table in docs/measurements), or under faults (--faults MINUTES)",
     ),
     (
         "sanitize",
@@ -106,10 +57,6 @@ const TASKS: &[(&str, &str)] = &[
     (
         "systems",
         "compile for macOS, Windows and bare metal; or run the README's example with musl or wine",
-    ),
-    (
-        "unseen",
-        "measure `explain` on faults that are drawn at random; record or score",
     ),
     (
         "watchdog",
@@ -137,8 +84,8 @@ const LONG: &[&str] = &[
     "env RINGWRIGHT_SCHEDULES=2000 cargo test --profile sim -p ringwright-sims --test simulations a_lasting_fault",
     "cargo test -p ringwright-cli -p ringwright-explain -p ringwright-lab --locked -- --ignored long_",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --release -p ringwright-cluster",
-    "xtask/lockd",
-    "python3 xtask/kubestore stack",
+    "benches/scripts/lockd",
+    "python3 benches/scripts/kubestore stack",
     "xtask/mutants",
     "xtask/fuzz 6",
     "xtask/sanitize",
@@ -150,8 +97,8 @@ const LONG: &[&str] = &[
     "env RINGWRIGHT_ROUNDS=200 xtask/lab links_and_nodes_fail_under_load",
     "cargo build --workspace --release --locked",
     "cargo test --release -p ringwright-testbed --test lab -- --ignored --test-threads=1 --nocapture long_",
-    "python3 xtask/patience",
-    "python3 xtask/replicas --faults 60",
+    "python3 benches/scripts/patience",
+    "python3 benches/scripts/replicas --faults 60",
 ];
 
 fn main() -> ExitCode {
@@ -160,14 +107,7 @@ fn main() -> ExitCode {
     match words.next().as_deref() {
         Some("long") => long(&root),
         Some(name) if TASKS.iter().any(|(task, _)| *task == name) => {
-            let program = root.join("xtask").join(name);
-            let mut command = if program.is_dir() {
-                let mut python = Command::new("python3");
-                python.arg(program);
-                python
-            } else {
-                Command::new(program)
-            };
+            let mut command = Command::new(root.join("xtask").join(name));
             run(command.args(words).current_dir(&root))
         }
         _ => {

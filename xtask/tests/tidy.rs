@@ -86,7 +86,7 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ),
         (
             "lab",
-            "totem knet stack config ringwright term sims run trace explain collect testbed",
+            "totem knet stack config ringwright term sims run trace explain collect",
         ),
         ("trace", "totem knet stack ringwright term step pages"),
         ("collect", "config term"),
@@ -113,6 +113,10 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("demo", "totem config"),
         ("testbed", "faults"),
         ("xtask", ""),
+        (
+            "hosts",
+            "totem knet stack config ringwright term sims trace testbed",
+        ),
         ("unify", "cib stack"),
         ("jobs", "ringwright"),
     ])

@@ -3,7 +3,6 @@
 //! `cargo xtask lab` runs these tests, as root, with the packages of `.ci/install`.
 
 mod addresses;
-mod bench;
 mod campaign;
 mod client;
 mod collect;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringwright_testbed::{HUB, Lab, QUORUM_PLAIN, RINGWRIGHT};
+use ringwright_testbed::{HUB, Lab, QUORUM_PLAIN};
 
 use crate::campaign::{setting, wait};
 
@@ -68,8 +68,7 @@ fn long_corosync_delivers_all_that_we_can_send() {
         "chrt",
         "--rr",
         "1",
-        RINGWRIGHT,
-        "bench",
+        "measure",
         "load",
         "--no-latency",
         "3",

@@ -155,7 +155,7 @@ pub(crate) enum Command {
     /// Replay a node's journal and show what happened
     #[command(disable_help_flag = true)]
     Replay(lab::LabArgs),
-    /// Measure how fast rings form, change and carry messages, compared with corosync
+    /// Measure how fast rings form and change, compared with corosync
     #[command(disable_help_flag = true)]
     Bench(lab::LabArgs),
     Completions(completions::Completions),
