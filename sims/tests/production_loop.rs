@@ -137,12 +137,13 @@ fn an_address_moves_between_modelled_kernels() {
         let (text, base) = (CIB.into(), None);
         if me == NodeId(1) {
             sleep(Duration::from_secs(2)).await;
-            node.change(Change::Replace {
-                text,
-                based_on: base,
-            })
-            .await
-            .unwrap();
+            ringwright::internal::runtime(&node)
+                .change(Change::Replace {
+                    text,
+                    based_on: base,
+                })
+                .await
+                .unwrap();
         }
     });
     let is_on = |node| move |c: &Turmoil| c.holders("ip") == [node];

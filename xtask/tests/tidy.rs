@@ -64,42 +64,42 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("manager", "cib totem placement"),
         ("stack", "map totem manager replica cluster"),
         ("config", "totem"),
-        ("linux", "cib stack ringwright"),
+        ("linux", "cib stack runtime"),
         ("cib", ""),
         ("placement", "cib"),
         ("replica", "map"),
         ("cluster", "map"),
         (
             "ringwright",
-            "map totem knet stack config settings cluster replica",
+            "map knet stack node runtime linux cluster replica",
         ),
         ("settings", "config knet stack"),
         ("term", "config"),
-        ("control", "term ringwright"),
+        ("control", "term runtime"),
         (
             "daemon",
-            "cib stack config ringwright linux placement term control ipc",
+            "cib stack config runtime linux placement term control ipc",
         ),
         (
             "cli",
-            "cib totem stack config ringwright linux placement term control demo collect",
+            "cib totem stack config runtime linux placement term control demo collect",
         ),
         (
             "lab",
-            "totem knet stack config ringwright term sims run trace explain collect",
+            "totem knet stack config runtime term sims run trace explain collect",
         ),
-        ("trace", "totem knet stack ringwright term step pages"),
+        ("trace", "totem knet stack runtime term step pages"),
         ("collect", "config term"),
         ("logs", "config term"),
         (
             "explain",
-            "logs totem knet stack config ringwright term step trace",
+            "logs totem knet stack config runtime term step trace",
         ),
         ("faults", ""),
-        ("turmoil", "ringwright faults"),
+        ("turmoil", "runtime faults"),
         (
             "sims",
-            "map totem knet stack config ringwright faults turmoil step",
+            "map totem knet stack config runtime ringwright faults turmoil step",
         ),
         ("step", "map totem knet stack config settings faults"),
         ("pages", "stack term step"),
@@ -113,9 +113,10 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("demo", "totem config"),
         ("testbed", "faults"),
         ("xtask", ""),
+        ("runtime", "map knet stack config settings"),
         (
             "hosts",
-            "totem knet stack config ringwright term sims trace testbed",
+            "totem knet stack config runtime ringwright term sims trace testbed",
         ),
         ("unify", "cib stack"),
         ("jobs", "ringwright"),
@@ -323,10 +324,14 @@ fn protocol_parts_are_independent() {
 
 #[test]
 fn only_the_platform_layer_asks_for_the_operating_system() {
-    let src = root().join("crates/ringwright/src");
-    for file in rust_files(&src)
-        .iter()
-        .filter(|it| !it.starts_with(src.join("platform")))
+    let src = root().join("crates/runtime/src");
+    for file in [
+        rust_files(&src),
+        rust_files(&root().join("crates/ringwright/src")),
+    ]
+    .concat()
+    .iter()
+    .filter(|it| !it.starts_with(src.join("platform")))
     {
         let text = read(file);
         // Tests may be for one system, and the attribute that says so precedes their module.

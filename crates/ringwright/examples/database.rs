@@ -18,7 +18,7 @@ use redb::{
     Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition,
     WriteTransaction,
 };
-use ringwright::replica::{Checkpoint, Storage, Stored};
+use ringwright::replica::{Checkpoint, Storage, WithStorage};
 use ringwright::{Node, Replica};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -158,7 +158,7 @@ impl Checkpoint for View {
     }
 }
 
-async fn answer(map: &Replica<Stored<Map>>, line: &str) -> Result<String> {
+async fn answer(map: &Replica<WithStorage<Map>>, line: &str) -> Result<String> {
     Ok(match *line.splitn(3, ' ').collect::<Vec<_>>() {
         ["set", key, value] => format!("stored {}", map.apply((key.into(), value.into())).await?),
         ["get", key] => {
@@ -170,7 +170,7 @@ async fn answer(map: &Replica<Stored<Map>>, line: &str) -> Result<String> {
     })
 }
 
-async fn serve(map: Replica<Stored<Map>>, client: TcpStream) -> io::Result<()> {
+async fn serve(map: Replica<WithStorage<Map>>, client: TcpStream) -> io::Result<()> {
     let (reader, mut writer) = client.into_split();
     let mut lines = BufReader::new(reader).lines();
     while let Some(line) = lines.next_line().await? {
@@ -200,7 +200,7 @@ async fn main() -> Result<()> {
         .start()
         .await?;
     let map = Map::open(&Path::new(directory).join("map.redb"))?;
-    let map = node.replica("map", Stored(map)).await?;
+    let map = node.replica("map", WithStorage(map)).await?;
     loop {
         tokio::spawn(serve(map.clone(), listener.accept().await?.0));
     }

@@ -5,9 +5,8 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use ringwright_knet::PORT;
-
-use crate::host;
-use crate::platform::socket::unbound;
+use ringwright_runtime::host;
+use ringwright_runtime::platform::unbound;
 
 /// Debian resolves a machine's own name to this loopback address, at which no peer can reach it.
 const DEBIAN_OWN_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);

@@ -12,23 +12,24 @@ use std::time::Duration;
 use ringwright_cluster::Profile;
 use ringwright_knet::NODES_MAX;
 use ringwright_map::VecMap;
+use ringwright_runtime::{
+    BoundKnet, BoxFuture, Driver, FileStore, MemoryStore, NodeThread, StartError, host,
+};
 use ringwright_stack::NodeId;
 use ringwright_stack::ring::FailureDetection;
-use ringwright_stack::ring::timing::{Timing, TimingError, TimingKeys};
+use ringwright_stack::ring::timing::{Timing, TimingKeys};
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::{sleep, timeout};
 use tracing::{Instrument, info_span};
 
+use crate::Node;
 use crate::address::{Address, ParsedAddress};
 use crate::cluster::{self, DATA_MAX};
 use crate::directory::{Keys, PeerDirectory};
-use crate::driver::NodeThread;
-use crate::error::Stopped;
+use crate::error::Ended;
 use crate::heartbeat::{HANG_TIMEOUT, HangTimeout};
-use crate::knet::BoundKnet;
 use crate::replica::OpenError;
 use crate::secret::Secret;
-use crate::{BoxFuture, Driver, FileStore, MemoryStore, Node, StartError, host};
 
 /// How long to wait for the node's own name to resolve. After that, the node listens on all addresses.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -69,7 +70,7 @@ pub struct Builder {
     hang_timeout: Duration,
 }
 
-/// Why a [`Builder`] can't start a node. After such an error nothing is running, and the other nodes have noticed nothing.
+/// Why a node can't start. After such an error nothing is running, and the other nodes have noticed nothing.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BuildError {
@@ -79,9 +80,6 @@ pub enum BuildError {
     /// A setting is invalid. The text says which and why.
     #[error("{0}")]
     Invalid(String),
-    /// The token timeout is out of range.
-    #[error("{0}")]
-    Timing(TimingError),
     /// The node can't listen at this address, for example because the port is in use.
     #[error("{}", listen_failure(.0, .1))]
     Listen(SocketAddr, io::Error),
@@ -91,13 +89,24 @@ pub enum BuildError {
     /// The directory for state that survives a restart can't be used.
     #[error("{shown}: {1}", shown = .0.display())]
     Store(PathBuf, io::Error),
-    /// The voters have permanently excluded the disk with this directory in an earlier run: it is [retired](Stopped::Retired) or [shut
-    /// out](Stopped::ShutOut).
+    /// The voters have permanently excluded the disk with this directory in an earlier run: it is [retired](Ended::Retired) or [shut
+    /// out](Ended::ShutOut).
     #[error("the node in {shown} can't start: {1}", shown = .0.display())]
-    Stopped(PathBuf, Stopped),
-    /// The event loop can't be started.
-    #[error("{0}")]
-    Start(StartError),
+    Ended(PathBuf, Ended),
+    /// The node's thread can't be started.
+    #[error("the node's thread can't be started: {0}")]
+    Thread(io::Error),
+}
+
+impl BuildError {
+    /// Converts the reason why the event loop of a node with this directory can't start.
+    pub(crate) fn of_start(error: StartError, directory: PathBuf) -> Self {
+        match error {
+            StartError::Config(why) => Self::Invalid(why.to_string()),
+            StartError::Store(error) => Self::Store(directory, error),
+            StartError::Thread(error) => Self::Thread(error),
+        }
+    }
 }
 
 /// Describes why a node can't listen at `address`.
@@ -284,8 +293,7 @@ impl Builder {
     fn launch_boxed(self) -> BoxFuture<'static, Result<Node, BuildError>> {
         let span = info_span!("node", id = self.me);
         let start = async move {
-            let thread = NodeThread::start(self.me).map_err(StartError::Thread);
-            let thread = thread.map_err(BuildError::Start)?;
+            let thread = NodeThread::start(self.me).map_err(BuildError::Thread)?;
             let (runtime, launch) = (thread.runtime(), self.launch(thread));
             let node = if host::simulated().is_some() {
                 launch.await?
@@ -309,7 +317,8 @@ impl Builder {
             self.keys()?,
             self.parse_peers().map_err(BuildError::Invalid)?,
         );
-        Timing::resolve(&self.timing, places.len()).map_err(BuildError::Timing)?;
+        Timing::resolve(&self.timing, places.len())
+            .map_err(|why| BuildError::Invalid(why.to_string()))?;
         let own = places[&self.me].clone();
         let listens = self.listen_addresses(&own).await?;
         let addresses = places.iter().map(|(id, place)| (*id, place.to_string()));
@@ -363,7 +372,9 @@ impl Builder {
                 Driver::start_on(thread, config, seed, transport, store, address)
             }
         };
-        let node = node.map_err(BuildError::Start)?;
+        let node = Node::new(node.map_err(|error| {
+            BuildError::of_start(error, self.directory.clone().unwrap_or_default())
+        })?);
         node.heartbeat.set_timeout(hang_timeout);
         let cluster = cluster::start(&node, prepared, profile, Some(directory));
         // Setting the handle can't fail, because no other code has the node yet.
@@ -404,7 +415,7 @@ impl Builder {
         let directory = self.directory.clone().unwrap_or_default();
         match error {
             OpenError::Locked(_) => BuildError::Locked(directory),
-            OpenError::Stopped(_, why) => BuildError::Stopped(directory, why),
+            OpenError::Ended(_, why) => BuildError::Ended(directory, why),
             OpenError::Store(path, error) => BuildError::Store(path, error),
             other => BuildError::Store(directory, io::Error::other(other)),
         }

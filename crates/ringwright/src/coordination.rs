@@ -5,19 +5,21 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow::{self, Break};
+use std::task::{Context, Poll};
 
 use ringwright_map::VecMap;
-use ringwright_stack::Rejected;
+use ringwright_runtime::host;
+use ringwright_runtime::{BoxFuture, CoordinationRunner};
 use ringwright_stack::coordination::{
     ClusterInput, Coordinator, Input, Output, ReplicaId, ReplicaInput,
 };
+use ringwright_stack::{Node, Rejected};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tracing::warn;
 
 use crate::cluster::Publisher;
-use crate::error::Stopped;
-use crate::host;
+use crate::error::Ended;
 use crate::replica::{HostedReplica, Message};
 
 /// The most requests that are taken in one turn of the event loop.
@@ -74,7 +76,9 @@ pub(crate) struct Coordination {
     /// The tasks of stopped replicas that are still writing the reason to disk.
     stopping: Vec<JoinHandle<()>>,
     /// True once the voters have reported that they have retired this node's disk.
-    pub(crate) is_retired: bool,
+    is_retired: bool,
+    /// The kind of the last input for the core.
+    fed: InputKind,
 }
 
 impl Coordination {
@@ -90,36 +94,8 @@ impl Coordination {
             flushes: Vec::new(),
             stopping: Vec::new(),
             is_retired: false,
+            fed: InputKind::Other,
         }
-    }
-
-    /// Returns true if a request waits, or a turn has to be ended.
-    pub(crate) fn has_work(&self) -> bool {
-        !self.taken.is_empty() || !self.inputs.is_empty() || !self.touched.is_empty()
-    }
-
-    /// Waits until there is work. Cancel safe.
-    pub(crate) async fn wait(&mut self) {
-        if !self.has_work() {
-            match self.queue.recv().await {
-                Some(request) => self.taken.push_back(request),
-                None => std::future::pending().await,
-            }
-        }
-    }
-
-    /// Takes the requests that have arrived. Taking them together lets the commands for one replica share a message on the ring.
-    pub(crate) fn take_requests(&mut self) {
-        let arrived = std::iter::from_fn(|| self.queue.try_recv().ok());
-        self.taken.extend(arrived.take(REQUESTS_MAX));
-    }
-
-    /// Returns the next input for the core. The caller must call [`Coordination::on_fed`] after feeding it.
-    pub(crate) fn next_input(&mut self, core: Option<&Coordinator>) -> Option<Input> {
-        if self.inputs.is_empty() {
-            self.handle_requests(core);
-        }
-        self.inputs.pop_front()
     }
 
     /// Turns requests into inputs. It stops after a request that opens a replica, as later requests may need that replica.
@@ -156,13 +132,59 @@ impl Coordination {
         }
     }
 
-    /// Handles the core's answer to an input: it has either accepted or refused it.
-    pub(crate) fn on_fed(
-        &mut self,
-        fed: InputKind,
-        result: Result<(), Rejected>,
-        core: Option<&Coordinator>,
-    ) {
+    /// Closes a replica if `flow` is `Break`, which carries the reason unless the program has simply dropped the replica.
+    fn end_if(&mut self, id: ReplicaId, flow: ControlFlow<Option<Ended>>) {
+        let Break(why) = flow else {
+            return;
+        };
+        self.inputs.push_back(Input::Close(id));
+        if let Some((hosted, why)) = self.replicas.remove(&id).zip(why) {
+            // Retirement concerns the whole disk, and so all replicas.
+            if id == ReplicaId::REGISTRY && why == Ended::Retired {
+                self.is_retired = true;
+                for other in self.replicas.values() {
+                    other.announce_end_of_node(&why);
+                }
+            }
+            hosted.announce_end(&why);
+            self.publisher.take_if(|_| id == ReplicaId::REGISTRY);
+            self.stopping.retain(|task| !task.is_finished());
+            self.stopping.push(host::spawn(hosted.record_end(why)));
+        }
+    }
+}
+
+impl CoordinationRunner for Coordination {
+    fn has_work(&self) -> bool {
+        !self.taken.is_empty() || !self.inputs.is_empty() || !self.touched.is_empty()
+    }
+
+    fn poll_work(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if !self.has_work() {
+            let Poll::Ready(Some(request)) = self.queue.poll_recv(cx) else {
+                return Poll::Pending;
+            };
+            self.taken.push_back(request);
+        }
+        Poll::Ready(())
+    }
+
+    fn take_requests(&mut self) {
+        let arrived = std::iter::from_fn(|| self.queue.try_recv().ok());
+        self.taken.extend(arrived.take(REQUESTS_MAX));
+    }
+
+    fn next_input(&mut self, node: &Node) -> Option<Input> {
+        if self.inputs.is_empty() {
+            self.handle_requests(node.coordinator());
+        }
+        self.inputs
+            .pop_front()
+            .inspect(|input| self.fed = InputKind::of(input))
+    }
+
+    fn on_fed(&mut self, result: Result<(), Rejected>, node: &Node) {
+        let (fed, core) = (self.fed, node.coordinator());
         if let InputKind::Open(id) | InputKind::Commands(id) | InputKind::Replica(id) = fed {
             self.touched.insert(id);
         }
@@ -191,29 +213,8 @@ impl Coordination {
         }
     }
 
-    /// Closes a replica if `flow` is `Break`, which carries the reason unless the program has simply dropped the replica.
-    fn end_if(&mut self, id: ReplicaId, flow: ControlFlow<Option<Stopped>>) {
-        let Break(why) = flow else {
-            return;
-        };
-        self.inputs.push_back(Input::Close(id));
-        if let Some((hosted, why)) = self.replicas.remove(&id).zip(why) {
-            // Retirement concerns the whole disk, and so all replicas.
-            if id == ReplicaId::REGISTRY && why == Stopped::Retired {
-                self.is_retired = true;
-                for other in self.replicas.values() {
-                    other.announce_retirement();
-                }
-            }
-            hosted.announce_end(&why);
-            self.publisher.take_if(|_| id == ReplicaId::REGISTRY);
-            self.stopping.retain(|task| !task.is_finished());
-            self.stopping.push(host::spawn(hosted.record_end(why)));
-        }
-    }
-
-    /// Carries out an output of the node.
-    pub(crate) fn on_output(&mut self, output: Output, core: &Coordinator) {
+    fn on_output(&mut self, output: Output, node: &Node) {
+        let core = node.coordinator().expect("the output is the coordinator's");
         match output {
             Output::Replica(id, output) => {
                 if let Some(hosted) = self.replicas.get_mut(&id) {
@@ -244,33 +245,42 @@ impl Coordination {
         }
     }
 
-    /// Ends a turn of the loop, after all outputs were carried out. This may produce new inputs.
-    pub(crate) fn flush(&mut self, core: Option<&Coordinator>) {
+    fn flush(&mut self, node: &Node) {
+        let core = node.coordinator();
         while let Some(id) = self.touched.pop_first() {
             if let Some((hosted, core)) = self.replicas.get_mut(&id).zip(core) {
                 hosted.flush(core, &mut self.inputs);
             }
         }
         if let Some(publisher) = &mut self.publisher {
-            publisher.flush();
+            publisher.flush(node);
         }
         self.flushes.clear();
     }
 
-    /// Ends all replicas and lease guards, because the node has ended.
-    pub(crate) async fn finish(&mut self) {
+    fn take_retirement(&mut self) -> bool {
+        std::mem::take(&mut self.is_retired)
+    }
+
+    fn finish(&mut self, why: ringwright_runtime::Ended) -> BoxFuture<'_, ()> {
+        let why = Ended::of_node(why);
+        for replica in self.replicas.values() {
+            replica.announce_end_of_node(&why);
+        }
         self.replicas.clear();
         self.publisher = None;
-        for task in self.stopping.drain(..) {
-            // The task has already logged any failure.
-            let _ = task.await;
-        }
+        Box::pin(async {
+            for task in self.stopping.drain(..) {
+                // The task has already logged any failure.
+                let _ = task.await;
+            }
+        })
     }
 }
 
 /// What the loop has to remember about an input until the core has answered it.
 #[derive(Clone, Copy)]
-pub(crate) enum InputKind {
+enum InputKind {
     /// The input opens this replica.
     Open(ReplicaId),
     /// The input has commands for this replica.
@@ -282,7 +292,7 @@ pub(crate) enum InputKind {
 }
 
 impl InputKind {
-    pub(crate) fn of(input: &Input) -> Self {
+    fn of(input: &Input) -> Self {
         match input {
             Input::Start(_) => Self::Open(ReplicaId::REGISTRY),
             Input::Open(id, _) => Self::Open(*id),

@@ -19,6 +19,7 @@ use bytes::Bytes;
 use ringwright_knet::{self as knet, Credentials, LinkStatus, NODES_MAX};
 use ringwright_map::VecMap;
 use ringwright_replica::Identity;
+use ringwright_runtime::{BoundKnet, Contact, Knet, files, host};
 use ringwright_stack::coordination::{ClusterInput, Topic, View};
 use ringwright_stack::ring::timing::{Timing, TimingKeys};
 use ringwright_stack::{Config, NodeId};
@@ -27,11 +28,10 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
+use crate::Node;
 use crate::address::{Address, ParsedAddress};
 use crate::error::Refusal;
-use crate::knet::{BoundKnet, Contact, Knet};
 use crate::secret::{Secret, public_credentials};
-use crate::{Node, files, host};
 
 /// How often the nodes that don't answer are looked for. Each address is tried for twice this time.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -388,7 +388,7 @@ impl PeerDirectory {
             && std::mem::take(&mut self.is_changed)
         {
             knet.update(self.transport(*listen));
-            if let Err(error) = node.set_config(self.config()).await {
+            if let Err(error) = node.runtime.reconfigure(self.config()).await {
                 warn!("the list of peers can't be applied: {error}");
             }
         }
@@ -403,7 +403,8 @@ impl PeerDirectory {
         mut key_changes: mpsc::Receiver<KeyChange>,
         key: watch::Sender<u32>,
     ) {
-        let (mut due, mut introductions) = (Instant::now(), node.listen(CONTACTS_MAX).await);
+        let (mut due, mut introductions) =
+            (Instant::now(), node.runtime.listen(CONTACTS_MAX).await);
         loop {
             let mut accepted = None;
             tokio::select! {
@@ -499,7 +500,7 @@ impl PeerDirectory {
 
     /// Notes which nodes answer, forgets unlisted nodes that have gone, and looks up the names of the silent nodes again.
     async fn check_peers(&mut self, node: &Node) {
-        let links = node.links().await.unwrap_or_default();
+        let links = node.runtime.links().await.unwrap_or_default();
         introduce(node, &links).await;
         self.own_name
             .take_if(|_| links.iter().any(|link| link.is_up));
@@ -621,12 +622,13 @@ impl PeerDirectory {
 
 /// Sends the addresses of all reachable nodes to each node that answers but isn't in the ring.
 async fn introduce(node: &Node, links: &[LinkStatus]) {
-    let (members, up) = (node.members().await.unwrap_or_default(), || {
+    let (members, up) = (node.runtime.members().await.unwrap_or_default(), || {
         links.iter().filter(|it| it.is_up)
     });
     let places = up().filter_map(|it| Some((u16::try_from(it.node.0).ok()?, it.address)));
     let bytes = postcard::to_extend(&places.collect::<Vec<_>>(), Topic::Addresses.header());
     let bytes = Bytes::from(bytes.expect("serialization to a vector never fails"));
     let outside = up().filter(|it| !members.contains(&it.node));
-    node.send_direct(outside.map(|it| (it.node, bytes.clone())).collect());
+    node.runtime
+        .send_direct(outside.map(|it| (it.node, bytes.clone())).collect());
 }

@@ -1,5 +1,5 @@
-//! The parts that [`ClusterError`](crate::ClusterError) and the errors of replicas have in common: why a call was refused, why a replica
-//! has stopped, and whether a failed call had any effect.
+//! The parts that [`ClusterError`](crate::ClusterError) and the errors of replicas have in common: why a call was refused, why a node
+//! or a replica has ended, and whether a failed call had any effect.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -26,6 +26,15 @@ pub enum Refusal {
     /// This name of a leadership or an assignment is empty, has more than 255 bytes, or has control characters.
     #[error("{0:?}: a name has 1 to 255 bytes, and no control characters")]
     InvalidName(String),
+    /// The name of a process group or a replica is too long.
+    #[error("the name is too long")]
+    NameTooLong,
+    /// This node already has an open replica of that name.
+    #[error("this node already runs a replica of that name")]
+    AlreadyOpen,
+    /// The node has 4096 sessions and replicas already.
+    #[error("a node has at most 4096 sessions and replicas")]
+    TooManyGroups,
     /// The node has 1024 leaderships and assignments already.
     #[error("a node has at most 1024 leaderships and assignments")]
     TooManyCandidacies,
@@ -53,8 +62,11 @@ pub enum Refusal {
     /// The peer with this id already has the address.
     #[error("node {0} already has this address")]
     AddressTaken(u32),
-    /// This node runs from a corosync.conf, which doesn't list the node with this id.
-    #[error("node {0} isn't in this node's corosync.conf")]
+    /// This node has a fixed list of nodes, which lacks the node with this id. The list comes from a corosync.conf, or from a builder with
+    /// a [quorum](crate::Builder::quorum) or resources.
+    #[error(
+        "node {0} isn't in this node's fixed list of nodes: add it to corosync.conf or to `peers` first"
+    )]
     NotInNodelist(u32),
     /// The node with this id can't be removed, because the remaining running voters wouldn't be a majority.
     #[error("node {0} can't be removed: without it, no majority of the voters would be running")]
@@ -70,7 +82,7 @@ pub enum Refusal {
         "this node belongs to a cluster already: `found` is only for the very first start, never for each start"
     )]
     AlreadyFounded,
-    /// [`Node::vote_among`](crate::Node::vote_among) was called after the node had joined its cluster.
+    /// `corosync::Peer::vote_among` was called after the node had joined its cluster.
     #[error(
         "`vote_among` must come before the node's first call about leaders, shards, replicas or members"
     )]
@@ -100,13 +112,13 @@ pub enum Refusal {
     KeyFromConf,
 }
 
-/// Why a replica, or a node's part in its cluster, has ended.
+/// Why a node or a replica has ended. A replica ends with its node, and then has the node's reason.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Stopped {
-    /// The node has ended; [`Node::ended`](crate::Node::ended) says why.
-    #[error("its node has ended")]
-    NodeEnded,
+pub enum Ended {
+    /// The program has called [`Node::leave`](crate::Node::leave), or has dropped all handles.
+    #[error("the node left the cluster")]
+    Left,
     /// Another disk was started with this node's id, and the voters have permanently retired this node's disk.
     #[error(
         "{}. Leave this machine off. If it is to take over again, stop its successor, and start it with an empty directory",
@@ -122,13 +134,28 @@ pub enum Stopped {
     /// This version of the program can't decode a committed command. The replica keeps its log.
     #[error("{0} was written by another version of this program")]
     UnknownCommand(CommandExcerpt),
-    /// The state can't be loaded or saved, or the runtime that it ran on is gone. The text says which. The replica keeps its log.
+    /// Any other reason, which the text gives. For example, a state can't be loaded or saved, or its runtime is gone. All files are kept.
     #[error("{0}")]
     Failed(String),
 }
 
-impl From<Stop> for Stopped {
-    fn from(stop: Stop) -> Self {
+impl Ended {
+    /// Converts the reason why the event loop has ended.
+    pub(crate) fn of_node(why: ringwright_runtime::Ended) -> Self {
+        match why {
+            ringwright_runtime::Ended::Left => Self::Left,
+            ringwright_runtime::Ended::Retired => Self::Retired,
+            other => Self::Failed(other.to_string()),
+        }
+    }
+
+    /// Returns the reason for a replica that the event loop has dropped without giving a reason.
+    pub(crate) fn with_node() -> Self {
+        Self::Failed("its node has ended".into())
+    }
+
+    /// Converts the reason why the voters have excluded a replica.
+    pub(crate) fn of_stop(stop: Stop) -> Self {
         match stop {
             Stop::Retired => Self::Retired,
             Stop::ShutOut => Self::ShutOut,

@@ -6,11 +6,12 @@
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use ringwright_runtime::host;
 use ringwright_stack::coordination::{ClusterInput, HEARTBEATS};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use crate::{CoordinationRequest, Node, Refusal, StateProgress, host};
+use crate::{CoordinationRequest, Refusal, StateProgress};
 
 /// The default of [`Builder::hang_timeout`](crate::Builder::hang_timeout).
 pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(10);
@@ -92,20 +93,5 @@ impl Heartbeat {
                 let _ = timeout(period, changes.changed()).await;
             }
         });
-    }
-}
-
-impl Node {
-    /// Sets how long the program may hang before this node gives up its leaderships and shards; see
-    /// [`Builder::hang_timeout`](crate::Builder::hang_timeout). Default: 10 s.
-    ///
-    /// This method also works on a node from a corosync.conf. Such a node watches the tokio runtime from which the program made its first
-    /// call about leaders, shards or replicas: the program hangs while that runtime runs no task.
-    ///
-    /// # Errors
-    /// [`Refusal::HangTimeoutTooShort`] for less than 100 ms.
-    pub fn set_hang_timeout(&self, timeout: Duration) -> Result<(), Refusal> {
-        self.heartbeat.set_timeout(HangTimeout::new(timeout)?);
-        Ok(())
     }
 }

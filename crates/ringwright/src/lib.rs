@@ -63,53 +63,20 @@
 //! [keeps it on the caller's runtime](Transport::needs_callers_runtime). A transport for a real network may provide a better timer.
 
 #![warn(clippy::missing_errors_doc)]
-#![cfg_attr(
-    not(feature = "resources"),
-    allow(
-        dead_code,
-        reason = "the event loop is the same in all builds, and some of it is only for resources"
-    )
-)]
 
 mod address;
 mod builder;
-mod clock;
 mod cluster;
 mod coordination;
-mod directory;
-mod driver;
-mod ended;
-mod error;
-mod feed;
-mod files;
 #[cfg(feature = "corosync-conf")]
-pub mod from_conf;
+pub mod corosync;
+mod directory;
+mod error;
+pub mod group;
 mod heartbeat;
-#[doc(hidden)]
-pub mod host;
-#[cfg(feature = "journal")]
-#[doc(hidden)]
-pub mod journal;
-mod knet;
-mod log;
-mod network;
 mod node;
-mod optional;
-mod platform;
-#[doc(hidden)]
-pub mod private_files;
-mod repeats;
 pub mod replica;
-mod request;
-#[cfg(feature = "resources")]
-mod resources;
 mod secret;
-mod session;
-mod sessions;
-mod socket;
-mod statistics;
-mod store;
-mod udp;
 
 pub use address::Address;
 pub use builder::{BuildError, Builder};
@@ -118,40 +85,47 @@ pub use cluster::{
     Assigning, Assignment, ClusterError, Leader, Leadership, LeaseGuard, Members, Owner,
 };
 use coordination::Request as CoordinationRequest;
-pub use driver::{Driver, StartError};
-pub use ended::Ended;
-pub use error::{Effect, Refusal, Stopped};
-pub use feed::{NodeEvent, Reader};
-pub use host::spawn;
-pub use knet::{Knet, KnetSocket};
-pub use network::{Network, NetworkSocket};
-pub use node::{Node, Refused};
-#[doc(hidden)]
-pub use platform::Alarm;
+pub use error::{Effect, Ended, Refusal};
+pub use node::Node;
 use replica::Progress as StateProgress;
 pub use replica::{Replica, State};
-#[cfg(feature = "resources")]
-pub use resources::{Executor, NoExecutor};
-pub use ringwright_knet::{LinkStats, LinkStatus};
-pub use ringwright_stack as sans_io;
-#[doc(no_inline)]
-pub use ringwright_stack::group;
-pub use ringwright_stack::{GroupName, NodeId};
+#[doc(inline)]
+pub use ringwright_stack::ring::FailureDetection;
 pub use secret::key_file;
-pub use session::{GroupSender, GroupSession, SendError};
-pub use sessions::{SESSION_BYTES_MAX, SESSION_EVENTS_MAX, SessionEnded};
-pub use socket::{BATCH_MAX, Batch, Counters, DATAGRAM_MAX, Socket, Transport};
-#[doc(hidden)]
-pub use statistics::{KnetStatistics, Statistics, Times};
-pub use store::{FileStore, MemoryStore, Store};
-pub use udp::{MulticastGroup, SendThread, Udp, UdpSocket};
 
-/// A boxed future.
+/// Spawns a task on tokio's current runtime, like [`tokio::spawn`], within the current `tracing` span.
 ///
-/// rustc compiles the body of an `async fn` in every crate that awaits it, even if the function isn't generic. So the large functions
-/// behind the public API return this type instead. They are then compiled once, in this crate, and not again after each edit to the program
-/// that calls them.
-type BoxFuture<'a, T> = std::pin::Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+/// On a real machine there is no other difference. On a host of `ringwright-turmoil`, the task also stops while its process is paused,
+/// and its panic fails the test. A task from `tokio::spawn` would keep running, and tokio would only print its panic.
+///
+/// ```
+/// # tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
+/// let task = ringwright::spawn(async { 6 * 7 });
+/// assert_eq!(task.await.unwrap(), 42);
+/// # });
+/// ```
+///
+/// # Panics
+/// Panics outside a tokio runtime.
+pub fn spawn<T: Send + 'static>(
+    task: impl Future<Output = T> + Send + 'static,
+) -> tokio::task::JoinHandle<T> {
+    ringwright_runtime::host::spawn(task)
+}
+
+/// What ringwright's own tests and simulations need. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    /// Returns the program's handle for an event loop that has just started, with any transport and store.
+    pub fn adopt(runtime: ringwright_runtime::NodeHandle) -> crate::Node {
+        crate::Node::new(runtime)
+    }
+
+    /// Returns the handle to a node's event loop.
+    pub fn runtime(node: &crate::Node) -> &ringwright_runtime::NodeHandle {
+        &node.runtime
+    }
+}
 
 /// The examples of the README are tests.
 #[cfg(doctest)]

@@ -1,56 +1,14 @@
-//! [`Node`], the handle through which a program talks to a running node.
-//!
-//! Each method sends a request to the node's event loop and waits for the answer. The methods for leaders, shards and peers are in the
-//! module `cluster`, and those for replicas in `replica`.
+//! [`Node`], the handle through which a program talks to a running node. Most of its methods are beside their subjects, in the modules
+//! `cluster`, `group`, `replica` and `resource`.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 
-use bytes::Bytes;
-use ringwright_stack::group::Process;
-#[cfg(feature = "resources")]
-use ringwright_stack::manager::ChangeError;
-use ringwright_stack::{
-    Config, Event, GroupName, Input, Instant, KillReason, Node as Core, NodeId, QuorumCall,
-    Rejected,
-};
-use tokio::sync::{OnceCell, mpsc, oneshot, watch};
+use ringwright_runtime::NodeHandle;
+use tokio::sync::{OnceCell, mpsc};
 
-use crate::clock::Clock;
-use crate::feed::{NodeEvent, Reader, Source};
-use crate::request::{Control, Outbox, SessionRequest};
-use crate::session::GroupSession;
-use crate::sessions::{self, Member};
-use crate::{Builder, Counters, Ended, LinkStatus, Statistics};
-
-/// Why a node refuses a request.
-#[derive(Clone, Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum Refused {
-    /// The node has not started yet: it is waiting for its address to be on this machine.
-    #[error("the node has not started: its address is not on this machine yet")]
-    NotStarted,
-    /// The node rejected the request; nothing changed.
-    #[error("{0}")]
-    Rejected(Rejected),
-    /// The process group's name is longer than 127 bytes.
-    #[error("the group's name is longer than 127 bytes")]
-    GroupName,
-    /// The new configuration lists the node with this id without an address; nothing changed.
-    #[error("the configuration has no address for node {0}")]
-    NoAddress(NodeId),
-    /// This node was started by a [`Builder`], so the cluster agrees on its configuration. Use [`Node::add_peer`] instead.
-    #[error("the cluster agrees on this node's configuration: use `add_peer` and `remove_peer`")]
-    Built,
-    /// A change of the resource configuration failed.
-    #[cfg(feature = "resources")]
-    #[error("{0}")]
-    Change(ChangeError),
-    /// The node has ended.
-    #[error("{0}")]
-    Ended(Ended),
-}
+use crate::coordination::Coordination;
+use crate::heartbeat::Heartbeat;
+use crate::{Builder, Ended};
 
 /// A handle to a running node. Clones refer to the same node. The node leaves the cluster cleanly once all its handles have been dropped,
 /// including its sessions, replicas, leaderships, assignments and lease guards.
@@ -61,26 +19,16 @@ pub enum Refused {
 /// [`Node::builder`] has an example.
 #[derive(Clone, Debug)]
 pub struct Node {
-    /// This node's id.
-    pub(crate) me: NodeId,
-    /// The node's clock.
-    pub(crate) clock: Clock,
-    /// The channels to the event loop.
-    pub(crate) outbox: Outbox,
-    /// Creates readers of the node's events.
-    pub(crate) feed: Source,
+    /// The handle to the event loop.
+    pub(crate) runtime: NodeHandle,
     /// The handle for leaders, shards and peers. A node from a corosync.conf creates it at the first such call.
     pub(crate) cluster: Arc<OnceCell<crate::ClusterHandle>>,
     /// The channel for requests about replicas, leaders and shards.
     pub(crate) coordination: mpsc::UnboundedSender<crate::CoordinationRequest>,
     /// Tells the node that the program still runs.
-    pub(crate) heartbeat: crate::heartbeat::Heartbeat,
+    pub(crate) heartbeat: Heartbeat,
     /// The `tracing` span in which the node logs.
     pub(crate) span: tracing::Span,
-    /// The directory for stored state, which is also the default directory for replicas.
-    pub(crate) directory: Option<Arc<std::path::Path>>,
-    /// Becomes `Some` when the node has ended.
-    pub(crate) ended: watch::Receiver<Option<Ended>>,
 }
 
 impl Node {
@@ -107,12 +55,17 @@ impl Node {
         Builder::new(me)
     }
 
-    /// Returns a channel with the address lists that other nodes' peer directories send. Up to `capacity` of them are queued.
-    pub(crate) async fn listen(&self, capacity: usize) -> mpsc::Receiver<Bytes> {
-        let (listener, datagrams) = mpsc::channel(capacity);
-        // If the loop is gone, the channel is closed.
-        let _ = self.outbox.control.send(Control::Listen(listener)).await;
-        datagrams
+    /// Wraps an event loop that has just started, and gives the loop its part for replicas, leaders and shards.
+    pub(crate) fn new(runtime: NodeHandle) -> Self {
+        let (coordination, requests) = mpsc::unbounded_channel();
+        runtime.attach(Box::new(Coordination::new(requests)));
+        Self {
+            runtime,
+            cluster: Arc::default(),
+            coordination,
+            heartbeat: Heartbeat::default(),
+            span: tracing::Span::current(),
+        }
     }
 
     /// Sends a request about replicas, leaders or shards. If the node has ended, the request is dropped, with any sender of a reply.
@@ -127,20 +80,6 @@ impl Node {
             .is_some_and(crate::ClusterHandle::is_built)
     }
 
-    /// Waits until the node has started, and returns the ids of its nodelist.
-    pub(crate) async fn nodelist(&self) -> Result<BTreeSet<u32>, Refused> {
-        self.until(|_| true).await?;
-        self.query(|node| node.config().nodes().iter().map(|it| it.id.0).collect())
-            .await
-    }
-
-    /// Sends datagrams directly to other nodes, bypassing the ring. They may be lost.
-    pub(crate) fn send_direct(&self, datagrams: Vec<(NodeId, Bytes)>) {
-        if !datagrams.is_empty() {
-            let _ = self.outbox.control.try_send(Control::Direct(datagrams));
-        }
-    }
-
     /// Returns a handle for the peer directory's task. It lacks the handle to the cluster, because that task must not keep the cluster
     /// alive.
     pub(crate) fn without_cluster(&self) -> Self {
@@ -152,253 +91,8 @@ impl Node {
 
     /// Returns the node's id.
     #[must_use]
-    pub fn me(&self) -> NodeId {
-        self.me
-    }
-
-    /// Returns the current time on the node's clock, which is the clock of all instants in its events.
-    #[must_use]
-    pub fn now(&self) -> Instant {
-        self.clock.now()
-    }
-
-    /// Returns the members of the current ring, ascending.
-    ///
-    /// # Errors
-    /// [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node has ended.
-    pub async fn members(&self) -> Result<Vec<NodeId>, Refused> {
-        self.query(|node| node.engine().ring().members().to_vec())
-            .await
-    }
-
-    /// Joins a process group as a new process. Its pid is this program's process id, incremented for each session.
-    ///
-    /// Waits until the node has started. If the future is dropped, the process leaves the group again.
-    ///
-    /// # Errors
-    /// If the name is longer than 127 bytes, the process is in the group already, or the node has ended.
-    pub async fn join(&self, group: impl TryInto<GroupName>) -> Result<GroupSession, Refused> {
-        static SESSIONS: AtomicU32 = AtomicU32::new(0);
-        let pid = match crate::host::simulated() {
-            Some(host) => u32::try_from(host.random() >> 33).unwrap_or(1),
-            None => std::process::id().wrapping_add(SESSIONS.fetch_add(1, Ordering::Relaxed)),
-        };
-        self.join_as(pid, group).await
-    }
-
-    /// Joins a process group as process `pid` of this node, which must not be in it.
-    ///
-    /// Waits until the node has started. If the future is dropped, the process leaves the group again.
-    ///
-    /// # Errors
-    /// If the name is longer than 127 bytes, the process is in the group already, or the node has ended.
-    pub async fn join_as(
-        &self,
-        pid: u32,
-        group: impl TryInto<GroupName>,
-    ) -> Result<GroupSession, Refused> {
-        let group = group.try_into().map_err(|_| Refused::GroupName)?;
-        let process = Process { node: self.me, pid };
-        let member = Member { group, pid };
-        let (mailbox, events, shared) = sessions::mailbox();
-        let (reply, answer) = oneshot::channel();
-        let request = SessionRequest::Join {
-            member: member.clone(),
-            mailbox,
-            reply,
-        };
-        // Create the session first: dropping it, even with this future, undoes the join.
-        let session = GroupSession::new(self.clone(), process, member, events, shared);
-        if self.outbox.requests.send(request).await.is_err() {
-            return Err(Refused::Ended(self.ended().await));
-        }
-        match answer.await {
-            Ok(Ok(())) => Ok(session),
-            Ok(Err(rejected)) => Err(Refused::Rejected(rejected)),
-            Err(_) => Err(Refused::Ended(self.ended().await)),
-        }
-    }
-
-    /// Returns all events from now on, in one order: of the ring, its quorum, resources, and all process groups.
-    ///
-    /// Group messages only pass through the feed while it has readers.
-    #[must_use]
-    pub fn feed(&self) -> Reader<NodeEvent> {
-        self.feed.all_events()
-    }
-
-    /// Returns the events of the ring, its quorum and its services from now on: a part of [`Node::feed`].
-    #[must_use]
-    pub fn events(&self) -> Reader<Event> {
-        let pick = |event| match event {
-            NodeEvent::Node(event) => Some(event),
-            _ => None,
-        };
-        self.feed.selected_events(pick)
-    }
-
-    /// Runs a closure on the sans-IO node, between two of its inputs, and returns the closure's result.
-    ///
-    /// # Errors
-    ///
-    /// [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node has ended.
-    pub async fn query<T: Send + 'static>(
-        &self,
-        ask: impl FnOnce(&Core) -> T + Send + 'static,
-    ) -> Result<T, Refused> {
-        let (reply, answer) = oneshot::channel();
-        let query = move |node: Option<&Core>| {
-            // The caller may be gone.
-            let _ = reply.send(node.map(ask));
-        };
-        self.request(Control::Query(Box::new(query)), answer)
-            .await?
-            .ok_or(Refused::NotStarted)
-    }
-
-    /// Waits until a condition on the node holds. It is checked after each input.
-    ///
-    /// # Errors
-    /// [`Refused::Ended`] if the node has ended.
-    pub async fn until(
-        &self,
-        holds: impl Fn(&Core) -> bool + Send + 'static,
-    ) -> Result<(), Refused> {
-        let (reply, answer) = oneshot::channel();
-        let mut reply = Some(reply);
-        let done = move |node: &Core| {
-            let gone = reply.as_ref().is_none_or(oneshot::Sender::is_closed);
-            if !gone && holds(node) {
-                // The caller may have gone in the meantime.
-                let _ = reply.take().map(|reply| reply.send(()));
-            }
-            gone || reply.is_none()
-        };
-        self.request(Control::Until(Box::new(done)), answer).await
-    }
-
-    /// Calls votequorum, as `corosync-quorumtool` does.
-    ///
-    /// If the future is dropped, the call takes effect completely or not at all.
-    ///
-    /// # Errors
-    /// [`Refused::Rejected`] if the node refuses the call. Otherwise as [`Node::query`].
-    pub async fn quorum_call(&self, call: QuorumCall) -> Result<(), Refused> {
-        self.call(Input::Quorum(call)).await
-    }
-
-    /// Asks all members of the ring to reload corosync.conf, as `corosync-cfgtool -R` does. Returns when the node has accepted
-    /// the request. [`Event::Reload`] then reports that it has reached the members; a program that is configured by a file
-    /// responds with [`Node::reconfigure`].
-    ///
-    /// If the future is dropped, the call takes effect completely or not at all.
-    ///
-    /// # Errors
-    /// [`Refused::Rejected`] if the node refuses the call. Otherwise as [`Node::query`].
-    pub async fn reload(&self) -> Result<(), Refused> {
-        self.call(Input::Reload).await
-    }
-
-    /// Pass `true` while a local client, such as Pacemaker, dlm or sbd, fences the nodes that leave the membership. The whole ring then
-    /// uses corosync's timeouts (`token` + `consensus`) instead of fast failure detection, so that a short pause gets no node fenced.
-    /// Default: `false`.
-    ///
-    /// The other members learn of the change before any message that this node sends afterwards. If the future is dropped, the call takes
-    /// effect completely or not at all.
-    ///
-    /// # Errors
-    ///
-    /// [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node has ended.
-    pub async fn set_conservative_timeouts(&self, is_needed: bool) -> Result<(), Refused> {
-        self.call(Input::ConservativeTimeouts(is_needed)).await
-    }
-
-    /// Makes a member of the ring exit at once, as `corosync-cfgtool -k` does. The reason goes to its log.
-    ///
-    /// If the future is dropped, the call takes effect completely or not at all.
-    ///
-    /// # Errors
-    /// [`Refused::Rejected`] if the node refuses the call. Otherwise as [`Node::query`].
-    pub async fn kill(&self, node: NodeId, reason: KillReason) -> Result<(), Refused> {
-        self.call(Input::Kill { node, reason }).await
-    }
-
-    /// Applies a new configuration to the running node: nodes, timers, the version and votes. The socket stays open. Settings that are
-    /// fixed at startup must not change; see [`Input::Reconfigure`].
-    ///
-    /// If the future is dropped, the call takes effect completely or not at all.
-    ///
-    /// # Errors
-    ///
-    /// [`Refused::Rejected`] if a fixed setting differs, [`Refused::NoAddress`] if a new node has no address, and [`Refused::Built`] if
-    /// this node was started by a [`Builder`]. Nothing changes then.
-    pub async fn reconfigure(&self, config: Config) -> Result<(), Refused> {
-        if self.is_built() {
-            return Err(Refused::Built);
-        }
-        self.set_config(config).await
-    }
-
-    /// Applies a new configuration, even to a node that was started by a [`Builder`].
-    pub(crate) async fn set_config(&self, config: Config) -> Result<(), Refused> {
-        let (reply, answer) = oneshot::channel();
-        let control = Control::Reconfigure(Box::new(config), reply);
-        self.request(control, answer).await?
-    }
-
-    /// Feeds an input to the node, and returns whether the node accepted it.
-    async fn call(&self, call: Input) -> Result<(), Refused> {
-        let (reply, answer) = oneshot::channel();
-        match self.request(Control::Call(call, reply), answer).await? {
-            Some(result) => result.map_err(Refused::Rejected),
-            None => Err(Refused::NotStarted),
-        }
-    }
-
-    /// Returns the number of datagrams dropped or not sent since the start.
-    ///
-    /// # Errors
-    /// [`Refused::Ended`] if the node has ended.
-    pub async fn counters(&self) -> Result<Counters, Refused> {
-        let (reply, answer) = oneshot::channel();
-        self.request(Control::Counters(reply), answer).await
-    }
-
-    /// Returns the state of every link to every other node, ordered by node and link. The list is empty without knet, and while none of the
-    /// node's addresses is on this machine.
-    ///
-    /// # Errors
-    ///
-    /// [`Refused::Ended`] if the node has ended.
-    pub async fn links(&self) -> Result<Vec<LinkStatus>, Refused> {
-        let knet = self.statistics().await?.knet;
-        Ok(knet.map(|knet| knet.links).unwrap_or_default())
-    }
-
-    /// Returns what the loop and the sockets have measured.
-    ///
-    /// # Errors
-    /// [`Refused::Ended`] if the node has ended.
-    pub async fn statistics(&self) -> Result<Statistics, Refused> {
-        let (reply, answer) = oneshot::channel();
-        self.request(Control::Statistics(reply), answer).await
-    }
-
-    /// Stops this node's resources as [`Node::leave`] does, and waits until the node could leave. It stays in the ring for the programs
-    /// that still need it, but runs no resources again.
-    ///
-    /// If the future is dropped, the resources are either all stopped, or stay as they were.
-    ///
-    /// # Errors
-    /// [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node has ended.
-    #[cfg(feature = "resources")]
-    pub async fn stop_resources(&self) -> Result<(), Refused> {
-        self.call(Input::StopResources).await?;
-        self.until(|node| {
-            node.manager()
-                .is_none_or(ringwright_stack::manager::Manager::can_leave)
-        })
-        .await
+    pub fn me(&self) -> u32 {
+        self.runtime.me().0
     }
 
     /// Leaves the cluster cleanly, and waits until the node has ended. Pending messages are sent first, and the other nodes form their next
@@ -409,31 +103,11 @@ impl Node {
     ///
     /// If the future is dropped, the node either leaves completely or stays as it was.
     pub async fn leave(&self) -> Ended {
-        // If the loop is gone, the node has already ended.
-        let _ = self.outbox.control.send(Control::Leave).await;
-        self.ended().await
+        Ended::of_node(self.runtime.leave().await)
     }
 
     /// Waits until the node has ended. Cancel safe.
     pub async fn ended(&self) -> Ended {
-        let mut ended = self.ended.clone();
-        match ended.wait_for(Option::is_some).await {
-            Ok(ended) => ended.clone().unwrap_or(Ended::Aborted),
-            Err(_) => Ended::Aborted,
-        }
-    }
-
-    /// Sends a control request to the event loop, and waits for the answer.
-    pub(crate) async fn request<T>(
-        &self,
-        control: Control,
-        answer: oneshot::Receiver<T>,
-    ) -> Result<T, Refused> {
-        // If the loop is gone, so is the sender of the answer.
-        let _ = self.outbox.control.send(control).await;
-        match answer.await {
-            Ok(answer) => Ok(answer),
-            Err(_) => Err(Refused::Ended(self.ended().await)),
-        }
+        Ended::of_node(self.runtime.ended().await)
     }
 }

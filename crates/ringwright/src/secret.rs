@@ -7,11 +7,11 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use ringwright_knet::{Cipher, Credentials, Hash, Key, Suite};
+use ringwright_runtime::private_files::with_path;
+use ringwright_runtime::{host, platform};
 use zeroize::Zeroizing;
 
 use crate::error::Refusal;
-use crate::private_files::with_path;
-use crate::{host, platform};
 
 /// The shortest accepted secret, in bytes.
 const LEN_MIN: usize = 16;

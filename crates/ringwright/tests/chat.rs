@@ -7,7 +7,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
 
-use crate::common::{lacks_addresses, loopback};
+use crate::common::localhost;
 
 /// Maximum duration of the test.
 const TIME_LIMIT: Duration = Duration::from_mins(1);
@@ -35,11 +35,8 @@ async fn until(lines: &mut Lines<BufReader<ChildStdout>>, wanted: &str) {
 
 #[tokio::test]
 async fn all_participants_see_the_same_order() {
-    if lacks_addresses() {
-        return;
-    }
     let test = async {
-        let peers = [201, 202, 203].map(|node| loopback(1024 + node).to_string());
+        let peers = [201, 202, 203].map(|node| localhost(1024 + node).to_string());
         let peers = peers.join(",");
         let mut chats = [1, 2, 3].map(|me| start(me, &peers));
         for (_, lines) in &mut chats {

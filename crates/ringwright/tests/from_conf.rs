@@ -1,8 +1,8 @@
 //! Nodes from a corosync.conf.
 
-use ringwright::Network;
-use ringwright::from_conf::{ConfError, Settings, resolve, settings, unsupported};
 use ringwright_config::Config;
+use ringwright_runtime::Network;
+use ringwright_runtime::from_conf::{ConfError, Settings, resolve, settings, unsupported};
 use ringwright_stack::NodeId;
 
 const NODES: &str = "nodelist {
@@ -27,7 +27,7 @@ fn config(totem: &str, rest: &str) -> Config {
         .unwrap()
 }
 
-fn udp(settings: &Settings) -> &ringwright::Udp {
+fn udp(settings: &Settings) -> &ringwright_runtime::Udp {
     match &settings.transport {
         Network::Udp(udp) => udp,
         Network::Knet(_) => panic!("knet"),
@@ -204,4 +204,28 @@ mcastport: 6000
     assert_eq!(own(1), ["127.0.0.1:5405", "127.0.0.1:6000"]);
     assert_eq!(own(2), ["192.168.56.3:5405", "10.0.0.3:6000"]);
     assert_eq!(settings(&config, NodeId(2)).unwrap().node.net_mtu(), 65446);
+}
+
+#[tokio::test]
+async fn a_peer_takes_a_new_node_from_a_changed_file() {
+    use crate::common::{LoopbackCluster, TIME_LIMIT, lacks_addresses};
+
+    if lacks_addresses() {
+        return;
+    }
+    let (cluster, directory) = (LoopbackCluster::of_test(47), tempfile::tempdir().unwrap());
+    let conf = async |me, count| cluster.conf(directory.path(), me, count).await;
+    let (mut first, _second) = (
+        conf(1, 1).await.start().unwrap(),
+        conf(2, 2).await.start().unwrap(),
+    );
+    let mut members = first.node().watch_members().await.unwrap();
+    first.reconfigure(conf(2, 2).await).await.unwrap_err();
+    first.reconfigure(conf(1, 2).await).await.unwrap();
+    // Like corosync, the second node knows nothing of leaders. It is a member all the same.
+    let joined = members.wait_for(|it| it.is_quorate && it.present.len() == 2);
+    tokio::time::timeout(TIME_LIMIT, joined)
+        .await
+        .unwrap()
+        .unwrap();
 }

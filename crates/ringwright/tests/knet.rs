@@ -5,10 +5,10 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use crate::common::{TIME_LIMIT, group, in_ring_of, lacks_addresses, loopback, members, messages};
-use ringwright::{Driver, Knet, MemoryStore, Node, NodeId};
 use ringwright_knet::{Config as Links, Credentials, Key, Suite};
-use ringwright_stack::Config;
+use ringwright_runtime::{Driver, Knet, MemoryStore, NodeHandle};
 use ringwright_stack::ring::timing::{Timing, TimingKeys};
+use ringwright_stack::{Config, NodeId};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -22,7 +22,7 @@ fn address(test: u8, node: u8, link: u8) -> SocketAddr {
 type Present = BTreeMap<IpAddr, watch::Sender<bool>>;
 
 /// Starts node `me` of three with two links.
-fn start(test: u8, me: u8) -> (Node, Present) {
+fn start(test: u8, me: u8) -> (NodeHandle, Present) {
     // The token timeout is four times what the links' timers are made for, so a busy machine changes links in time too.
     let keys = TimingKeys {
         token: Some(4000),
@@ -59,7 +59,7 @@ fn start(test: u8, me: u8) -> (Node, Present) {
 }
 
 /// Sends from each node, up to a length that takes many packets, and compares what all receive.
-async fn see_the_same(nodes: &[Node]) {
+async fn see_the_same(nodes: &[NodeHandle]) {
     let mut sessions = Vec::new();
     for node in nodes {
         node.until(in_ring_of(&[1, 2, 3])).await.unwrap();
@@ -86,7 +86,7 @@ async fn see_the_same(nodes: &[Node]) {
     assert!(seen[0] == seen[1] && seen[0] == seen[2]);
 }
 
-async fn until_up(node: &Node, count: usize) {
+async fn until_up(node: &NodeHandle, count: usize) {
     while node
         .links()
         .await
@@ -112,7 +112,7 @@ async fn a_ring_lasts_while_one_link_works() {
         for node in &nodes {
             until_up(node, 4).await;
         }
-        let rings = |node: &Node| {
+        let rings = |node: &NodeHandle| {
             let node = node.clone();
             async move {
                 node.query(|node| node.engine().ring().ring_id())

@@ -11,9 +11,9 @@ use crate::common::{
     lacks_error_reports, lacks_multicast, members, messages,
 };
 use bytes::Bytes;
-use ringwright::{
-    Batch, Counters, Driver, Ended, MemoryStore, Node, NodeEvent, Refused, SendError, SessionEnded,
-    Socket, Transport,
+use ringwright_runtime::{
+    Batch, Counters, Driver, Ended, MemoryStore, NodeEvent, NodeHandle, RequestError, SendError,
+    SessionEnded, Socket, Transport,
 };
 use ringwright_stack::ring::timing::{Timing, TimingKeys};
 use ringwright_stack::{
@@ -34,7 +34,7 @@ async fn with_time_limit(test: impl Future<Output = ()>) {
 }
 
 /// Waits until these three form one ring, lets each send 200 messages at once, and compares what they receive.
-async fn see_the_same(nodes: &[Node; 3]) {
+async fn see_the_same(nodes: &[NodeHandle; 3]) {
     let mut sessions = Vec::new();
     for node in nodes {
         node.until(in_ring_of(&[1, 2, 3])).await.unwrap();
@@ -102,7 +102,7 @@ async fn a_node_can_leave_and_rejoin() {
         two.until(in_ring_of(&[1, 2])).await.unwrap();
         assert!(matches!(
             three.query(|_| ()).await,
-            Err(Refused::Ended(Ended::Left))
+            Err(RequestError::Ended(Ended::Left))
         ));
 
         let seq = store.stable().ring_seq;
@@ -145,7 +145,7 @@ async fn a_node_starts_when_its_address_appears() {
         one.until(in_ring_of(&[1, 2])).await.unwrap();
         assert!(matches!(
             three.query(|_| ()).await,
-            Err(Refused::NotStarted)
+            Err(RequestError::NotStarted)
         ));
         address.send_replace(true);
         three.until(in_ring_of(&[1, 2, 3])).await.unwrap();
@@ -334,7 +334,10 @@ async fn sessions_leave_when_asked_and_when_dropped() {
         let mut reader = node.join_as(1, group()).await.unwrap();
         let mut leaver = node.join_as(2, group()).await.unwrap();
         let again = node.join_as(2, group()).await;
-        assert!(matches!(again, Err(Refused::Rejected(Rejected::Join(_)))));
+        assert!(matches!(
+            again,
+            Err(RequestError::Rejected(Rejected::Join(_)))
+        ));
         members(&mut reader, 2).await;
         leaver.leave().await.unwrap();
         while leaver.recv().await.is_ok() {}
@@ -395,7 +398,7 @@ async fn a_node_can_be_added_to_the_nodelist() {
         let other_id = two.reconfigure(listed(&cluster, 1, 2)).await;
         assert!(matches!(
             other_id,
-            Err(Refused::Rejected(Rejected::Config(_)))
+            Err(RequestError::Rejected(Rejected::Config(_)))
         ));
     })
     .await;
@@ -409,7 +412,7 @@ async fn an_operators_call_is_answered() {
         node.until(in_ring_of(&[1])).await.unwrap();
         let refused = node.quorum_call(QuorumCall::SetExpected(0)).await;
         assert!(
-            matches!(refused, Err(Refused::Rejected(Rejected::Quorum(_)))),
+            matches!(refused, Err(RequestError::Rejected(Rejected::Quorum(_)))),
             "{refused:?}"
         );
         node.quorum_call(QuorumCall::SetExpected(1)).await.unwrap();
@@ -488,7 +491,10 @@ async fn binding_is_retried() {
         let cluster = LoopbackCluster::of_test(11);
         let taken = UdpSocket::bind(cluster.socket_address(1)).await.unwrap();
         let node = cluster.start(1);
-        assert!(matches!(node.query(|_| ()).await, Err(Refused::NotStarted)));
+        assert!(matches!(
+            node.query(|_| ()).await,
+            Err(RequestError::NotStarted)
+        ));
         drop(taken);
         node.until(in_ring_of(&[1])).await.unwrap();
     })

@@ -1,16 +1,17 @@
 //! Replicas on three nodes of this process.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
+use ringwright::internal::adopt;
 use ringwright::replica::{ApplyError, OpenError};
 use ringwright::{Node, Replica, State};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::common::{LoopbackCluster, localhost};
+use crate::common::{LoopbackCluster, lacks_addresses, localhost};
 
 /// Numbers in the order in which they were committed.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -201,7 +202,7 @@ async fn lone_node(base: u8) -> Node {
 
 /// Opens a replica that only its own node stores.
 async fn alone<S: State>(node: &Node, state: S, directory: &Path) -> Result<Replica<S>, OpenError> {
-    let replica = node.replica("alone", state).among([node.me().0]);
+    let replica = node.replica("alone", state).among([node.me()]);
     let replica = replica.store(directory.join(node.me().to_string()));
     replica.timeout(Duration::from_secs(30)).await
 }
@@ -277,33 +278,39 @@ impl State for Blocking {
     }
 }
 
-/// Starts one of two voters, from a builder or as from a corosync.conf. Its program may hang for 2 s.
-async fn start_voter(me: u8, is_built: bool) -> Node {
+/// Starts one of two voters, from a builder or from a corosync.conf in a directory. Its program may hang for 2 s.
+async fn start_voter(me: u8, directory: Option<PathBuf>) -> Node {
     let hang_timeout = Duration::from_secs(2);
-    if is_built {
+    let Some(directory) = directory else {
         let peers = (1..=2).map(|id| (u32::from(id), localhost(768 + 160 + id)));
         let builder = Node::builder(me.into()).key([7; 32]).peers(peers);
         let builder = builder.token_timeout(Duration::from_secs(1));
         return builder.hang_timeout(hang_timeout).start().await.unwrap();
-    }
-    let node = LoopbackCluster::of_test(48).start(me);
-    node.vote_among([1, 2]).await.unwrap();
-    node.set_hang_timeout(hang_timeout).unwrap();
-    node
+    };
+    let peer = LoopbackCluster::of_test(48)
+        .conf(&directory, me, 3)
+        .await
+        .start()
+        .unwrap();
+    peer.vote_among([1, 2]).await.unwrap();
+    peer.set_hang_timeout(hang_timeout).unwrap();
+    peer.node().clone()
 }
 
 #[tokio::test]
 async fn a_program_that_hangs_still_votes_and_loses_its_leadership() {
     // The two cases share the gate.
-    for is_built in [true, false] {
-        hang(is_built).await;
+    hang(None).await;
+    if !lacks_addresses() {
+        let directory = tempfile::tempdir().unwrap();
+        hang(Some(directory.path().into())).await;
     }
 }
 
 /// Node 1 leads, and its program has one thread, which `apply` blocks. Node 2 can only commit together with node 1.
-async fn hang(is_built: bool) {
-    let start = async move |me| {
-        let node = start_voter(me, is_built).await;
+async fn hang(directory: Option<PathBuf>) {
+    let start = async |me, directory| {
+        let node = start_voter(me, directory).await;
         let replica = node
             .replica("blocking", Blocking)
             .in_memory()
@@ -313,8 +320,9 @@ async fn hang(is_built: bool) {
     let ((open, gate), (leads, first_token)) = (mpsc::channel(), oneshot::channel());
     let (done, is_done) = oneshot::channel::<()>();
     *GATE.lock().unwrap() = Some(gate);
+    let same = directory.clone();
     let program = async move {
-        let (_replica, node) = start(1).await;
+        let (_replica, node) = start(1, same).await;
         let guard = node.lead("indexer").await.unwrap().won().await.unwrap();
         leads.send(guard.token()).unwrap();
         is_done.await.unwrap();
@@ -328,7 +336,7 @@ async fn hang(is_built: bool) {
         runtime.unwrap().block_on(program)
     });
 
-    let (replica, node) = start(2).await;
+    let (replica, node) = start(2, directory).await;
     let first_token = first_token.await.unwrap();
     let candidacy = node.lead("indexer").await.unwrap();
     for _ in 0..20 {
@@ -343,7 +351,7 @@ async fn hang(is_built: bool) {
 #[tokio::test]
 async fn a_majority_of_nodes_from_a_nodelist_creates_a_replica() {
     let cluster = LoopbackCluster::of_test(49);
-    let nodes = [1, 2, 3].map(|me| cluster.start(me));
+    let nodes = [1, 2, 3].map(|me| adopt(cluster.start(me)));
     let open = async |at: usize, name| {
         let replica = nodes[at].replica(name, List::default()).in_memory();
         replica.timeout(Duration::from_secs(30)).await.unwrap()

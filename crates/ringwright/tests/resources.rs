@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use crate::common::{Disk, LoopbackCluster, OnCallersRuntime, TIME_LIMIT};
-use ringwright::{Driver, Executor, MemoryStore, Node, Refused, Store};
+use ringwright_runtime::{Driver, Executor, MemoryStore, NodeHandle, RequestError, Store};
 use ringwright_stack::manager::{Change, ChangeError, Event, Settings};
 use ringwright_stack::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
 use tokio::runtime::Runtime;
@@ -93,18 +93,18 @@ fn configuration(timeout: &str) -> Change {
     }
 }
 
-fn start(cluster: &LoopbackCluster, agent: Agent) -> Node {
+fn start(cluster: &LoopbackCluster, agent: Agent) -> NodeHandle {
     start_on(cluster, agent, MemoryStore::default())
 }
 
-fn start_on(cluster: &LoopbackCluster, agent: Agent, store: impl Store) -> Node {
+fn start_on(cluster: &LoopbackCluster, agent: Agent, store: impl Store) -> NodeHandle {
     let me = agent.node;
     let config = cluster.config(me).with_resources(Some(Settings::default()));
     let address = watch::channel(true).1;
     Driver::start_with(config, 7, cluster.network(me), store, address, agent).unwrap()
 }
 
-async fn agree(node: &Node, members: usize) {
+async fn agree(node: &NodeHandle, members: usize) {
     let agreed = move |node: &ringwright_stack::Node| {
         let manager = node.manager().unwrap();
         manager.is_quorate() && manager.is_idle() && manager.members().len() == members
@@ -113,7 +113,7 @@ async fn agree(node: &Node, members: usize) {
 }
 
 /// Waits until the resource has been started on a node.
-async fn started(node: &Node, at: u32) {
+async fn started(node: &NodeHandle, at: u32) {
     let runs = move |node: &ringwright_stack::Node| {
         let nodes = &node.manager().unwrap().shared().nodes;
         let status = nodes.iter().find(|(id, _)| id.0 == at);
@@ -227,7 +227,7 @@ async fn a_change_needs_a_quorum() {
             .unwrap();
         let refused = one.change(configuration("20s")).await.unwrap_err();
         assert!(
-            matches!(refused, Refused::Change(ChangeError::NoQuorum)),
+            matches!(refused, RequestError::Change(ChangeError::NoQuorum)),
             "{refused}"
         );
         let two = start(&cluster, agent(2));
@@ -271,7 +271,7 @@ async fn a_full_disk_only_delays_the_acknowledgement() {
             };
             match answer {
                 Ok(_) => break,
-                Err(Refused::Change(ChangeError::Lost | ChangeError::NoQuorum)) => {}
+                Err(RequestError::Change(ChangeError::Lost | ChangeError::NoQuorum)) => {}
                 Err(other) => panic!("{other}"),
             }
         }

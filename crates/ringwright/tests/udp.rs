@@ -7,7 +7,7 @@ use crate::common::{
     LoopbackCluster, TIME_LIMIT, lacks_addresses, lacks_error_reports, lacks_multicast,
 };
 use bytes::Bytes;
-use ringwright::{Batch, Socket, Transport, UdpSocket};
+use ringwright_runtime::{Batch, Socket, Transport, UdpSocket};
 use ringwright_stack::{NodeId, Target};
 use socket2::{Domain, Type};
 use tokio::time::timeout;

@@ -1,6 +1,6 @@
 //! The disk of a simulated machine. Its syncs take time, it can fill up or fail, and it loses what wasn't synced when the power fails.
 //!
-//! A node's files go to this disk through `ringwright::host::Disk`. A test gets it from [`SimHosts::disk`](crate::SimHosts::disk) to cause
+//! A node's files go to this disk through `ringwright_runtime::host::Disk`. A test gets it from [`SimHosts::disk`](crate::SimHosts::disk) to cause
 //! disk faults.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -10,8 +10,8 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use ringwright::host;
 use ringwright_faults::Rng;
+use ringwright_runtime::host;
 
 /// The files on a disk, as [`Disk::backup`] returns them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -13,9 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut};
-use ringwright::DATAGRAM_MAX;
-use ringwright::host::{QUOTED_LEN, in_process};
 use ringwright_faults::Rng;
+use ringwright_runtime::DATAGRAM_MAX;
+use ringwright_runtime::host::{QUOTED_LEN, in_process};
 use turmoil::Sim;
 use turmoil::net::UdpSocket;
 
@@ -145,7 +145,7 @@ impl SimHosts {
     }
 
     /// Stops a host's process, as SIGSTOP does. This stops its nodes and replicas, and the future of its software, while its kernel still
-    /// answers pings. Tasks that the software has spawned only stop if they come from [`ringwright::spawn`].
+    /// answers pings. Tasks that the software has spawned only stop if they come from `ringwright::spawn`.
     ///
     /// # Panics
     ///

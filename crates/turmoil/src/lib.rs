@@ -1,4 +1,4 @@
-//! Tests a program that embeds [`ringwright`] under crashes, cuts and bad disks, in a [`turmoil`] simulation.
+//! Tests a program that embeds `ringwright` under crashes, cuts and bad disks, in a [`turmoil`] simulation.
 //!
 //! The program runs unchanged: only the operating system below its node is simulated. All randomness derives from one seed.
 //!
@@ -8,7 +8,7 @@
 //! | cause faults by hand | [`SimHosts`], and each host's [`Disk`] |
 //! | run any test with many seeds, and replay the seed that fails | [`seeds()`] |
 //!
-//! Start your program's tasks with [`ringwright::spawn`]. The guide `docs/simulating/your-program.md` has a complete example, and the rules
+//! Start your program's tasks with `ringwright::spawn`. The guide `docs/simulating/your-program.md` has a complete example, and the rules
 //! that keep a run deterministic.
 
 #![warn(clippy::missing_errors_doc)]

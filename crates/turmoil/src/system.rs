@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use ringwright::host::{self, Endpoint, QUOTED_LEN, Report};
 use ringwright_faults::Rng;
+use ringwright_runtime::host::{self, Endpoint, QUOTED_LEN, Report};
 use tokio::sync::watch;
 
 use crate::disk::Disk;

@@ -5,23 +5,19 @@
 
 use std::collections::BTreeMap;
 
-use ringwright::sans_io::group::Event;
-use ringwright::sans_io::{GroupName, NodeId};
-use ringwright::{GroupSession, Node};
+use ringwright::Node;
+use ringwright::group::{Event, Session};
 use tokio::sync::watch;
 
 /// The notices shown on the board.
-pub type Board = BTreeMap<NodeId, String>;
+pub type Board = BTreeMap<u32, String>;
 
 /// Maintains a board until the node ends, or until the other end of either channel is dropped.
 ///
 /// Messages and memberships arrive in the same order everywhere, so connected nodes show the same board. A node's notice
 /// disappears when it leaves; when a node joins, all nodes post theirs again.
 pub async fn run(handle: Node, mut notice: watch::Receiver<String>, shown: watch::Sender<Board>) {
-    let Ok(group) = GroupName::try_from("board") else {
-        unreachable!("the name is short");
-    };
-    let Ok(mut session) = handle.join(group).await else {
+    let Ok(mut session) = handle.join("board").await else {
         return;
     };
     loop {
@@ -45,7 +41,7 @@ pub async fn run(handle: Node, mut notice: watch::Receiver<String>, shown: watch
 /// Returns false once the node has ended.
 async fn on_event(
     event: Event,
-    session: &GroupSession,
+    session: &Session,
     notice: &watch::Receiver<String>,
     shown: &watch::Sender<Board>,
 ) -> bool {
@@ -68,7 +64,7 @@ async fn on_event(
     }
 }
 
-async fn post(session: &GroupSession, notice: &watch::Receiver<String>) -> bool {
+async fn post(session: &Session, notice: &watch::Receiver<String>) -> bool {
     let text = notice.borrow().clone();
     session.send(text).await.is_ok()
 }

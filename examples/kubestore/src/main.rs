@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use ringwright::Node;
-use ringwright::replica::{ApplyError, Stored};
+use ringwright::replica::{ApplyError, WithStorage};
 use tokio::signal::unix::{SignalKind, signal};
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Certificate, Identity, Server, ServerTlsConfig};
@@ -130,7 +130,7 @@ async fn run(options: Options) -> Result<(), Box<dyn Error>> {
     let store = Store::open(&path).map_err(|error| format!("{}: {}", path.display(), io::Error::from(error)))?;
     let member = Member {
         id: options.id,
-        replica: node.replica("keys", Stored(store)).await?,
+        replica: node.replica("keys", WithStorage(store)).await?,
     };
 
     let serving = member.clone();

@@ -9,7 +9,7 @@ use etcd_client::proto::{
 };
 use prost::Message;
 use ringwright::Replica;
-use ringwright::replica::Stored;
+use ringwright::replica::WithStorage;
 use tonic::Status;
 
 use crate::error::unavailable;
@@ -28,7 +28,7 @@ pub struct Member {
     /// The member's node id.
     pub id: u32,
     /// Its replica of the store.
-    pub replica: Replica<Stored<Store>>,
+    pub replica: Replica<WithStorage<Store>>,
 }
 
 impl Member {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use etcd_client::proto::{PbWatchRequest, PbWatchRequestUnion, PbWatchResponse};
-use ringwright::replica::{Change, Changes, ChangesError, Stored};
+use ringwright::replica::{Change, Changes, ChangesError, WithStorage};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use tonic::{Status, Streaming};
@@ -47,7 +47,7 @@ pub struct Stream {
     /// The responses to the client. A slow client only holds up its own stream.
     responses: mpsc::Sender<Answer<PbWatchResponse>>,
     /// The replica's changes after `revision`.
-    changes: Changes<Stored<Store>>,
+    changes: Changes<WithStorage<Store>>,
     /// The latest revision that the stream knows of. No later event has been sent.
     revision: i64,
     /// The watches by their ids.
@@ -61,7 +61,7 @@ pub struct Stream {
 }
 
 /// Returns the store's revision, and the changes after it.
-async fn follow(member: &Member) -> Answer<(i64, Changes<Stored<Store>>)> {
+async fn follow(member: &Member) -> Answer<(i64, Changes<WithStorage<Store>>)> {
     let (index, revision) = member.replica.read_indexed(|it| it.revision()).await.map_err(unavailable)?;
     Ok((revision, member.replica.changes(index)))
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ringwright::Executor;
+use ringwright_runtime::Executor;
 use ringwright_stack::manager::RevocationNonce;
 use ringwright_stack::resource::{Action, Lease, Outcome, Renewal};
 use ringwright_stack::{Instant, NodeId};

@@ -16,8 +16,9 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use ::turmoil::{Builder, Sim};
-use ringwright::{Node, NodeEvent};
+use ringwright::Node;
 use ringwright_map::VecMap;
+use ringwright_runtime::NodeEvent;
 use ringwright_stack::ring::{self, GatherReason, PhaseName};
 use ringwright_stack::{Event, GroupName, Instant, NodeId, group};
 use ringwright_turmoil::Disk;

@@ -3,7 +3,7 @@
 
 use std::sync::mpsc;
 
-use ringwright::NodeEvent;
+use ringwright_runtime::NodeEvent;
 use ringwright_stack::manager::RevocationNonce;
 use ringwright_stack::{Instant, NodeId};
 use tokio::sync::oneshot;

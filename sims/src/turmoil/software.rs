@@ -6,10 +6,12 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
-use ringwright::host::in_process;
-use ringwright::{Driver, FileStore, GroupSession, Knet, Network, Node, Udp, from_conf};
 use ringwright_knet::{Credentials, Key, Suite};
 use ringwright_map::VecMap;
+use ringwright_runtime::host::in_process;
+use ringwright_runtime::{
+    Driver, FileStore, GroupSession, Knet, Network, NodeHandle, Udp, from_conf,
+};
 use ringwright_stack::manager::Change;
 use ringwright_stack::{GroupName, Node as Core, NodeId};
 use tokio::sync::broadcast::error::RecvError;
@@ -28,7 +30,7 @@ const STATE_DIRECTORY: &str = "/var/lib/corosync";
 
 /// The application that runs next to every node.
 pub(super) type Application =
-    Arc<dyn Fn(NodeId, Node) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
+    Arc<dyn Fn(NodeId, ringwright::Node) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
 /// A request from the engine to the client on a host.
 pub(super) enum Request {
@@ -82,6 +84,12 @@ pub(super) async fn run(slot: Slot) -> ::turmoil::Result {
     };
     let observed = observe(node.feed(), &node, &reporter);
     if let Some(application) = parameters.application {
+        let node = ringwright::internal::adopt(node.clone());
+        if parameters.boot.config.resources().is_none() {
+            // This call makes the node vote on leaders, even if its own application never leads.
+            let voter = node.clone();
+            ringwright::spawn(async move { voter.watch_members().await });
+        }
         tokio::spawn(in_process(application(
             reporter.incarnation.node,
             node.clone(),
@@ -96,7 +104,7 @@ pub(super) async fn run(slot: Slot) -> ::turmoil::Result {
 }
 
 /// Starts the node, and returns it with its transport; `None` if it refuses its configuration.
-fn start(parameters: &StartParameters) -> Option<(Node, Network)> {
+fn start(parameters: &StartParameters) -> Option<(NodeHandle, Network)> {
     let StartParameters { boot, seed, .. } = parameters;
     let mut transport = transport(boot)?;
     // corosync's sockets stay bound when their addresses are removed.
@@ -113,12 +121,8 @@ fn start(parameters: &StartParameters) -> Option<(Node, Network)> {
     let address = transport.monitor_addresses(present);
     let store = FileStore::open(STATE_DIRECTORY, boot.config.me()).ok()?;
     let (config, network) = (boot.config.clone(), transport.clone());
-    let node = if parameters.application.is_some() && config.resources().is_none() {
-        Driver::start_leading(config, *seed, network, store, address)
-    } else {
-        let executor = KernelExecutor(parameters.reporter.clone());
-        Driver::start_with(config, *seed, network, store, address, executor)
-    };
+    let executor = KernelExecutor(parameters.reporter.clone());
+    let node = Driver::start_with(config, *seed, network, store, address, executor);
     Some((node.ok()?, transport))
 }
 
@@ -148,14 +152,14 @@ fn transport(boot: &Boot) -> Option<Network> {
 
 /// Reports all events in their order, and the status after them, until the node ends.
 async fn observe(
-    mut feed: ringwright::Reader<ringwright::NodeEvent>,
-    node: &Node,
+    mut feed: ringwright_runtime::Reader<ringwright_runtime::NodeEvent>,
+    node: &NodeHandle,
     reporter: &Reporter,
 ) {
     let (mut events, mut last) = (Vec::new(), None);
     loop {
         let received = feed.recv_many(&mut events, usize::MAX).await;
-        let is_change = |event: &_| matches!(event, ringwright::NodeEvent::Node(_));
+        let is_change = |event: &_| matches!(event, ringwright_runtime::NodeEvent::Node(_));
         let has_changed = events.iter().any(is_change);
         for event in events.drain(..) {
             reporter.send(HostReport::Event(Box::new(event)));
@@ -177,7 +181,7 @@ async fn observe(
 /// Carries out the engine's requests one after the other. If the node rejects a request, it is dropped.
 async fn serve_requests(
     mut orders: mpsc::UnboundedReceiver<Request>,
-    node: Node,
+    node: NodeHandle,
     mut network: Network,
     reporter: Reporter,
 ) {

@@ -5,7 +5,7 @@
 use std::net::SocketAddr;
 
 use bytes::Bytes;
-use ringwright::host::QUOTED_LEN;
+use ringwright_runtime::host::QUOTED_LEN;
 use ringwright_stack::{Instant, NodeId};
 
 use super::{Turmoil, host_name};

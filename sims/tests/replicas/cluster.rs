@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use ringwright::replica::ApplyError;
 use ringwright::{
-    Assignment, BuildError, Builder, ClusterError, Leadership, Members, Node, Refusal, Refused,
-    sans_io,
+    Assignment, BuildError, Builder, ClusterError, Leadership, Members, Node, Refusal,
 };
 
 use super::{Lab, List, builder, name};
@@ -98,8 +97,6 @@ fn what_cannot_work_is_refused() {
     }
     lab.on(1, async |node| {
         node.found().await.unwrap();
-        let reconfigured = node.reconfigure(sans_io::Config::new(1, 1..=5)).await;
-        assert!(matches!(reconfigured, Err(Refused::Built)));
         assert!(matches!(
             node.add_peer(2, "n1").await,
             Err(ClusterError::Refused(Refusal::AddressTaken(1)))
@@ -162,9 +159,7 @@ fn a_cluster_grows_by_agreement_and_not_by_restarts() {
     });
     lab.pass(Duration::from_secs(3));
     assert!(!lab.leads(1, &candidacies[0]) && !lab.leads(2, &candidacies[1]));
-    assert!(!lab.on(1, async |node| {
-        node.query(sans_io::Node::is_quorate).await.unwrap()
-    }));
+    assert!(!lab.members(1).is_quorate);
     lab.on(1, async |node| node.force_peers([1, 2]).await.unwrap());
     lab.until(|lab| lab.leads(1, &candidacies[0]) || lab.leads(2, &candidacies[1]));
 }

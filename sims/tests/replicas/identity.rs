@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringwright::replica::{ApplyError, UnavailabilityReason};
-use ringwright::{BuildError, ClusterError, Ended, Node, Refusal, Stopped};
+use ringwright::{BuildError, ClusterError, Ended, Node, Refusal};
 
 use super::{Lab, List, builder, name};
 
@@ -44,7 +44,7 @@ fn a_replaced_machine_that_returns_is_told_so_and_stays_out() {
     });
     assert!(matches!(
         ended,
-        (Ended::Retired, ClusterError::Ended(Stopped::Retired))
+        (Ended::Retired, ClusterError::Ended(Ended::Retired))
     ));
     assert_eq!(lab.add(&new, "c"), Ok(3));
     lab.reboot(1);
@@ -53,7 +53,7 @@ fn a_replaced_machine_that_returns_is_told_so_and_stays_out() {
     lab.until_quorate(1, 3);
 
     let again = lab.on(3, async |_| builder(3, 3).start().await.unwrap_err());
-    assert!(matches!(again, BuildError::Stopped(_, Stopped::Retired)));
+    assert!(matches!(again, BuildError::Ended(_, Ended::Retired)));
     assert!(
         again
             .to_string()
@@ -83,7 +83,7 @@ fn the_replicas_of_a_retired_node_give_the_reason() {
     ));
     assert_eq!(
         lab.add(&lists[2], "c"),
-        Err(ApplyError::Ended(Stopped::Retired))
+        Err(ApplyError::Ended(Ended::Retired))
     );
 }
 

@@ -4,7 +4,7 @@ use std::io::{self, Read, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, Checkpoint, Storage, Stored};
+use ringwright::replica::{ApplyError, Checkpoint, Storage, WithStorage};
 
 use super::{HostReplica, Lab};
 
@@ -72,7 +72,7 @@ impl Checkpoint for View {
     }
 }
 
-fn text(lab: &mut Lab, on: &HostReplica<Stored<Database>>) -> String {
+fn text(lab: &mut Lab, on: &HostReplica<WithStorage<Database>>) -> String {
     lab.call(on, async |it| {
         it.read(|it| it.0.0.lock().unwrap().current.1.clone()).await
     })
@@ -82,7 +82,8 @@ fn text(lab: &mut Lab, on: &HostReplica<Stored<Database>>) -> String {
 #[test]
 fn a_store_gets_each_command_once_whatever_it_keeps_in_a_crash() {
     let (mut lab, databases) = (Lab::new(3, 1), [(); 3].map(|()| Database::default()));
-    let open = |lab: &mut Lab, id: u32| lab.open(id, Stored(databases[id as usize - 1].clone()));
+    let open =
+        |lab: &mut Lab, id: u32| lab.open(id, WithStorage(databases[id as usize - 1].clone()));
     let [first, _second, _third] = [1, 2, 3].map(|id| open(&mut lab, id));
     let mut expected = String::new();
     let losses: [fn(&mut Tables); 4] = [
@@ -112,7 +113,7 @@ fn a_store_gets_each_command_once_whatever_it_keeps_in_a_crash() {
 fn a_store_that_fails_only_holds_up_its_own_replica() {
     let (mut lab, databases) = (Lab::new(3, 1), [(); 3].map(|()| Database::default()));
     let [first, _second, third] =
-        [1, 2, 3].map(|id| lab.open(id, Stored(databases[id as usize - 1].clone())));
+        [1, 2, 3].map(|id| lab.open(id, WithStorage(databases[id as usize - 1].clone())));
     lab.add(&first, "a").unwrap();
     assert_eq!(text(&mut lab, &third), "a");
     databases[2].0.lock().unwrap().is_failing = true;
@@ -135,7 +136,7 @@ fn a_store_that_fails_only_holds_up_its_own_replica() {
 fn a_retry_after_a_restart_is_not_applied_again_and_gets_the_reply_that_the_store_has_kept() {
     let (mut lab, databases) = (Lab::new(3, 1), [(); 3].map(|()| Database::default()));
     let open = |lab: &mut Lab| {
-        [1, 2, 3].map(|id| lab.open(id, Stored(databases[id as usize - 1].clone())))
+        [1, 2, 3].map(|id| lab.open(id, WithStorage(databases[id as usize - 1].clone())))
     };
     let before = open(&mut lab);
     // The last snapshot is made before the request, so the replicas have to repeat the request from their logs.

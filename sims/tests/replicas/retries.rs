@@ -72,3 +72,41 @@ fn a_restored_replica_refuses_the_ids_from_before_its_backup() {
     let id = lab.request_id(&copy);
     assert_eq!(lab.add_once(&copy, id, "b"), Ok(2));
 }
+
+#[test]
+fn a_command_with_a_guard_and_an_id_obeys_both() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    let [early, late] = [0, 0].map(|index| lab.request_id(&lists[index]));
+    let win = |lab: &mut Lab, id| {
+        lab.on(id, async |node| {
+            node.lead("writer").await.unwrap().won().await.unwrap()
+        })
+    };
+    let add =
+        |lab: &mut Lab, index: usize, guard: &ringwright::LeaseGuard, id, text: &'static str| {
+            let (super::HostReplica(host, list), guard) = (&lists[index], guard.clone());
+            let list = list.clone();
+            lab.begin(*host, async move |_| {
+                list.apply_once_as(&guard, id, text.into()).await
+            })
+        };
+    let first = win(&mut lab, 1);
+    let call = add(&mut lab, 0, &first, early, "a");
+    assert_eq!(lab.finish(call), Ok(1));
+    // This command leaves with a valid guard, but only arrives after the next leader has written.
+    for other in [2, 3] {
+        lab.sim.partition(name(1), name(other));
+    }
+    let delayed = add(&mut lab, 0, &first, late, "b");
+    let second = win(&mut lab, 2);
+    let repeated = add(&mut lab, 1, &second, early, "a");
+    assert_eq!(lab.finish(repeated), Ok(1));
+    for other in [2, 3] {
+        lab.sim.repair(name(1), name(other));
+    }
+    assert_eq!(lab.finish(delayed), Err(ApplyError::Deposed));
+    assert_eq!(lab.read(&lists[1]).unwrap(), ["a"]);
+    let repeated = add(&mut lab, 1, &second, late, "b");
+    assert_eq!(lab.finish(repeated), Ok(2));
+}

@@ -262,7 +262,7 @@ fn running_donors_replace_their_damaged_snapshots() {
             lab.hosts.disk(&name(id)),
             format!("/data/replica-list.snapshot-{slot}"),
         );
-        ringwright::host::Disk::write(&*disk, path.as_ref(), 2, b"?").unwrap();
+        ringwright_runtime::host::Disk::write(&*disk, path.as_ref(), 2, b"?").unwrap();
     }
     lab.wipe(3);
     let third = lab

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use ringwright::Builder;
-use ringwright::host::Disk;
 use ringwright::replica::{ApplyError, UnavailabilityReason};
+use ringwright_runtime::host::Disk;
 
 use super::{HostReplica, Lab, List, builder, name};
 

@@ -9,8 +9,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright::from_conf::settings;
-use ringwright::{Driver, FileStore, Node};
+use ringwright_runtime::from_conf::settings;
+use ringwright_runtime::{Driver, FileStore, NodeHandle};
 use ringwright_stack::group::Event;
 use ringwright_stack::{GroupName, Node as Core, NodeId};
 use ringwright_term::{Failure, Outcome};
@@ -70,7 +70,7 @@ fn print(size: usize, sent: &Sent) -> io::Result<()> {
 }
 
 /// Starts the node; must be called in a runtime.
-fn start(me: NodeId) -> Result<Node, Failure> {
+fn start(me: NodeId) -> Result<NodeHandle, Failure> {
     let text = std::fs::read_to_string(CONFIG)?;
     let parsed = ringwright_config::parse(CONFIG, text);
     let config = parsed
@@ -82,7 +82,7 @@ fn start(me: NodeId) -> Result<Node, Failure> {
     Driver::start(settings.node, 1, settings.transport, store, address).map_err(Failure::new)
 }
 
-async fn embedded(load: &Load, node: &Node) -> Result<(), Failure> {
+async fn embedded(load: &Load, node: &NodeHandle) -> Result<(), Failure> {
     let nodes = load.nodes;
     let formed = move |node: &Core| {
         node.engine().is_synchronised() && node.engine().ring().members().len() == nodes
@@ -120,7 +120,12 @@ impl Sent {
 
 /// Sends messages and waits until all are delivered to this process: as many as the node accepts, or `rate` per second. Latencies
 /// are only measured at a given rate.
-async fn send(node: &Node, size: usize, seconds: u32, rate: Option<f64>) -> Result<Sent, Failure> {
+async fn send(
+    node: &NodeHandle,
+    size: usize,
+    seconds: u32,
+    rate: Option<f64>,
+) -> Result<Sent, Failure> {
     let group = GroupName::new(GROUP.as_bytes()).map_err(Failure::new)?;
     let mut session = node.join(group).await.map_err(Failure::new)?;
     // The first event is our own join: everything of the previous size has been delivered.

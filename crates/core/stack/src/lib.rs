@@ -1,10 +1,12 @@
-//! A cluster node to embed in a program: ring membership, totally ordered messages, quorum and process groups.
+//! **Internal to ringwright: any release may change it.** Programs use `ringwright` or `ringwright-node`.
+//!
+//! The whole protocol stack of a node, with all inputs and outputs that the daemon, the journal and the simulator need.
 //!
 //! [`Node`] has no clock, socket or thread. The caller feeds it timed [`Input`]s and carries out its [`Output`]s in order. The
-//! crate `ringwright` does that over UDP with tokio; `examples/three_in_memory.rs` does it without either. Two nodes
+//! crate `ringwright-runtime` does that over UDP with tokio; `examples/three_in_memory.rs` does it without either. Two nodes
 //! given the same inputs at the same times produce the same outputs.
 //!
-//! The node also runs the replicas, leaders and shards of the crate `ringwright`. That part, the module `coordination`, is internal.
+//! The node also runs the replicas, leaders and shards of the crate `ringwright`. That part is the module `coordination`.
 //!
 //! With the feature `resources`, which is on by default, a node also has a resource [`manager`].
 #![no_std]
@@ -14,6 +16,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+pub mod api;
 mod cmap;
 mod config;
 #[doc(hidden)]

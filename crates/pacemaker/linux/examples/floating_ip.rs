@@ -11,10 +11,10 @@ use std::error::Error;
 use std::net::IpAddr;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ringwright::{Driver, MemoryStore, Node, Udp};
 use ringwright_linux::address::Expiry;
 use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor, Privileges};
+use ringwright_runtime::{Driver, MemoryStore, NodeHandle, Udp};
 use ringwright_stack::manager::{Change, Event, Manager, Settings};
 use ringwright_stack::resource::Operation;
 use ringwright_stack::ring::timing::{Timing, TimingKeys};
@@ -73,7 +73,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-fn start(me: u32, peers: &[IpAddr]) -> Result<Node, Box<dyn Error>> {
+fn start(me: u32, peers: &[IpAddr]) -> Result<NodeHandle, Box<dyn Error>> {
     let nodes: Vec<_> = (1..).map(NodeId).zip(peers.iter().copied()).collect();
     let keys = TimingKeys {
         token: Some(1000),
@@ -99,7 +99,7 @@ fn start(me: u32, peers: &[IpAddr]) -> Result<Node, Box<dyn Error>> {
 
 /// The first node to find no configuration in a quorate cluster creates one. A second node is refused, and already has
 /// the configuration that it wanted.
-async fn configure(node: &Node, ip: IpAddr) -> Result<(), Box<dyn Error>> {
+async fn configure(node: &NodeHandle, ip: IpAddr) -> Result<(), Box<dyn Error>> {
     node.until(|node| node.manager().is_some_and(Manager::is_quorate))
         .await?;
     let text = configuration(ip).into();
@@ -118,7 +118,7 @@ async fn configure(node: &Node, ip: IpAddr) -> Result<(), Box<dyn Error>> {
 }
 
 /// Prints every move of the address.
-async fn print_moves(node: Node) {
+async fn print_moves(node: NodeHandle) {
     let mut events = node.resource_events();
     loop {
         match events.recv().await {

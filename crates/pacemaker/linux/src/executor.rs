@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ringwright::Executor;
 use ringwright_cib::agent::{MetaData, MetaDataError};
+use ringwright_runtime::Executor;
 use ringwright_stack::manager::RevocationNonce;
 use ringwright_stack::resource::{
     Action, Agent, AttemptId, Execution, ExitCode, FenceOperation, Fencing, Lease, Operation,

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use ringwright::Executor;
 use ringwright_cib::agent::MetaData;
 use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
+use ringwright_runtime::Executor;
 use ringwright_stack::resource::{
     Action, Execution, ExitCode, FenceOperation, Fencing, Lease, Operation, Outcome,
 };

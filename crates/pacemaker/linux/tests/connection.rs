@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ringwright::Executor;
 use ringwright_linux::LinuxExecutor;
+use ringwright_runtime::Executor;
 use ringwright_stack::NodeId;
 use ringwright_stack::resource::Operation;
 use tokio::time::timeout;

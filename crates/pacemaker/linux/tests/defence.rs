@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use ringwright::Executor;
 use ringwright_linux::address::Expiry;
 use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
+use ringwright_runtime::Executor;
 use ringwright_stack::NodeId;
 use ringwright_stack::resource::{Action, Lease, Operation, Renewal};
 use tokio::time::{Instant, interval};

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use nix::ifaddrs::getifaddrs;
 use nix::sys::socket::bind;
-use ringwright::Executor;
 use ringwright_linux::address::Expiry;
 use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
+use ringwright_runtime::Executor;
 use ringwright_stack::NodeId;
 use ringwright_stack::manager::RevocationNonce;
 use ringwright_stack::resource::{Execution, ExitCode, Lease, Operation};

@@ -5,10 +5,10 @@ use std::net::UdpSocket;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use ringwright::Executor;
 use ringwright_linux::address::{AddressLease, AddressSpec, Expiry};
 use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
+use ringwright_runtime::Executor;
 use ringwright_stack::manager::RevocationNonce;
 use ringwright_stack::resource::{Lease, Renewal};
 use tokio::time::Instant;

@@ -4,10 +4,10 @@
 use std::process::Command;
 use std::time::Duration;
 
-use ringwright::Executor;
 use ringwright_linux::address::Expiry;
 use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
+use ringwright_runtime::Executor;
 use ringwright_stack::resource::{Operation, Outcome};
 use serde_json::Value;
 

@@ -4,8 +4,8 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
-use ringwright::Executor;
 use ringwright_linux::LinuxExecutor;
+use ringwright_runtime::Executor;
 use ringwright_stack::resource::Operation::{self, Monitor, Start, Stop};
 use ringwright_testbed::alone::under_systemd;
 

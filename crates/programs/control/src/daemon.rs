@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Parser};
-use ringwright::journal::{JOURNAL_SIZE_DEFAULT, JOURNAL_SIZE_MIN};
+use ringwright_runtime::journal::{JOURNAL_SIZE_DEFAULT, JOURNAL_SIZE_MIN};
 
 use crate::default_path;
 

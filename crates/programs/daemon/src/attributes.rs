@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::{Node, Refused};
 use ringwright_control::resources::ClusterNode;
+use ringwright_runtime::{NodeHandle, RequestError};
 use ringwright_stack::manager::{Change, ChangeError, PRIVATE};
 use tokio::task::spawn_local;
 use tokio::time::sleep;
@@ -49,7 +49,11 @@ pub(crate) struct SetRequest {
 impl Attributes {
     /// Sets an attribute after its dampening delay. Without a delay, all members have the value when this returns, unless the cluster can't
     /// accept changes now; a background task then retries.
-    pub(crate) async fn set(&self, handle: &Node, setting: SetRequest) -> Result<(), Refused> {
+    pub(crate) async fn set(
+        &self,
+        handle: &NodeHandle,
+        setting: SetRequest,
+    ) -> Result<(), RequestError> {
         let SetRequest {
             node,
             mut name,
@@ -76,7 +80,7 @@ impl Attributes {
             ))
         });
         let Some((known, exists)) = known.await? else {
-            return Err(Refused::Change(ChangeError::UnknownNode(node)));
+            return Err(RequestError::Change(ChangeError::UnknownNode(node)));
         };
         // The first change of an attribute, on any node, decides whether it is private. Agents rely on that.
         if exists[0] || pending[0] || is_private && !exists[1] && !pending[1] {
@@ -142,10 +146,10 @@ impl Attributes {
 
 /// Sends the pending value of an attribute. Returns false if the cluster can't accept changes now.
 async fn try_set(
-    handle: &Node,
+    handle: &NodeHandle,
     pending: &RefCell<BTreeMap<Key, String>>,
     key: &Key,
-) -> Result<bool, Refused> {
+) -> Result<bool, RequestError> {
     loop {
         let Some(value) = pending.borrow().get(key).cloned() else {
             return Ok(true);
@@ -156,7 +160,9 @@ async fn try_set(
             value: Some(value.clone()),
         };
         match handle.change(change).await {
-            Err(Refused::Change(ChangeError::NoQuorum | ChangeError::Lost)) => return Ok(false),
+            Err(RequestError::Change(ChangeError::NoQuorum | ChangeError::Lost)) => {
+                return Ok(false);
+            }
             Err(error) => {
                 pending.borrow_mut().remove(key);
                 return Err(error);

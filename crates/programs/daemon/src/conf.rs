@@ -8,11 +8,11 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use nix::unistd::{Group, User};
-use ringwright::from_conf::{self, Settings};
 use ringwright_config::{Config, InvalidConfig, QUORUM_CONFLICT};
 use ringwright_control::daemon::Options;
 use ringwright_control::report::Status;
 use ringwright_linux::Interfaces;
+use ringwright_runtime::from_conf::{self, Settings};
 use ringwright_stack::quorum::Votequorum;
 use ringwright_stack::{Cmap, CmapValue, NodeId};
 use ringwright_term::{Failure, diagnostic, source};

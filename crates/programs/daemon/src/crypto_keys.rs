@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use ringwright::{Node, group};
-use ringwright_stack::NodeId;
+use ringwright_runtime::NodeHandle;
+use ringwright_stack::{NodeId, group};
 use serde::{Deserialize, Serialize};
 
 use super::file::ConfigFile;
@@ -32,7 +32,7 @@ fn encode(message: &Message) -> Vec<u8> {
 }
 
 /// Answers other members while the node runs.
-pub(super) async fn answer(handle: &Node, file: &ConfigFile) {
+pub(super) async fn answer(handle: &NodeHandle, file: &ConfigFile) {
     let started = |node: &ringwright_stack::Node| node.engine().is_synchronised();
     while handle.until(started).await.is_ok() {
         let Ok(mut session) = handle.join(GROUP).await else {
@@ -55,7 +55,7 @@ pub(super) async fn answer(handle: &Node, file: &ConfigFile) {
 }
 
 /// Returns the names of members whose key differs from this node's.
-pub(super) async fn members_with_other_key(handle: &Node, file: &ConfigFile) -> Vec<String> {
+pub(super) async fn members_with_other_key(handle: &NodeHandle, file: &ConfigFile) -> Vec<String> {
     let Some(own) = file.key_fingerprint(handle).await else {
         return Vec::new();
     };

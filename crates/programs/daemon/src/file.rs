@@ -7,10 +7,10 @@ use std::cell::RefCell;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use ringwright::from_conf::{self, ConfError, Settings};
-use ringwright::{LinkStatus, Network, Node, Refused as NodeRefused, private_files};
 use ringwright_config::{Config, Diagnostic, InvalidConfig, Parsed, QUORUM_CONFLICT, Span};
 use ringwright_control::report::{Links, Status};
+use ringwright_runtime::from_conf::{self, ConfError, Settings};
+use ringwright_runtime::{LinkStatus, Network, NodeHandle, RequestError, private_files};
 use ringwright_stack::{Cmap, Node as Core, NodeEntry, NodeId};
 use tracing::{error, info};
 
@@ -129,7 +129,7 @@ impl ConfigFile {
 
     /// Checks that the node could run with the file as it is on disk now. The error has the problems with their locations, and is also kept
     /// for `ringwright status`.
-    pub(crate) async fn check(&self, handle: &Node) -> Result<(), String> {
+    pub(crate) async fn check(&self, handle: &NodeHandle) -> Result<(), String> {
         let why = match self.check_file(handle).await {
             Ok(CheckedFile::Usable(..)) => return Ok(()),
             Ok(CheckedFile::Removed(_)) => self.not_listed(),
@@ -142,7 +142,7 @@ impl ConfigFile {
     }
 
     /// Returns the fingerprint of the key, cipher and hash in the current files; `None` if this node can't use them, or isn't listed.
-    pub(crate) async fn key_fingerprint(&self, handle: &Node) -> Option<u32> {
+    pub(crate) async fn key_fingerprint(&self, handle: &NodeHandle) -> Option<u32> {
         match self.check_file(handle).await {
             Ok(CheckedFile::Usable(found, _)) => Some(found.1.transport.key_fingerprint()),
             Ok(CheckedFile::Removed(_)) | Err(_) => None,
@@ -160,7 +160,11 @@ impl ConfigFile {
     ///
     /// `all` is true if all members reload together, and false if only this node does, as on SIGHUP. Only a reload of all members may
     /// remove nodes or change the key.
-    pub(crate) async fn apply(&self, handle: &Node, all: bool) -> Result<ReloadResult, String> {
+    pub(crate) async fn apply(
+        &self,
+        handle: &NodeHandle,
+        all: bool,
+    ) -> Result<ReloadResult, String> {
         let applied = match self.try_apply(handle, all).await {
             Ok(ReloadResult::Removed(_)) if !all => Err(self.not_listed()),
             applied => applied,
@@ -187,7 +191,7 @@ impl ConfigFile {
         applied
     }
 
-    async fn try_apply(&self, handle: &Node, all: bool) -> Result<ReloadResult, String> {
+    async fn try_apply(&self, handle: &NodeHandle, all: bool) -> Result<ReloadResult, String> {
         let (config, settings, later) = match self.check_file(handle).await? {
             CheckedFile::Usable(found, later) => (found.0, found.1, later),
             CheckedFile::Removed(config) => return Ok(ReloadResult::Removed(config)),
@@ -224,7 +228,12 @@ impl ConfigFile {
     }
 
     /// Rejects a changed key while other members of the ring still use the old one: this node would be cut off.
-    async fn check_key(&self, handle: &Node, file: &str, new: &Network) -> Result<(), String> {
+    async fn check_key(
+        &self,
+        handle: &NodeHandle,
+        file: &str,
+        new: &Network,
+    ) -> Result<(), String> {
         if self.network.borrow().has_same_key(new) {
             return Ok(());
         }
@@ -238,7 +247,7 @@ impl ConfigFile {
     }
 
     /// Reads the file, merges it with the running configuration, and makes the checks that apply to every kind of reload.
-    async fn check_file(&self, handle: &Node) -> Result<CheckedFile, String> {
+    async fn check_file(&self, handle: &NodeHandle) -> Result<CheckedFile, String> {
         let name = self.path.display().to_string();
         let path = self.path.clone();
         let text = blocking::run(move || std::fs::read(path)).await;
@@ -272,7 +281,11 @@ impl ConfigFile {
 
     /// Handles a file whose nodelist lacks this node. That counts as a removal, unless it lists no member of this ring at all: then it is
     /// probably another cluster's file.
-    async fn on_unlisted(&self, config: Config, handle: &Node) -> Result<CheckedFile, String> {
+    async fn on_unlisted(
+        &self,
+        config: Config,
+        handle: &NodeHandle,
+    ) -> Result<CheckedFile, String> {
         let name = &config.file;
         let listed: Vec<_> = config.nodes.iter().filter_map(|node| node.id).collect();
         let is_removed = move |node: &Core| {
@@ -280,7 +293,7 @@ impl ConfigFile {
             members.len() < 2 || members.iter().any(|member| listed.contains(member))
         };
         match handle.query(is_removed).await {
-            Ok(true) | Err(NodeRefused::NotStarted) => Ok(CheckedFile::Removed(Box::new(config))),
+            Ok(true) | Err(RequestError::NotStarted) => Ok(CheckedFile::Removed(Box::new(config))),
             Ok(false) => Err(format!(
                 "{name}: no member of this ring is in the nodelist: it is another cluster's"
             )),
@@ -296,7 +309,7 @@ async fn settings(config: &Config, me: NodeId) -> Result<Settings, ConfError> {
 }
 
 /// Returns true if all members of the ring run ringwright's resource manager.
-async fn runs_ringwright(handle: &Node) -> bool {
+async fn runs_ringwright(handle: &NodeHandle) -> bool {
     let all_do = |node: &Core| {
         let ring = node.engine().ring().members();
         node.manager()
@@ -307,7 +320,7 @@ async fn runs_ringwright(handle: &Node) -> bool {
 
 /// Returns the names of the ring's members that the new nodelist lacks. If this node dropped them on its own, it would split off. It might
 /// then be quorate alone, start their resources, and have them fenced.
-async fn missing_members(handle: &Node, new: &ringwright_stack::Config) -> Vec<String> {
+async fn missing_members(handle: &NodeHandle, new: &ringwright_stack::Config) -> Vec<String> {
     let listed: Vec<_> = new.nodes().iter().map(|entry| entry.id).collect();
     let missing = move |node: &Core| {
         let members = node.engine().ring().members().iter();
@@ -323,7 +336,7 @@ async fn missing_members(handle: &Node, new: &ringwright_stack::Config) -> Vec<S
 }
 
 /// Rejects a nodelist that gives a node one of the cluster's floating addresses, because that address may move to another machine.
-async fn check_floating(handle: &Node, new: &ringwright_stack::Config) -> Result<(), String> {
+async fn check_floating(handle: &NodeHandle, new: &ringwright_stack::Config) -> Result<(), String> {
     let new = new.clone();
     let taken = move |node: &Core| node.manager().map(|manager| manager.conflicts(&new));
     // Before the node has started, it knows no resources.

@@ -4,9 +4,9 @@
 use std::io;
 
 use bytes::Bytes;
-use ringwright::{GroupSender, GroupSession, Node, SessionEnded};
 use ringwright_control::report::Payload;
 use ringwright_control::{Answer, REQUEST_MAX};
+use ringwright_runtime::{GroupSender, GroupSession, NodeHandle, SessionEnded};
 use ringwright_stack::{GroupName, group};
 use tokio::sync::mpsc;
 
@@ -16,13 +16,13 @@ use crate::client::{Client, error};
 /// The most messages that are read from the client before the ring has accepted them. Beyond that, the client has to wait.
 const READ_AHEAD: usize = 16;
 
-async fn join(handle: &Node, name: &str) -> Result<GroupSession, String> {
+async fn join(handle: &NodeHandle, name: &str) -> Result<GroupSession, String> {
     let group = GroupName::try_from(name).map_err(|error| error.to_string())?;
     handle.join(group).await.map_err(|error| error.to_string())
 }
 
 /// Reports the events of a group until the client hangs up.
-pub(super) async fn watch(handle: &Node, name: &str, mut client: Client) -> io::Result<()> {
+pub(super) async fn watch(handle: &NodeHandle, name: &str, mut client: Client) -> io::Result<()> {
     let mut session = match join(handle, name).await {
         Ok(session) => session,
         Err(why) => return client.answer(&error::<()>(why)).await,
@@ -40,7 +40,7 @@ pub(super) async fn watch(handle: &Node, name: &str, mut client: Client) -> io::
 }
 
 /// Sends the client's messages to a group, and answers once this node has delivered all of them.
-pub(super) async fn send(handle: &Node, name: &str, mut client: Client) -> io::Result<()> {
+pub(super) async fn send(handle: &NodeHandle, name: &str, mut client: Client) -> io::Result<()> {
     let answer = match join(handle, name).await {
         Ok(session) => send_all(session, &mut client).await,
         Err(why) => Err(why),

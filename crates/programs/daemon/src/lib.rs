@@ -35,12 +35,12 @@ use std::process::ExitCode;
 use std::rc::Rc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use ringwright::journal::Journal;
-use ringwright::{Driver, Ended, FileStore, StartError};
 use ringwright_config::Config;
 use ringwright_control::daemon::{CommandLine, Options};
 use ringwright_linux::address::{self, Expiry};
 use ringwright_linux::{Addresses, Interfaces, LinuxExecutor, Privileges, Watchdog};
+use ringwright_runtime::journal::Journal;
+use ringwright_runtime::{Driver, Ended, FileStore, StartError};
 use ringwright_stack::{ConfigError, manager};
 use ringwright_term::{Failure, Outcome};
 use tokio::net::UnixListener;

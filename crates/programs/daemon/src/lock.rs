@@ -4,7 +4,7 @@
 use std::fs::{File, TryLockError};
 use std::path::Path;
 
-use ringwright::private_files;
+use ringwright_runtime::private_files;
 use ringwright_term::Failure;
 
 use super::status;

@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ringwright::Node;
 use ringwright_config::Config;
 use ringwright_ipc::Code;
+use ringwright_runtime::NodeHandle;
 use ringwright_stack::quorum::Options;
 use ringwright_stack::{CmapValue, Event, Node as Core, NodeId, QuorumCall};
 use tokio::signal::unix::Signal;
@@ -122,7 +122,7 @@ const OTHER_REMOVED_NODES_WAIT: Duration = Duration::from_secs(3);
 
 /// Sets this node's votes to 0 and lowers the expected votes, before it leaves for good. Otherwise the remaining nodes might briefly lose
 /// quorum and stop all resources, if another node is down or is removed too.
-async fn withdraw_votes(handle: &Node, new: &Config) {
+async fn withdraw_votes(handle: &NodeHandle, new: &Config) {
     let majority = |node: &Core| {
         node.config()
             .quorum()

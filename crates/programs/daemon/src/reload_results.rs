@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ringwright::{GroupSession, Node, Refused};
+use ringwright_runtime::{GroupSession, NodeHandle, RequestError};
 use ringwright_stack::manager::Manager;
 use ringwright_stack::{Cmap, NodeId, group};
 use serde::{Deserialize, Serialize};
@@ -48,7 +48,7 @@ pub(crate) struct MemberResult {
 }
 
 /// Reports this node's result to the node that requested the reload.
-pub(crate) async fn report(handle: Node, result: MemberResult) {
+pub(crate) async fn report(handle: NodeHandle, result: MemberResult) {
     let report = serde_json::to_vec(&result).unwrap_or_default();
     match handle.join(GROUP).await {
         Ok(session) => {
@@ -69,7 +69,7 @@ pub(crate) struct MemberResults {
 
 impl MemberResults {
     /// Listens for reports. Call this before the reload.
-    pub(crate) async fn listen(handle: &Node) -> Result<Self, Refused> {
+    pub(crate) async fn listen(handle: &NodeHandle) -> Result<Self, RequestError> {
         let session = handle.join(GROUP).await?;
         Ok(Self { session })
     }
@@ -78,7 +78,7 @@ impl MemberResults {
     /// or has a different one.
     pub(crate) async fn join(
         mut self,
-        handle: &Node,
+        handle: &NodeHandle,
         own: Option<String>,
         common: &ClusterWideKeys,
     ) -> ReloadOutcome {

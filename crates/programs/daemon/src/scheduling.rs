@@ -5,9 +5,9 @@
 
 use std::process::Command;
 
-use ringwright::SendThread;
 use ringwright_config::Scheduling;
 use ringwright_linux::lease_threads;
+use ringwright_runtime::SendThread;
 use tracing::{debug, warn};
 
 /// The kernel's lowest real-time priority: ahead of all ordinary processes, behind other real-time ones.

@@ -12,10 +12,10 @@ use std::path::Path;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::{Node, Refused};
 use ringwright_control::report::{CmapEntry, Dropped, Status};
 use ringwright_control::resources::{Change, DescribedEvent, ResourceEvent, Resources};
 use ringwright_control::{Answer, CLIENTS_MAX, REQUEST_MAX, Request, STREAMING_CLIENTS_MAX};
+use ringwright_runtime::{NodeHandle, RequestError};
 use ringwright_stack::manager::{self, ChangeError, Manager};
 use ringwright_stack::{GroupName, QuorumCall, Rejected};
 use tokio::net::{UnixListener, UnixStream};
@@ -50,7 +50,7 @@ const REFUSED_MAX: usize = 20;
 #[derive(Debug)]
 pub(crate) struct Daemon {
     /// The handle of the running node.
-    pub(crate) handle: Node,
+    pub(crate) handle: NodeHandle,
     /// The corosync.conf in use.
     pub(crate) file: ConfigFile,
     /// The configuration map.
@@ -188,7 +188,7 @@ async fn serve_client(stream: UnixStream, daemon: &Daemon, full: bool) -> io::Re
 }
 
 impl Daemon {
-    pub(crate) fn new(handle: Node, file: ConfigFile) -> Self {
+    pub(crate) fn new(handle: NodeHandle, file: ConfigFile) -> Self {
         Self {
             handle,
             file,
@@ -221,7 +221,7 @@ impl Daemon {
                 differing.join(" ")
             ));
         }
-        let refused = |refused: Refused| refused.to_string();
+        let refused = |refused: RequestError| refused.to_string();
         let results = MemberResults::listen(&self.handle).await.map_err(refused)?;
         let (sender, reloaded) = oneshot::channel();
         self.reloads.borrow_mut().push(sender);
@@ -430,7 +430,7 @@ impl Daemon {
             status
         });
         match asked.await {
-            Err(Refused::NotStarted) => Answer::Ok(self.file.initial_status()),
+            Err(RequestError::NotStarted) => Answer::Ok(self.file.initial_status()),
             other => answered(other),
         }
     }
@@ -530,10 +530,10 @@ fn reloaded(result: ReloadOutcome) -> Answer<Option<String>> {
     }
 }
 
-fn answered<T>(result: Result<T, Refused>) -> Answer<T> {
+fn answered<T>(result: Result<T, RequestError>) -> Answer<T> {
     match result {
         Ok(value) => Answer::Ok(value),
-        Err(Refused::Rejected(Rejected::Quorum(call))) => error(call.name()),
+        Err(RequestError::Rejected(Rejected::Quorum(call))) => error(call.name()),
         Err(refused) => error(refused),
     }
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ringwright::Node;
+use ringwright_runtime::NodeHandle;
 use sd_notify::{NotifyState, notify, watchdog_enabled};
 use tokio::time::{sleep, timeout};
 use tracing::debug;
@@ -27,7 +27,7 @@ pub(super) async fn start() {
 }
 
 /// Reports the daemon as ready once the node is in a ring. Then sends keep-alives for as long as the node's loop responds.
-pub(super) async fn notify_state(handle: &Node) {
+pub(super) async fn notify_state(handle: &NodeHandle) {
     let in_ring = handle.until(|node| node.engine().is_synchronised());
     if let Ok(Ok(())) = timeout(READY_TIMEOUT, in_ring).await {
         send(NotifyState::Ready).await;

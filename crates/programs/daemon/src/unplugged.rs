@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use ringwright::Node;
 use ringwright_linux::Interfaces;
+use ringwright_runtime::NodeHandle;
 use ringwright_stack::manager::{Change, Manager, UNPLUGGED};
 use ringwright_stack::resource::Operation;
 use tokio::sync::watch;
@@ -17,7 +17,7 @@ use tracing::{info, warn};
 /// changes.
 const DEBOUNCE: Duration = Duration::from_secs(2);
 
-async fn is_quorate(node: &Node) -> bool {
+async fn is_quorate(node: &NodeHandle) -> bool {
     let quorate = node.query(|node| node.manager().is_some_and(Manager::is_quorate));
     quorate.await.unwrap_or(false)
 }
@@ -25,7 +25,7 @@ async fn is_quorate(node: &Node) -> bool {
 /// Waits until an interruption has lasted longer than the ring tolerates, and the token has made a full rotation since.
 ///
 /// Without that rotation, a report could be queued while the ring is down, and would move services after the interface has come back.
-async fn wait_until_lasting(node: &Node) {
+async fn wait_until_lasting(node: &NodeHandle) {
     let pause = node.query(|node| node.engine().ring().timing().pause_survived());
     sleep(DEBOUNCE.max(pause.await.unwrap_or_default())).await;
     let last = node.query(|node| Some(node.engine().ring().visits()?.accepted));
@@ -40,7 +40,7 @@ async fn wait_until_lasting(node: &Node) {
 
 /// Clears the failed starts of floating addresses on this node. They may have failed because of the interface, and would ban the node for
 /// good.
-async fn forget_failed_starts(node: &Node, name: &str) {
+async fn forget_failed_starts(node: &NodeHandle, name: &str) {
     let me = node.me();
     let failed = node.query(move |node| {
         let status = node.manager().and_then(|it| it.shared().nodes.get(&me));
@@ -59,7 +59,11 @@ async fn forget_failed_starts(node: &Node, name: &str) {
 }
 
 /// Keeps this node's attribute up to date. Returns when the kernel reports no more changes.
-pub(crate) async fn publish(node: &Node, name: &str, mut interfaces: watch::Receiver<Interfaces>) {
+pub(crate) async fn publish(
+    node: &NodeHandle,
+    name: &str,
+    mut interfaces: watch::Receiver<Interfaces>,
+) {
     let mut published = String::new();
     let (mut is_refused, mut was_broken) = (false, false);
     loop {
@@ -115,8 +119,8 @@ mod tests {
     use std::io;
 
     use bytes::Bytes;
-    use ringwright::{Batch, Driver, MemoryStore, NoExecutor, Socket, Transport};
     use ringwright_linux::{Carrier, Link};
+    use ringwright_runtime::{Batch, Driver, MemoryStore, NoExecutor, Socket, Transport};
     use ringwright_stack::manager::Settings;
     use ringwright_stack::{Config, LinkHint, NodeEntry, Target};
 

@@ -4,9 +4,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use ringwright::Node;
 use ringwright_config::Config;
 use ringwright_linux::Watchdog;
+use ringwright_runtime::NodeHandle;
 use tracing::{error, info, warn};
 
 /// Arms the configured watchdog. If it can't be opened, the node runs without it, as corosync does. The file that records the watchdog's
@@ -33,7 +33,7 @@ pub(crate) fn open(config: &Config, control: &Path) -> Option<Arc<Watchdog>> {
 }
 
 /// Feeds the watchdog for as long as the node's loop responds, which it also does while the node waits for its address.
-pub(crate) async fn feed(watchdog: Arc<Watchdog>, handle: Node) {
+pub(crate) async fn feed(watchdog: Arc<Watchdog>, handle: NodeHandle) {
     while handle.counters().await.is_ok() {
         watchdog.feed().await;
     }

@@ -1,12 +1,14 @@
 //! [`ClusterError`], the error of all calls about peers, leaders and shards, and its conversions from the errors of the layers below.
 
 use ringwright_cluster as registry;
+use ringwright_runtime::RequestError;
+use ringwright_stack::Rejected;
+use ringwright_stack::group::JoinError;
 
-use crate::Refused;
-use crate::error::{Effect, Refusal, Stopped, Waiting};
+use crate::error::{Effect, Ended, Refusal, Waiting};
 use crate::replica::{ApplyError, OpenError};
 
-/// Why a call about peers, leaders or shards has failed. [`ClusterError::effect`] says whether it has changed anything.
+/// Why a call about peers, resources, leaders, shards or groups has failed. [`ClusterError::effect`] says whether it has changed anything.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClusterError {
@@ -21,7 +23,7 @@ pub enum ClusterError {
     Unknown(Waiting),
     /// The node has ended, or no longer belongs to the cluster. The change may have been made.
     #[error("this node is out of the cluster: {0}")]
-    Ended(Stopped),
+    Ended(Ended),
     /// A node from a corosync.conf can't open the cluster's files. The text says why. Nothing was changed.
     #[error("{0}")]
     Store(String),
@@ -48,16 +50,27 @@ impl ClusterError {
         }
     }
 
-    /// Converts the error of a call on a node that has started. Such a call only fails if the node has ended.
-    pub(super) fn of_node(_: Refused) -> Self {
-        Self::Ended(Stopped::NodeEnded)
+    /// Converts the error of a query, or of joining a process group, on a node that has started.
+    pub(crate) fn of_node(error: RequestError) -> Self {
+        match error {
+            RequestError::GroupName => Refusal::NameTooLong.into(),
+            RequestError::Rejected(Rejected::Join(JoinError::AlreadyIn)) => {
+                Refusal::AlreadyOpen.into()
+            }
+            RequestError::Rejected(Rejected::Join(JoinError::TooMany)) => {
+                Refusal::TooManyGroups.into()
+            }
+            RequestError::Ended(why) => Self::Ended(Ended::of_node(why)),
+            // Otherwise, such a request only fails while the node is leaving.
+            _ => Self::Ended(Ended::Left),
+        }
     }
 
     /// Converts an error from opening the registry's files.
     pub(super) fn of_opening(error: OpenError) -> Self {
         match error {
-            OpenError::Refused(refused) => Self::of_node(refused),
-            OpenError::Stopped(_, why) => Self::Ended(why),
+            OpenError::Refused(refused) => Self::Refused(refused),
+            OpenError::Ended(_, why) => Self::Ended(why),
             other => Self::Store(other.to_string()),
         }
     }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use ringwright_map::VecMap;
 use ringwright_replica::Fence;
+use ringwright_runtime::clock::Clock;
 use tokio::sync::watch;
 use tokio::time::sleep_until;
 
 use super::candidacy::CandidacyHandle;
-use crate::clock::Clock;
 
 /// The state of an ownership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use ringwright_cluster::{Candidacy, Command, Profile, Registry};
 use ringwright_map::VecMap;
+use ringwright_runtime::{BoxFuture, host};
 use ringwright_stack::coordination::{Input, ReplicaId, Start};
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::Instrument;
@@ -32,9 +33,8 @@ pub use ringwright_cluster::Owner;
 pub use view::Members;
 
 use crate::directory::{KeyChange, PeerDirectory};
-use crate::error::Refusal;
 use crate::replica::{self, OpenError, Parts, PreparedReplica, RegistryState};
-use crate::{BoxFuture, CoordinationRequest, Node, host};
+use crate::{CoordinationRequest, Node};
 use candidacy::{Candidacies, CandidacyHandle};
 use publisher::PublishedChannels;
 
@@ -192,15 +192,19 @@ impl Node {
     }
 
     /// Opens the registry and starts the cluster, unless another call has done so. `voters` replaces the nodelist as the first voters.
-    fn join_cluster(
+    pub(crate) fn join_cluster(
         &self,
         voters: Option<BTreeSet<u32>>,
     ) -> BoxFuture<'_, Result<&Handle, ClusterError>> {
         let join = async move {
-            let nodelist = self.nodelist().await.map_err(ClusterError::of_node)?;
+            let nodelist = self
+                .runtime
+                .nodelist()
+                .await
+                .map_err(ClusterError::of_node)?;
             let listed = voters.unwrap_or(nodelist);
             let voters = listed.iter().map(|id| (*id, String::new())).collect();
-            let prepared = prepare(voters, self.directory.as_deref().map(Into::into)).await;
+            let prepared = prepare(voters, self.runtime.directory().map(Into::into)).await;
             let prepared = prepared.map_err(ClusterError::of_opening)?;
             let profile = Profile {
                 listed,
@@ -216,30 +220,5 @@ impl Node {
             self.cluster
                 .get_or_try_init(|| join.instrument(self.span.clone())),
         )
-    }
-
-    /// Names the first voters of a node that runs from a corosync.conf. Default: all nodes in the nodelist.
-    ///
-    /// This is needed if some nodes in the file don't run this program. Call it on every voter, before [`Node::lead`], [`Node::replica`]
-    /// and similar calls, and also on voters that make no such calls.
-    ///
-    /// Cancel safe: if the future is dropped, the node has no voters yet, and the call may be repeated.
-    ///
-    /// # Errors
-    ///
-    /// [`Refusal::HasVoters`] if the node has its voters already; [`Refusal::NoVoter`] for an empty list; [`ClusterError::Store`] if its
-    /// directory can't be used.
-    pub async fn vote_among(
-        &self,
-        voters: impl IntoIterator<Item = u32>,
-    ) -> Result<(), ClusterError> {
-        let voters: BTreeSet<u32> = voters.into_iter().collect();
-        if self.cluster.initialized() {
-            return Err(Refusal::HasVoters.into());
-        }
-        if voters.is_empty() {
-            return Err(Refusal::NoVoter.into());
-        }
-        self.join_cluster(Some(voters)).await.map(drop)
     }
 }

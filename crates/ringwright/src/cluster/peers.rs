@@ -49,7 +49,7 @@ impl Node {
     /// minute, with the peers that are missing.
     pub async fn found(&self) -> Result<(), ClusterError> {
         let cluster = self.cluster().await?;
-        let has_cluster = self.query(|core| {
+        let has_cluster = self.runtime.query(|core| {
             let view = core.coordinator().and_then(|it| it.view());
             view.is_some_and(|it| it.identity.history.is_some())
         });
@@ -140,6 +140,7 @@ impl Node {
         // On a node from a corosync.conf, the file has the addresses, and the registry only has the ids.
         if !cluster.is_built() {
             if !self
+                .runtime
                 .nodelist()
                 .await
                 .map_err(ClusterError::of_node)?
@@ -169,8 +170,10 @@ impl Node {
     /// [`Refusal::Needed`] if no majority of the other voters is running. Otherwise as [`Node::add_peer`].
     pub async fn remove_peer(&self, id: u32) -> Result<(), ClusterError> {
         self.cluster().await?.apply(Command::RemovePeer(id)).await?;
-        self.await_change(id, false, |it| it.is_quorate && !it.peers.contains_key(&id))
-            .await
+        self.await_change(id, false, |it| {
+            it.has_majority && !it.peers.contains_key(&id)
+        })
+        .await
     }
 
     /// Adds the peer `new`, and then removes the peer `old`. A new machine that takes over the old id and address needs no call at all.
@@ -214,7 +217,7 @@ impl Node {
                 // The new peer isn't running yet, so there is nothing more to wait for.
                 return Ok(());
             }
-            let applied = self.until(move |core| {
+            let applied = self.runtime.until(move |core| {
                 core.coordinator()
                     .is_none_or(|it| it.have_replicas_applied(id, votes))
             });

@@ -8,15 +8,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_cluster::{Loss, Registry};
+use ringwright_runtime::clock::Clock;
+use ringwright_runtime::host;
 use ringwright_stack::coordination::{ClusterInput, Output, View};
 use tokio::sync::{mpsc, watch};
 use tracing::{error, info, warn};
 
 use super::guard::{Ownership, Ownerships, Phase};
 use super::view::Members;
-use crate::clock::Clock;
+use crate::CoordinationRequest;
 use crate::error::list;
-use crate::{CoordinationRequest, host};
 
 /// The program's ends of the publisher's channels. They close when the cluster ends.
 #[derive(Clone, Debug)]
@@ -45,6 +46,8 @@ pub(crate) struct Publisher {
     compared: BTreeSet<(u64, bool)>,
     /// A copy of the ownerships with the changes of this turn, if there are any. It is published at the end of the turn.
     changed_ownerships: Option<Ownerships>,
+    /// The quorum and the members of the last synchronised ring; `None` on a node without votequorum.
+    votequorum: Option<(bool, BTreeSet<u32>)>,
     /// The length of the lease that was last written to the metrics.
     lease: Duration,
     /// When this process's lease ends, as the time since the start of `clock`.
@@ -68,7 +71,7 @@ impl Drop for Publisher {
         }
         self.registry.send_replace(None);
         self.members.send_modify(|members| {
-            members.is_quorate = false;
+            (members.is_quorate, members.has_majority) = (false, false);
             members.present.clear();
         });
     }
@@ -77,12 +80,13 @@ impl Drop for Publisher {
 impl Publisher {
     pub(super) fn new(node: &crate::Node, key: watch::Receiver<u32>) -> (Self, PublishedChannels) {
         let publisher = Self {
-            me: node.me.0,
-            clock: node.clock,
+            me: node.me(),
+            clock: node.runtime.clock(),
             node: node.coordination.clone(),
             key,
             compared: BTreeSet::new(),
             changed_ownerships: None,
+            votequorum: None,
             lease: Duration::ZERO,
             until: watch::Sender::new(Duration::ZERO),
             view: watch::Sender::default(),
@@ -171,20 +175,39 @@ impl Publisher {
 
     /// Ends a turn of the event loop. New ownerships are only published now, so that the program never sees one before the lease that
     /// covers it.
-    pub(crate) fn flush(&mut self) {
+    pub(crate) fn flush(&mut self, node: &ringwright_stack::Node) {
         if let Some(ownerships) = self.changed_ownerships.take() {
             let count = u32::try_from(ownerships.len()).unwrap_or(u32::MAX);
             metrics::gauge!("ringwright_ownerships", "node" => self.me.to_string()).set(count);
             self.ownerships.send_replace(ownerships);
         }
-        if self.key.has_changed().unwrap_or(false) {
+        if self.update_votequorum(node) || self.key.has_changed().unwrap_or(false) {
             self.publish_members();
         }
     }
 
+    /// Notes the quorum and the members of the ring, if votequorum decides on quorum. Returns true if they have changed.
+    fn update_votequorum(&mut self, node: &ringwright_stack::Node) -> bool {
+        // Until the new ring is synchronised, the quorum is still the quorum of the old ring.
+        if node.config().quorum().is_none() || !node.engine().is_synchronised() {
+            return false;
+        }
+        let members = node.engine().ring().members().iter().map(|id| id.0);
+        let is_same = self.votequorum.as_ref().is_some_and(|(is_quorate, known)| {
+            *is_quorate == node.is_quorate() && members.clone().eq(known.iter().copied())
+        });
+        if !is_same {
+            self.votequorum = Some((node.is_quorate(), members.collect()));
+        }
+        !is_same
+    }
+
     fn publish_members(&mut self) {
         let (view, key) = (self.view.borrow(), *self.key.borrow_and_update());
-        let mut members = Members::new(view.is_quorate, &view.members, &view.registry, key);
+        let mut members = match &self.votequorum {
+            Some((is_quorate, present)) => Members::new(*is_quorate, present, &view, key),
+            None => Members::new(view.is_quorate, &view.members, &view, key),
+        };
         members.other_keys.remove(&self.me);
         if self
             .members

@@ -2,15 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_cluster::Registry;
+use ringwright_stack::coordination::View;
 
 /// The nodes of a cluster, as one of them sees them; see [`Node::watch_members`](crate::Node::watch_members).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Members {
-    /// True if a majority of the voters is present and has agreed on the cluster's state. It keeps its value while the membership is
-    /// changing.
+    /// True if the present nodes have quorum, by the rules of [`Builder::quorum`](crate::Builder::quorum) or of the corosync.conf.
+    /// Resources need quorum. On a node without such rules and without resources, this is the same as `has_majority`.
     pub is_quorate: bool,
+    /// True if a majority of the voters is present and has agreed on the cluster's state. Leaders, shards and replicas need a majority,
+    /// whatever the rules for quorum are. Both values stay as they are while the membership is changing.
+    pub has_majority: bool,
     /// The nodes that are connected to this node, including this node, each with its [data](crate::Builder::data). A node's data is empty
     /// until a majority has stored it.
     pub present: BTreeMap<u32, Vec<u8>>,
@@ -23,12 +26,8 @@ pub struct Members {
 }
 
 impl Members {
-    pub(super) fn new(
-        is_quorate: bool,
-        present: &BTreeSet<u32>,
-        registry: &Registry,
-        key: u32,
-    ) -> Self {
+    pub(super) fn new(is_quorate: bool, present: &BTreeSet<u32>, view: &View, key: u32) -> Self {
+        let registry = &view.registry;
         let profiles: BTreeMap<_, _> = registry
             .running()
             .map(|(_, node, profile)| (node, profile))
@@ -45,6 +44,7 @@ impl Members {
         let has_other_key = |node: &&u32| profiles.get(node).is_some_and(|it| it.key != key);
         Self {
             is_quorate,
+            has_majority: view.is_quorate,
             present: present.iter().map(data).collect(),
             peers: registry
                 .peers()

@@ -13,11 +13,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use ringwright_replica::SnapshotFile as Id;
+use ringwright_runtime::files;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::snapshots::{BUFFER, Slot, Writer};
 use super::state::DynMachine;
-use crate::files;
 
 /// The first bytes of a backup.
 const MAGIC: [u8; 8] = *b"rwbackup";

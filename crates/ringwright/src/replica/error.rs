@@ -3,8 +3,8 @@
 use std::io;
 use std::path::PathBuf;
 
-use crate::error::{Effect, Refusal, Stopped, Waiting};
-use crate::{ClusterError, Refused};
+use crate::ClusterError;
+use crate::error::{Effect, Ended, Refusal, Waiting};
 
 /// Why a replica can't start.
 #[derive(Debug, thiserror::Error)]
@@ -12,7 +12,7 @@ use crate::{ClusterError, Refused};
 pub enum OpenError {
     /// The node refuses to open the replica, for example because it already has a replica of that name.
     #[error("{0}")]
-    Refused(Refused),
+    Refused(Refusal),
     /// Neither the node nor the replica has a directory, and it wasn't asked to be [in memory](super::Replication::in_memory).
     #[error(
         "the replica has no directory: call `store` on the node's builder, or ask for `in_memory`"
@@ -32,10 +32,20 @@ pub enum OpenError {
     Unencodable,
     /// The log in this file was permanently excluded from the voters in an earlier run.
     #[error("{shown}: {1}", shown = .0.display())]
-    Stopped(PathBuf, Stopped),
-    /// The replica would use the cluster's voters, but this node, which is from a corosync.conf, can't join that cluster.
-    #[error("the replica cannot use the cluster's voters: {0}")]
+    Ended(PathBuf, Ended),
+    /// The node has ended, or it is from a corosync.conf and can't open the cluster's files.
+    #[error("the replica cannot start: {0}")]
     Cluster(ClusterError),
+}
+
+impl OpenError {
+    /// Converts the error of a request to the event loop.
+    pub(super) fn of_node(error: ringwright_runtime::RequestError) -> Self {
+        match ClusterError::of_node(error) {
+            ClusterError::Refused(why) => Self::Refused(why),
+            other => Self::Cluster(other),
+        }
+    }
 }
 
 /// Why a call of a replica failed. [`ApplyError::effect`] says whether its command was applied.
@@ -75,7 +85,7 @@ pub enum ApplyError {
     Refused(Refusal),
     /// The replica has ended. The command may have been applied.
     #[error("the replica has ended: {0}")]
-    Ended(Stopped),
+    Ended(Ended),
 }
 
 impl ApplyError {

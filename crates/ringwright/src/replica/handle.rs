@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use ringwright_cluster::Registry;
 use ringwright_replica::{Condition, Identity, Status};
+use ringwright_runtime::{BoxFuture, RequestError};
 use ringwright_stack::coordination::{Input, Open, ReplicaId, group_name};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio::time::timeout;
@@ -23,8 +24,8 @@ use super::message::{ForcedVoters, Mailbox, Message, Query};
 use super::open;
 use super::state::{Applier, DynMachine, RegistryState};
 use super::worker::Worker;
-use crate::error::Stopped;
-use crate::{BoxFuture, CoordinationRequest, Node, Refused};
+use crate::error::Ended;
+use crate::{ClusterError, CoordinationRequest, Node, Refusal};
 
 /// Backpressure: at most 4 MiB of a process's commands are uncommitted at a time, and `apply` waits beyond that. A command counts as at
 /// least 1 KiB, so at most 4,096 commands are in flight.
@@ -51,7 +52,7 @@ pub(crate) async fn prepare(
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
 ) -> Result<PreparedReplica, OpenError> {
-    group_name(name).ok_or(OpenError::Refused(Refused::GroupName))?;
+    group_name(name).ok_or(OpenError::Refused(Refusal::NameTooLong))?;
     let (opened, claim) = open::open(state, name, directory, backup).await?;
     Ok(PreparedReplica {
         name: name.into(),
@@ -97,7 +98,7 @@ impl PreparedReplica {
         }
         let voters = match among {
             Some(voters) => voters,
-            None => node.nodelist().await.map_err(OpenError::Refused)?,
+            None => node.runtime.nodelist().await.map_err(OpenError::of_node)?,
         };
         let uses_read_leases = self.uses_read_leases;
         let id = ReplicaId(LAST_ID.fetch_add(1, Ordering::Relaxed) + 1);
@@ -122,8 +123,8 @@ impl PreparedReplica {
         // If this future is dropped from here on, the handle is dropped too, which closes the replica.
         node.coordinate(CoordinationRequest::Open(id, hosted, input, reply));
         match answer.await {
-            Ok(opened) => opened.map_err(|why| OpenError::Refused(Refused::Rejected(why)))?,
-            Err(_) => return Err(OpenError::Refused(Refused::Ended(node.ended().await))),
+            Ok(opened) => opened.map_err(|why| OpenError::of_node(RequestError::Rejected(why)))?,
+            Err(_) => return Err(OpenError::Cluster(ClusterError::Ended(node.ended().await))),
         }
         handle.node = Some(node);
         Ok(Arc::new(handle))
@@ -139,7 +140,7 @@ impl PreparedReplica {
     ) -> Parts {
         let (name, opened) = (self.name, self.opened);
         let history = watch::Sender::new(History::new(opened.index(), self.history_bytes));
-        let config = opened.config(node.me().0, voters);
+        let config = opened.config(node.me(), voters);
         let (queue, callers) = (node.coordination.clone(), Callers::default());
         let (mailbox, claim, changes) = (
             Mailbox { id, queue },
@@ -220,7 +221,7 @@ pub(crate) struct Handle {
     /// The latest changes of this node's copy.
     pub(super) history: watch::Receiver<History>,
     /// Why the replica has ended.
-    end: Arc<OnceLock<Stopped>>,
+    end: Arc<OnceLock<Ended>>,
     /// Keeps the node running; `None` for the registry, whose handle belongs to the node.
     node: Option<Node>,
     /// Keeps other replicas from opening the same files.
@@ -339,12 +340,12 @@ impl Handle {
     }
 
     /// Returns why the replica has ended; `None` while it runs.
-    pub(crate) fn end(&self) -> Option<Stopped> {
+    pub(crate) fn end(&self) -> Option<Ended> {
         self.end.get().cloned()
     }
 
     /// Returns the reason to report when a reply channel was closed without a reply.
-    pub(crate) fn why_ended(&self) -> Stopped {
-        self.end().unwrap_or(Stopped::NodeEnded)
+    pub(crate) fn why_ended(&self) -> Ended {
+        self.end().unwrap_or(Ended::with_node())
     }
 }

@@ -12,6 +12,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use ringwright_cluster::Registry;
 use ringwright_map::VecMap;
 use ringwright_replica::{Condition, Failure, Output, Voters};
+use ringwright_runtime::host;
 use ringwright_stack::coordination::{self, Coordinator, Input, Outcome, ReplicaInput, Report};
 use tokio::sync::{mpsc, watch};
 use tracing::{error, info, warn};
@@ -24,8 +25,7 @@ use super::message::{ForcedVoters, JobResult, Mailbox, Message, Query};
 use super::open::{self, InUseLock};
 use super::state::RegistryState;
 use super::worker::Work;
-use crate::error::{Refusal, Stopped, Waiting, list};
-use crate::host;
+use crate::error::{Ended, Refusal, Waiting, list};
 
 /// A call that is waiting for the sans-IO node, which knows it only by its number.
 enum Call {
@@ -55,7 +55,7 @@ pub(super) struct HandleChannels {
     /// Publishes the index of the last entry that the state has applied.
     pub(super) changes: watch::Sender<u64>,
     /// Publishes the reason why the replica has ended.
-    pub(super) end: Arc<OnceLock<Stopped>>,
+    pub(super) end: Arc<OnceLock<Ended>>,
     /// The lock on the replica's files, which is released when the replica ends.
     pub(super) claim: Weak<InUseLock>,
 }
@@ -97,7 +97,7 @@ pub(crate) struct HostedReplica {
 impl Drop for HostedReplica {
     fn drop(&mut self) {
         // The reason is set first, because callers ask for it as soon as their reply channels are closed.
-        self.ends.end.get_or_init(|| Stopped::NodeEnded);
+        self.ends.end.get_or_init(|| Ended::with_node());
         self.callers.clear();
         if let Some(claim) = self.ends.claim.upgrade() {
             claim.release();
@@ -145,7 +145,7 @@ impl HostedReplica {
         message: Message,
         core: &Coordinator,
         inputs: &mut VecDeque<Input>,
-    ) -> ControlFlow<Option<Stopped>> {
+    ) -> ControlFlow<Option<Ended>> {
         let id = self.mailbox.id;
         let mut tell = |input| inputs.push_back(Input::Replica(id, input));
         match message {
@@ -223,7 +223,7 @@ impl HostedReplica {
     }
 
     /// Carries out an output of the replication protocol. Returns `Break` if the replica has to end.
-    pub(crate) fn on_output(&mut self, output: Output) -> ControlFlow<Option<Stopped>> {
+    pub(crate) fn on_output(&mut self, output: Output) -> ControlFlow<Option<Ended>> {
         match output {
             Output::Save { id, record } => self.files.save(id, record),
             Output::Apply(batch) => self.send_work(Work::Apply(batch)),
@@ -250,7 +250,7 @@ impl HostedReplica {
             Output::Voters(voters) => self.log_voters(voters),
             // The registry has no worker. Its commands only fail if they can't be decoded.
             Output::Failed(command, _) if self.has_unknown_command || self.worker.is_none() => {
-                return Break(Some(Stopped::UnknownCommand(command)));
+                return Break(Some(Ended::UnknownCommand(command)));
             }
             Output::Diverged => {
                 error!(
@@ -260,7 +260,7 @@ impl HostedReplica {
                 self.files.keep_diverged();
                 self.send_work(Work::Diverged);
             }
-            Output::Stop(why) => return Break(Some(why.into())),
+            Output::Stop(why) => return Break(Some(Ended::of_stop(why))),
             Output::Failed(..) | Output::Differs { .. } | Output::Unrelated(_) => {
                 self.log_problem(&output);
             }
@@ -450,18 +450,18 @@ impl HostedReplica {
     }
 
     /// Logs why the replica ends, and makes that reason available to its callers.
-    pub(crate) fn announce_end(&self, why: &Stopped) {
+    pub(crate) fn announce_end(&self, why: &Ended) {
         error!("{} stops, and keeps its log: {why}", self.name);
         self.ends.end.get_or_init(|| why.clone());
     }
 
-    /// Tells the replica's callers that its node is about to leave, because the node's disk is retired.
-    pub(crate) fn announce_retirement(&self) {
-        self.ends.end.get_or_init(|| Stopped::Retired);
+    /// Tells the replica's callers why its node has ended, or is about to end.
+    pub(crate) fn announce_end_of_node(&self, why: &Ended) {
+        self.ends.end.get_or_init(|| why.clone());
     }
 
     /// Ends the replica. If it was excluded permanently, this first writes a marker file, which keeps the log from being opened again.
-    pub(crate) async fn record_end(self: Box<Self>, why: Stopped) {
+    pub(crate) async fn record_end(self: Box<Self>, why: Ended) {
         if let Some(path) = self.path.clone() {
             // A failure is harmless: the other nodes then refuse the log again after a restart.
             let _ = host::on_disk(move || open::mark_stopped(&path, &why)).await;

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_replica::{Compaction, Part, Record, Replica, SnapshotFile as Id};
+use ringwright_runtime::{files, host};
 use ringwright_stack::coordination::ReplicaInput;
 use tokio::sync::oneshot;
 use tracing::{error, info};
@@ -20,8 +21,7 @@ use super::log::LogFile;
 use super::message::{JobResult, Mailbox, Message};
 use super::snapshots::{Slot, Snapshots, Writer};
 use super::state::{DynMachine, Job};
-use crate::error::Stopped;
-use crate::{files, host};
+use crate::error::Ended;
 
 /// If a state's last snapshot had at most this many bytes, the state itself is encoded for the next snapshot. That is faster than
 /// rebuilding a copy of it from the last snapshot and the log.
@@ -34,8 +34,8 @@ type Call = Box<dyn FnOnce() + Send>;
 /// A job for another thread, which may return a result for the replica.
 pub(super) type FileJob = Box<dyn FnOnce() -> Option<JobResult> + Send>;
 
-fn panicked() -> Stopped {
-    Stopped::Failed("the work on a file or a snapshot has panicked".into())
+fn panicked() -> Ended {
+    Ended::Failed("the work on a file or a snapshot has panicked".into())
 }
 
 /// Runs a job, and returns the message that reports its end.
@@ -102,7 +102,7 @@ impl SnapshotThread {
     pub(super) async fn result<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Stopped> {
+    ) -> Result<T, Ended> {
         let job = || catch_unwind(AssertUnwindSafe(job)).ok();
         let result = if let Some(thread) = self.sender() {
             let (done, result) = oneshot::channel();
@@ -203,13 +203,13 @@ pub(super) struct SnapshotLoad {
 
 impl SnapshotLoad {
     /// Replaces the state. Returns the number of commands in the state's own store; `None` if the snapshot is damaged or gone.
-    pub(super) fn run(self, state: &mut dyn DynMachine) -> Result<Option<u64>, Stopped> {
+    pub(super) fn run(self, state: &mut dyn DynMachine) -> Result<Option<u64>, Ended> {
         let Self { id, commands, slot } = self;
         let loaded = slot.filter(|slot| slot.holds(id, 0)).map(|slot| {
             state.load_snapshot(id.version, commands, &mut slot.reader(0, id.len))?;
             state.stored_index()
         });
-        let failed = |error| Stopped::Failed(format!("it can't load a snapshot: {error}"));
+        let failed = |error| Ended::Failed(format!("it can't load a snapshot: {error}"));
         loaded.transpose().map_err(failed)
     }
 }

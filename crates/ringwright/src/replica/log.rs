@@ -23,10 +23,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ringwright_replica::{Log, LogCondition, Record};
+use ringwright_runtime::files::{self, File, FileMetadata, Lock};
+use ringwright_runtime::host;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
-
-use crate::files::{self, File, FileMetadata, Lock};
-use crate::host;
 
 /// The first bytes of a batch.
 const BATCH: [u8; 8] = *b"rwreplic";

@@ -16,7 +16,7 @@ use super::error::ApplyError;
 use super::log::LogFile;
 use super::snapshots::{Slot, Writer};
 use super::state::DynMachine;
-use crate::error::Stopped;
+use crate::error::Ended;
 
 /// Runs a caller's closure on the index of the state's last command and on the state, or tells the caller why there is none.
 pub(super) type Query = Box<dyn FnOnce(Result<(u64, &dyn DynMachine), ApplyError>) + Send>;
@@ -47,7 +47,7 @@ pub(crate) enum Message {
     /// A job on a file has ended.
     Done(Box<JobResult>),
     /// The replica has to stop, for this reason.
-    Stop(Stopped),
+    Stop(Ended),
     /// The program has dropped its last handle.
     Close,
 }

@@ -36,12 +36,13 @@ pub use ringwright_replica::{
     CommandExcerpt, Failure, LogCondition, ParseRequestIdError, RequestId, Status,
     UnavailabilityReason,
 };
+use ringwright_runtime::{BoxFuture, host};
 use tokio::sync::{oneshot, watch};
 use tracing::Instrument;
 
 pub use crate::error::Waiting;
 use crate::error::list;
-use crate::{BoxFuture, LeaseGuard, Node, host};
+use crate::{LeaseGuard, Node};
 pub use changes::{Change, Changes};
 pub use error::{ApplyError, ChangesError, OpenError};
 pub(crate) use handle::{Handle, Parts, PreparedReplica, prepare};
@@ -49,7 +50,7 @@ pub(crate) use hosted::HostedReplica;
 pub(crate) use message::Message;
 use state::DynMachine;
 pub(crate) use state::RegistryState;
-pub use state::{Checkpoint, Earlier, Machine, State, Storage, Stored};
+pub use state::{Checkpoint, Earlier, Machine, State, Storage, WithStorage};
 pub(crate) use worker::Progress;
 
 /// The default timeout of commands and reads. It is ample, because a lost sequencer (the node that orders the commands) is replaced in less
@@ -140,7 +141,7 @@ impl Node {
     /// # }
     /// ```
     ///
-    /// `state` is a [`State`], or a [`Storage`] wrapped in [`Stored`]. Its value only matters when the replica is first created, which
+    /// `state` is a [`State`], or a [`Storage`] wrapped in [`WithStorage`]. Its value only matters when the replica is first created, which
     /// needs a majority of the voters: one node's initial state then becomes the state of all nodes. `docs/embedding/replicas.md` describes
     /// the guarantees and their cost.
     ///
@@ -154,7 +155,7 @@ impl Node {
             node: self.clone(),
             name: name.to_owned(),
             among: None,
-            directory: self.directory.as_deref().map(Path::to_owned),
+            directory: self.runtime.directory().map(Path::to_owned),
             in_memory: false,
             backup: None,
             timeout: TIMEOUT,
@@ -170,7 +171,7 @@ impl<S: Machine> Replication<S> {
     /// voters, and must be the same on all nodes. [`Replica::add`] and [`Replica::remove`] change them later.
     ///
     /// By default, a replica uses the cluster's voters, which [`Node::add_peer`] changes. On a node from a corosync.conf, the cluster's
-    /// first voters are the nodelist, or the nodes given to [`Node::vote_among`]. If `among` is used on such a node, the replica needs no
+    /// first voters are the nodelist, or the nodes given to `corosync::Peer::vote_among`. If `among` is used on such a node, the replica needs no
     /// cluster, but it is only created once all of its voters have opened it.
     pub fn among(mut self, nodes: impl IntoIterator<Item = u32>) -> Self {
         self.settings.among = Some(nodes.into_iter().collect());
@@ -349,6 +350,28 @@ impl<S: Machine> Replica<S> {
         // Unlike a hash of the encoded command, this digest doesn't depend on the order of a `HashMap`. Large commands aren't compared.
         let digest = codec::digest(&command).unwrap_or(0);
         self.issue(command, Some(Condition::Once { id, digest }))
+            .await
+    }
+
+    /// Combines [`Replica::apply_as`] and [`Replica::apply_once`]: the command is applied at most once, and never after the next owner's
+    /// node has read or changed this replica. The next owner may repeat the call with its own guard and the same id, and then gets the
+    /// reply to the first command that was applied. Cancel safe, if the caller keeps the id.
+    ///
+    /// # Errors
+    ///
+    /// [`ApplyError::Deposed`] if the guard is no longer valid. That error only speaks of this call, and doesn't use up the id. Otherwise
+    /// as [`Replica::apply_once`].
+    pub async fn apply_once_as(
+        &self,
+        guard: &LeaseGuard,
+        id: RequestId,
+        command: S::Command,
+    ) -> Result<S::Reply, ApplyError> {
+        if !guard.is_valid() {
+            return Err(ApplyError::Deposed);
+        }
+        let (fence, digest) = (guard.fence(), codec::digest(&command).unwrap_or(0));
+        self.issue(command, Some(Condition::FencedOnce { fence, id, digest }))
             .await
     }
 

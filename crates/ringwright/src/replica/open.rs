@@ -9,6 +9,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ringwright_replica::{Config, Consent, Log, LogCondition};
+use ringwright_runtime::files::{self, Lock};
+use ringwright_runtime::host;
 use tokio::time::sleep;
 use tracing::{error, info, warn};
 
@@ -17,9 +19,7 @@ use super::error::OpenError;
 use super::log::LogFile;
 use super::snapshots::Snapshots;
 use super::state::{DynMachine, Job};
-use crate::error::Stopped;
-use crate::files::{self, Lock};
-use crate::host;
+use crate::error::Ended;
 
 /// How often a locked replica is tried. A previous process that is just ending may still hold the lock.
 const CLAIM_ATTEMPTS: u32 = 20;
@@ -30,13 +30,13 @@ const LOCK_PAUSE: Duration = Duration::from_millis(25);
 /// for a majority after each restart, and only learn the reason when it meets the other nodes again.
 const STOPPED: &str = "stopped";
 /// The contents of that marker file for each reason.
-const REASONS: [(&str, Stopped); 2] = [
-    ("retired\n", Stopped::Retired),
-    ("shut out\n", Stopped::ShutOut),
+const REASONS: [(&str, Ended); 2] = [
+    ("retired\n", Ended::Retired),
+    ("shut out\n", Ended::ShutOut),
 ];
 
 /// Writes the marker file that keeps a log from being opened again, if the reason is permanent.
-pub(super) fn mark_stopped(log: &Path, why: &Stopped) -> io::Result<()> {
+pub(super) fn mark_stopped(log: &Path, why: &Ended) -> io::Result<()> {
     let Some((text, _)) = REASONS.iter().find(|(_, reason)| reason == why) else {
         return Ok(());
     };
@@ -45,7 +45,7 @@ pub(super) fn mark_stopped(log: &Path, why: &Stopped) -> io::Result<()> {
 }
 
 /// Returns why a log was stopped permanently, if it was. If an operator has deleted the log since, the marker file is removed.
-fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Stopped>> {
+fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Ended>> {
     let mark = path.with_extension(STOPPED);
     let text = files::read(&mark)?.unwrap_or_default();
     let found = REASONS
@@ -174,7 +174,7 @@ pub(super) async fn open(
             let failed = |error| OpenError::Store(directory.clone(), error);
             let (file, log, trust) = LogFile::open(path.clone(), lock.clone()).map_err(failed)?;
             if let Some(why) = read_mark(&path, &log).map_err(failed)? {
-                return Err(OpenError::Stopped(path, why));
+                return Err(OpenError::Ended(path, why));
             }
             opened.inspect(file, log, trust, &lock).map_err(failed)?;
         }

@@ -9,9 +9,8 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use ringwright_map::VecMap;
 use ringwright_replica::SnapshotFile as Id;
+use ringwright_runtime::files::{self, File, Lock};
 use xxhash_rust::xxh3::Xxh3;
-
-use crate::files::{self, File, Lock};
 
 /// The maximum number of snapshot files. They are needed for the current and the previous log, for a snapshot that is being made or
 /// fetched, and for older snapshots that other nodes are still fetching.

@@ -173,7 +173,7 @@ impl Earlier<'_> {
     }
 }
 
-/// State that the program keeps in a store of its own, such as a database. Wrap it in [`Stored`] to replicate it. `examples/database.rs`
+/// State that the program keeps in a store of its own, such as a database. Wrap it in [`WithStorage`] to replicate it. `examples/database.rs`
 /// shows a complete implementation on redb.
 ///
 /// The replica's log makes commands durable, so `apply` needn't wait for a disk. It shouldn't either, because it runs on your tokio
@@ -262,9 +262,9 @@ pub trait Checkpoint: Send + 'static {
 
 /// Wraps a [`Storage`], so that it can be passed to [`Node::replica`](crate::Node::replica).
 #[derive(Debug)]
-pub struct Stored<S>(pub S);
+pub struct WithStorage<S>(pub S);
 
-impl<S> Deref for Stored<S> {
+impl<S> Deref for WithStorage<S> {
     type Target = S;
 
     fn deref(&self) -> &S {
@@ -283,8 +283,16 @@ pub struct Job<'a> {
 /// Writes a snapshot.
 pub(crate) type Save = Box<dyn FnOnce(Job<'_>, &mut dyn Write) -> io::Result<()> + Send>;
 
-/// Anything that can be replicated. It is implemented for every [`State`], and for [`Stored`]; don't implement it yourself.
-pub trait Machine: Send + Sized + 'static {
+mod sealed {
+    /// Keeps other crates from implementing [`Machine`](super::Machine).
+    pub trait Sealed {}
+
+    impl<S: super::State> Sealed for S {}
+    impl<S: super::Storage> Sealed for super::WithStorage<S> {}
+}
+
+/// Anything that can be replicated. It is implemented for every [`State`], and for [`WithStorage`], and is sealed.
+pub trait Machine: sealed::Sealed + Send + Sized + 'static {
     /// The type of the commands.
     type Command: Serialize + DeserializeOwned + Send;
     /// The type of the reply to a command.
@@ -395,7 +403,7 @@ impl<S: State> Machine for S {
     }
 }
 
-impl<S: Storage> Machine for Stored<S> {
+impl<S: Storage> Machine for WithStorage<S> {
     type Command = S::Command;
     type Reply = S::Reply;
 

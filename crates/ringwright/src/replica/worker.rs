@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ringwright_replica::{Apply, Failure, State, Timer};
+use ringwright_runtime::host;
 use tokio::sync::{mpsc, watch};
 
 use super::callers::Callers;
@@ -14,8 +15,8 @@ use super::changes::{EncodedChange, History};
 use super::jobs::{Snapshot, SnapshotLoad, SnapshotThread};
 use super::message::{JobResult, Mailbox, Message, Query};
 use super::state::Applier;
-use crate::error::Stopped;
-use crate::{Node, host};
+use crate::Node;
+use crate::error::Ended;
 
 /// Work for the task, which does it in order. The queue is bounded in practice: the node sends only one batch, snapshot and load at a time,
 /// and each query has a waiting caller.
@@ -112,8 +113,7 @@ pub(super) struct Worker {
 impl Drop for Worker {
     fn drop(&mut self) {
         let why = "the task with its state has ended: its runtime is gone, or the state has panicked outside `apply`";
-        self.mailbox
-            .send(Message::Stop(Stopped::Failed(why.into())));
+        self.mailbox.send(Message::Stop(Ended::Failed(why.into())));
     }
 }
 
@@ -208,7 +208,7 @@ impl Worker {
     }
 
     /// Loads a snapshot into the state, on the snapshot thread.
-    async fn load(&mut self, load: SnapshotLoad) -> Result<(), Stopped> {
+    async fn load(&mut self, load: SnapshotLoad) -> Result<(), Ended> {
         let (id, commands, mut state) = (
             load.id,
             load.commands,

@@ -8,9 +8,10 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright::{
-    Batch, Driver, GroupSession, Knet, MemoryStore, MulticastGroup, Network, NetworkSocket, Node,
-    Socket, Store, Transport, Udp,
+use ringwright::corosync::Conf;
+use ringwright_runtime::{
+    Batch, Driver, GroupSession, Knet, MemoryStore, MulticastGroup, Network, NetworkSocket,
+    NodeHandle, Socket, Store, Transport, Udp,
 };
 use ringwright_stack::group::Event;
 use ringwright_stack::manager::StoredCib;
@@ -150,11 +151,35 @@ impl LoopbackCluster {
         }
     }
 
+    /// Writes and reads a corosync.conf with the nodes 1 to `count`.
+    pub(crate) async fn conf(&self, directory: &std::path::Path, me: u8, count: u8) -> Conf {
+        let node = |id| {
+            format!(
+                "node {{\nring0_addr: {}\nnodeid: {id}\n}}\n",
+                self.address(id)
+            )
+        };
+        let nodes: String = (1..=count).map(node).collect();
+        let totem = "totem {\nversion: 2\ntransport: udpu\ntoken: 1000\ntoken_coefficient: 0\n}";
+        let path = directory.join(format!("{me}.conf"));
+        std::fs::write(
+            &path,
+            format!(
+                "{totem}\nquorum {{\nprovider: corosync_votequorum\n}}\nnodelist {{\n{nodes}}}\n"
+            ),
+        )
+        .unwrap();
+        Conf::read(path, me.into())
+            .await
+            .unwrap()
+            .store(directory.join(me.to_string()))
+    }
+
     pub(crate) fn config(&self, me: u8) -> Config {
         Config::new(me.into(), 1..=3).with_timing(self.timing.clone())
     }
 
-    pub(crate) fn start(&self, me: u8) -> Node {
+    pub(crate) fn start(&self, me: u8) -> NodeHandle {
         self.start_with(me, MemoryStore::default(), watch::channel(true).1)
     }
 
@@ -163,7 +188,7 @@ impl LoopbackCluster {
         me: u8,
         store: impl Store,
         address: watch::Receiver<bool>,
-    ) -> Node {
+    ) -> NodeHandle {
         Driver::start(self.config(me), 7, self.network(me), store, address).unwrap()
     }
 }

@@ -36,6 +36,15 @@ pub enum Condition {
     },
     /// This agreed time has been reached. Otherwise the answer is [`Answer::Unknown`](crate::Answer::Unknown).
     NotBefore(Duration),
+    /// Both [`Condition::Fence`] and [`Condition::Once`] hold. The fence is checked first.
+    FencedOnce {
+        /// The right to issue the command.
+        fence: Fence,
+        /// The id.
+        id: RequestId,
+        /// A digest of the command.
+        digest: u64,
+    },
 }
 
 /// A client's command.

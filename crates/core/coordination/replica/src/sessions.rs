@@ -109,7 +109,10 @@ impl Sessions {
             (None, None) => Answer::Unknown,
             (None, Some(payload)) => {
                 let answer = self.execute(payload, skips, state)?;
-                if let Some(Condition::Once { id, digest }) = command.condition {
+                if let Some(
+                    Condition::Once { id, digest } | Condition::FencedOnce { id, digest, .. },
+                ) = command.condition
+                {
                     self.requests.record(id, digest, &answer);
                 }
                 answer
@@ -136,6 +139,9 @@ impl Sessions {
             }
             Condition::Once { id, digest } => self.requests.answer(*id, *digest, self.commands),
             Condition::NotBefore(deadline) => (self.time < *deadline).then_some(Answer::Unknown),
+            Condition::FencedOnce { fence, id, digest } => self
+                .refusal(&Condition::Fence(fence.clone()))
+                .or_else(|| self.requests.answer(*id, *digest, self.commands)),
         }
     }
 

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use ringwright::journal::HostEvent;
 use ringwright_config::lint::ClusterConfigs;
+use ringwright_runtime::journal::HostEvent;
 use ringwright_stack::{Event, Input, NodeId, Output, Target, ring};
 use ringwright_totem::wire::Frame;
 use ringwright_trace::journal::{ReplayEvent as Told, ReplayStep, replay};

@@ -18,9 +18,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::str::FromStr;
 
-use ringwright::journal;
 use ringwright_config::lint::{ClusterConfigs, Rule};
 use ringwright_knet::Key;
+use ringwright_runtime::journal;
 use ringwright_step::timeline::{Outcome as Views, View};
 use ringwright_step::{Implementation, UnknownImplementation};
 use ringwright_term::{CONFIG_REFUSED, Failure, Outcome};

@@ -1,7 +1,7 @@
 //! The code that the fuzzer of journals runs, as a plain function, so that its findings can become tests.
 
 use bytes::Bytes;
-use ringwright::journal::{Continuation, Head, PartWriter, Record, part_with_records};
+use ringwright_runtime::journal::{Continuation, Head, PartWriter, Record, part_with_records};
 use ringwright_stack::Instant;
 
 use super::reader::PartReader;

@@ -1,15 +1,15 @@
 //! Parses one file of a journal, called a part, into records.
 //!
-//! The writer and the format are in `ringwright::journal`. The module `replay` uses this reader, which tells a file that was cut off by a
+//! The writer and the format are in `ringwright_runtime::journal`. The module `replay` uses this reader, which tells a file that was cut off by a
 //! crash from one that is damaged.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright::journal::chain::{Chain, Found, take_varint};
-use ringwright::journal::delta::References;
-use ringwright::journal::opening::{Opening, decoded};
-use ringwright::journal::{Damage, Head, Record, kind};
+use ringwright_runtime::journal::chain::{Chain, Found, take_varint};
+use ringwright_runtime::journal::delta::References;
+use ringwright_runtime::journal::opening::{Opening, decoded};
+use ringwright_runtime::journal::{Damage, Head, Record, kind};
 use ringwright_stack::{Input, Instant};
 
 /// Reads the records of a part one by one.

@@ -8,8 +8,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use ringwright::journal::opening::decoded;
-use ringwright::journal::{
+use ringwright_runtime::journal::opening::decoded;
+use ringwright_runtime::journal::{
     Checkpoint, Continuation, Damage, Digest, Head, HostEvent, JournalError, Record, Start, cbor,
 };
 use ringwright_stack::{Input, Instant, Node, Output};
@@ -165,7 +165,7 @@ impl Outcome {
 
 /// Replays a journal's files in order, and reports every event to `each`.
 ///
-/// After a damaged file, which is reported, the replay continues from the next file's snapshot. See [`parts`](ringwright::journal::parts) for
+/// After a damaged file, which is reported, the replay continues from the next file's snapshot. See [`parts`](ringwright_runtime::journal::parts) for
 /// the files of a journal.
 pub fn replay(files: &[PathBuf], mut each: impl FnMut(ReplayStep<'_>)) -> Outcome {
     let mut replay = Replay {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::replay::{Difference, Outcome, Position, ReplayEvent, ReplayStep, replay};
-use ringwright::journal::{Checkpoint, HostEvent, Start};
+use ringwright_runtime::journal::{Checkpoint, HostEvent, Start};
 use ringwright_stack::Node;
 use serde_json::{Value, json};
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::replay::{ReplayEvent, ReplayStep, replay};
-use ringwright::journal::{HostEvent, Start};
+use ringwright_runtime::journal::{HostEvent, Start};
 use ringwright_stack::ring::{self, Configuration, PhaseName};
 use ringwright_stack::{Event, Input, Instant, Node, NodeId, Output, QuorumCall};
 use ringwright_step::script::Store;

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright::Counters;
-use ringwright::journal::{
+use ringwright_runtime::Counters;
+use ringwright_runtime::journal::{
     Checkpoint, Continuation, Digest, Head, HostEvent, PartWriter, Record, Start,
 };
 use ringwright_stack::manager::{self, Change, Settings};

@@ -1,7 +1,7 @@
 //! Torn ends are reported and ignored; other damage is an error with its position.
 
 use bytes::Bytes;
-use ringwright::journal::Damage;
+use ringwright_runtime::journal::Damage;
 use ringwright_trace::journal::{PartReader, TornEnd};
 
 use crate::cluster::recorded;

@@ -5,8 +5,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use ringwright::journal::{JOURNAL_SIZE_MIN, Journal, parts};
-use ringwright::{Driver, Ended, MemoryStore, NoExecutor, Node};
+use ringwright_runtime::journal::{JOURNAL_SIZE_MIN, Journal, parts};
+use ringwright_runtime::{Driver, Ended, MemoryStore, NoExecutor, NodeHandle};
 use ringwright_stack::coordination::{self, replica};
 use ringwright_stack::{Node as Core, Output};
 use ringwright_trace::journal::{Outcome, ReplayEvent, replay};
@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 use crate::loopback::{TIME_LIMIT, config, group, in_ring_of, members, messages, udp};
 
-fn start(test: u8, me: u8, journal: Option<Journal>) -> Node {
+fn start(test: u8, me: u8, journal: Option<Journal>) -> NodeHandle {
     let (store, address) = (MemoryStore::default(), watch::channel(true).1);
     Driver::start_recorded(
         config(me),
@@ -130,7 +130,8 @@ async fn a_leader_and_its_replica_are_replayed_from_each_part() {
             start(test, 1, Some(journal)),
             start(test, 2, None),
             start(test, 3, None),
-        ];
+        ]
+        .map(ringwright::internal::adopt);
         let mut replicas = Vec::new();
         for node in &nodes {
             node.watch_members().await.unwrap();
@@ -293,7 +294,7 @@ async fn a_failed_disk_only_ends_the_journal() {
     .unwrap();
 }
 
-async fn messages_counted(session: &mut ringwright::GroupSession, count: usize) {
+async fn messages_counted(session: &mut ringwright_runtime::GroupSession, count: usize) {
     let mut seen = 0;
     while seen < count {
         if let ringwright_stack::group::Event::Message { .. } = session.recv().await.unwrap() {

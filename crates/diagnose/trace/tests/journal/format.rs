@@ -5,8 +5,8 @@ use std::net::IpAddr;
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use ringwright::Counters;
-use ringwright::journal::{Checkpoint, Continuation, Head, HostEvent, Record, Start};
+use ringwright_runtime::Counters;
+use ringwright_runtime::journal::{Checkpoint, Continuation, Head, HostEvent, Record, Start};
 use ringwright_stack::quorum::{DeviceOptions, Options};
 use ringwright_stack::{
     Config, DeviceCall, DeviceName, GroupName, Input, Instant, LinkHint, NodeEntry, NodeId,

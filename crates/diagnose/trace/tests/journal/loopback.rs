@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ringwright::{GroupSession, Udp};
+use ringwright_runtime::{GroupSession, Udp};
 use ringwright_stack::group::Event;
 use ringwright_stack::ring::timing::{Timing, TimingKeys};
 use ringwright_stack::{Config, GroupName, Node as Core, NodeId};

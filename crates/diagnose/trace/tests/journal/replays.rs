@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use proptest::prelude::*;
-use ringwright::journal::{Continuation, Head, Record};
+use ringwright_runtime::journal::{Continuation, Head, Record};
 use ringwright_stack::{Input, Instant, Node, Output, manager};
 use ringwright_trace::journal::{DifferenceKind, Outcome, ReplayEvent, replay};
 use tempfile::TempDir;

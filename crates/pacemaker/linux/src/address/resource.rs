@@ -71,7 +71,7 @@ impl AddressExecutor {
         self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Announces all addresses again if a node has joined; see [`ringwright::Executor::set_members`].
+    /// Announces all addresses again if a node has joined; see [`ringwright_runtime::Executor::set_members`].
     pub fn set_members(&self, members: &[NodeId]) {
         let mut nodes = self.nodes();
         let before = std::mem::replace(&mut nodes.members, members.iter().copied().collect());
@@ -98,7 +98,7 @@ impl AddressExecutor {
         self.revoked_hosts.add(mac);
     }
 
-    /// Carries out one operation on an address, within the action's timeout; see [`ringwright::Executor::execute`].
+    /// Carries out one operation on an address, within the action's timeout; see [`ringwright_runtime::Executor::execute`].
     pub async fn execute(&self, action: &Action, lease: Option<Lease<Instant>>) -> Outcome {
         let spec = match AddressSpec::from_parameters(&action.parameters) {
             Ok(spec) => spec,
@@ -120,7 +120,7 @@ impl AddressExecutor {
         }
     }
 
-    /// Waits until this host is connected; see [`ringwright::Executor::await_network`]. `nodes` are the addresses of all nodes.
+    /// Waits until this host is connected; see [`ringwright_runtime::Executor::await_network`]. `nodes` are the addresses of all nodes.
     pub async fn await_network(&self, action: &Action, nodes: Vec<IpAddr>) {
         let spec = AddressSpec::from_parameters(&action.parameters).ok();
         let spec = spec.filter(|_| action.agent.is_address());
@@ -136,7 +136,7 @@ impl AddressExecutor {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Renews the lease of one resource; see [`ringwright::Executor::renew`].
+    /// Renews the lease of one resource; see [`ringwright_runtime::Executor::renew`].
     pub async fn renew(&self, resource: &str, until: Instant) -> Renewal {
         match self.lease(resource) {
             Some(lease) => lease.renew(until).await,

@@ -2,9 +2,9 @@
 //!
 //! `ringwright check` lists them after the findings, so that an operator knows of them before replacing corosync.
 
-use ringwright::from_conf;
 use ringwright_config::Parsed;
 use ringwright_config::lint::{ClusterConfigs, CorosyncVersion};
+use ringwright_runtime::from_conf;
 
 /// A reason why a ringwright node doesn't start with a file, or behaves differently from corosync.
 #[derive(Debug)]

@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ringwright::Executor;
 use ringwright_cib::agent::{Agent, Class};
 use ringwright_cib::edit::create::{Create, check_parameters};
 use ringwright_cib::edit::pairs::Pair;
@@ -16,6 +15,7 @@ use ringwright_cib::primitive::{agent_of, base_id};
 use ringwright_cib::{Attrs, Cib, Constraint, Expression, Primitive, Resource, Rule, near};
 use ringwright_linux::LinuxExecutor;
 use ringwright_linux::address::AddressSpec;
+use ringwright_runtime::Executor;
 use ringwright_stack::resource::{Action, AttemptId, ExitCode, Operation};
 use ringwright_term::Failure;
 

@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use ringwright::LinkStatus;
 use ringwright_config::{Config, Node};
 use ringwright_control::report::{Link, Neighbour};
+use ringwright_runtime::LinkStatus;
 use ringwright_stack::NodeId;
 
 /// Returns every other node with all its links, in the nodelist's order. Links without a state are down.

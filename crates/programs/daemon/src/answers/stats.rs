@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ringwright::{KnetStatistics, LinkStats, Statistics, Times};
+use ringwright_runtime::{KnetStatistics, LinkStats, Statistics, Times};
 use ringwright_stack::CmapValue::{U8, U32, U64};
 use ringwright_stack::{Cmap, CmapValue, NodeId};
 

@@ -5,10 +5,10 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use ringwright::{GroupSession, Refused};
 use ringwright_ipc::message::Malformed;
 use ringwright_ipc::message::cpg::{self, Done, IterationType, Request};
 use ringwright_ipc::{Code, Message};
+use ringwright_runtime::{GroupSession, RequestError};
 use ringwright_stack::group::{JoinError, Process as Member};
 use ringwright_stack::{GroupName, Rejected};
 use tracing::{debug, warn};
@@ -170,7 +170,9 @@ impl Session {
                 self.membership = Some(membership);
                 Ok(())
             }
-            Err(Refused::Rejected(Rejected::Join(JoinError::AlreadyIn))) => Err(Code::TryAgain),
+            Err(RequestError::Rejected(Rejected::Join(JoinError::AlreadyIn))) => {
+                Err(Code::TryAgain)
+            }
             Err(refused) => {
                 debug!("process {pid} cannot join: {refused}");
                 Err(Code::TryAgain)

@@ -6,7 +6,7 @@ use std::future::pending;
 use std::mem::{replace, take};
 use std::rc::Rc;
 
-use ringwright::NodeEvent;
+use ringwright_runtime::NodeEvent;
 use ringwright_stack::{Event, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::yield_now;

@@ -7,7 +7,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::Node;
+use ringwright_runtime::NodeHandle;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
@@ -35,7 +35,7 @@ impl Drop for Subscription {
 impl MembershipSubscribers {
     /// Adds a subscription, and returns once `node` has switched to conservative timeouts. The other members thus learn of the switch
     /// before they receive anything from the client.
-    pub(super) async fn add(self: &Rc<Self>, node: &Node) -> Subscription {
+    pub(super) async fn add(self: &Rc<Self>, node: &NodeHandle) -> Subscription {
         self.change(|count| count + 1);
         let subscription = Subscription(Rc::clone(self));
         // An error means that the node has ended, and then the client's own request fails too.
@@ -55,7 +55,7 @@ impl MembershipSubscribers {
     }
 
     /// Allows fast failure detection again whenever all subscribers have gone. Never returns.
-    pub(super) async fn watch(&self, node: &Node) {
+    pub(super) async fn watch(&self, node: &NodeHandle) {
         loop {
             self.wait_until_all_gone().await;
             // This can't undo a new subscription, because that subscriber's request reaches the node after this one.

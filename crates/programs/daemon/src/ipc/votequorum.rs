@@ -5,11 +5,11 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use ringwright::{Node, Refused};
 use ringwright_ipc::message::Malformed;
 use ringwright_ipc::message::quorum::track;
 use ringwright_ipc::message::votequorum::{self, Request};
 use ringwright_ipc::{Code, Message};
+use ringwright_runtime::{NodeHandle, RequestError};
 use ringwright_stack::quorum::CallError;
 use ringwright_stack::{DeviceCall, Event, QuorumCall, Rejected};
 
@@ -89,13 +89,13 @@ impl Session {
     }
 
     /// Passes a call to votequorum. If the services are being synchronised, it waits for the end and tries once more.
-    async fn call(&self, call: QuorumCall) -> Result<(), Refused> {
+    async fn call(&self, call: QuorumCall) -> Result<(), RequestError> {
         let handle = &self.hub.daemon.handle;
         if let QuorumCall::Device(DeviceCall::Register(_)) = call {
             return register(handle, call).await;
         }
         match handle.quorum_call(call.clone()).await {
-            Err(Refused::Rejected(Rejected::Synchronising)) => {
+            Err(RequestError::Rejected(Rejected::Synchronising)) => {
                 let done = |node: &ringwright_stack::Node| node.engine().is_synchronised();
                 handle.until(done).await?;
                 handle.quorum_call(call).await
@@ -106,21 +106,21 @@ impl Session {
 }
 
 /// Registers the quorum device, and waits until all members know about it.
-async fn register(handle: &Node, call: QuorumCall) -> Result<(), Refused> {
+async fn register(handle: &NodeHandle, call: QuorumCall) -> Result<(), RequestError> {
     let mut events = handle.events();
     handle.quorum_call(call).await?;
     while let Ok(event) = events.recv().await {
         if let Event::DeviceRegistered(result) = event {
-            return result.map_err(|error| Refused::Rejected(Rejected::Quorum(error)));
+            return result.map_err(|error| RequestError::Rejected(Rejected::Quorum(error)));
         }
     }
-    Err(Refused::Ended(handle.ended().await))
+    Err(RequestError::Ended(handle.ended().await))
 }
 
-fn code(result: &Result<(), Refused>) -> Code {
+fn code(result: &Result<(), RequestError>) -> Code {
     match result {
         Ok(()) => Code::Ok,
-        Err(Refused::Rejected(Rejected::Quorum(error))) => match error {
+        Err(RequestError::Rejected(Rejected::Quorum(error))) => match error {
             CallError::TryAgain => Code::TryAgain,
             CallError::InvalidParam => Code::InvalidParam,
             CallError::Access => Code::Access,

@@ -16,7 +16,7 @@ const LINES_MAX: u32 = 1000;
 const PERIOD: Duration = Duration::from_mins(10);
 
 /// The target of cluster events, which have their own limits and summaries.
-const CLUSTER_EVENTS: &str = "ringwright::log";
+const CLUSTER_EVENTS: &str = "ringwright_runtime::log";
 
 /// A `tracing` layer that passes a limited number of lines per call site, and counts the rest.
 #[derive(Clone, Debug, Default)]

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use ringwright::journal;
+use ringwright_runtime::journal;
 use ringwright_term::Failure;
 use ringwright_trace::figure;
 use ringwright_trace::html::{self, Page};

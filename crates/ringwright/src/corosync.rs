@@ -1,0 +1,187 @@
+//! A node in a ring of corosync nodes, configured by their corosync.conf. This module needs the feature `corosync-conf`.
+//!
+//! ```no_run
+//! use ringwright::corosync::Conf;
+//!
+//! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+//! let peer = Conf::read("/etc/corosync/corosync.conf", 1).await?.start()?;
+//! let mut chat = peer.node().join("chat").await?; // programs on corosync's libcpg can join this group too
+//! chat.send("hello").await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Such a node has members, process groups, leaders, shards and replicas, but no resources.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use ringwright_runtime::from_conf::{self, Settings};
+use ringwright_runtime::{Driver, FileStore, Network, Reader, host};
+use ringwright_stack::{Event, NodeId};
+use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::watch;
+
+use crate::heartbeat::HangTimeout;
+use crate::{BuildError, ClusterError, Ended, Node, Refusal};
+
+/// Why a corosync.conf can't be read or applied. The text names the file or the setting. Nothing was changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct ConfError(String);
+
+impl ConfError {
+    fn new(why: impl std::fmt::Display) -> Self {
+        Self(why.to_string())
+    }
+}
+
+/// The settings that a corosync.conf gives to one of its nodes.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Conf(Settings);
+
+impl Conf {
+    /// Reads the settings of node `me`, resolves the names in the nodelist, and reads the key file.
+    ///
+    /// # Errors
+    /// Fails if a file can't be read, a setting is invalid or unsupported, a name doesn't resolve, or `me` isn't listed.
+    pub async fn read(path: impl AsRef<Path>, me: u32) -> Result<Self, ConfError> {
+        let name = path.as_ref().display().to_string();
+        let bytes = std::fs::read(path).map_err(|error| ConfError(format!("{name}: {error}")))?;
+        let mut config = from_conf::parse(&name, bytes)
+            .accepted()
+            .map_err(ConfError::new)?;
+        from_conf::resolve(&mut config)
+            .await
+            .map_err(ConfError::new)?;
+        from_conf::settings(&config, NodeId(me))
+            .map(Self)
+            .map_err(ConfError::new)
+    }
+
+    /// Sets the directory for state that survives a restart. Default: the file's `system.state_dir`, or else `/var/lib/corosync`.
+    pub fn store(mut self, directory: impl AsRef<Path>) -> Self {
+        directory.as_ref().clone_into(&mut self.0.state_dir);
+        self
+    }
+
+    /// Starts the node on a thread of its own.
+    ///
+    /// The node waits, and logs why, while its address is missing, its port is in use, or its disk is full. Calls on the node wait with it,
+    /// without a timeout.
+    ///
+    /// # Errors
+    /// Fails if the settings contradict each other, or the directory can't be used.
+    ///
+    /// # Panics
+    /// Panics outside a tokio runtime.
+    pub fn start(self) -> Result<Peer, BuildError> {
+        let Settings {
+            node,
+            transport,
+            state_dir,
+            ..
+        } = self.0;
+        let store = FileStore::open(&state_dir, node.me())
+            .map_err(|error| BuildError::Store(state_dir.clone(), error))?;
+        // The address isn't monitored: binding is retried until it succeeds.
+        let address = watch::channel(true).1;
+        let runtime = Driver::start(node, host::unique(), transport.clone(), store, address);
+        let runtime = runtime.map_err(|error| BuildError::of_start(error, state_dir))?;
+        Ok(Peer {
+            events: runtime.events(),
+            node: Node::new(runtime),
+            transport,
+        })
+    }
+}
+
+/// A running node from a corosync.conf, with the calls that only such a node has.
+#[derive(Debug)]
+pub struct Peer {
+    /// The node.
+    node: Node,
+    /// The transport in force, which passes new links and keys on to the node.
+    transport: Network,
+    /// The ring's events, which include requests to reload.
+    events: Reader<Event>,
+}
+
+impl Peer {
+    /// Returns the node.
+    #[must_use]
+    pub fn node(&self) -> &Node {
+        &self.node
+    }
+
+    /// Waits until an operator has asked all members to read their files again, as with `corosync-cfgtool -R`. Answer that request with
+    /// [`Peer::reconfigure`]. Cancel safe.
+    ///
+    /// # Errors
+    /// Fails if the node has ended.
+    pub async fn reload_requested(&mut self) -> Result<(), Ended> {
+        loop {
+            match self.events.recv().await {
+                // A request may be among the missed events.
+                Ok(Event::Reload { .. }) | Err(RecvError::Lagged(_)) => return Ok(()),
+                Ok(_) => {}
+                Err(RecvError::Closed) => return Err(self.node.ended().await),
+            }
+        }
+    }
+
+    /// Applies the nodes, timers, votes, links and key of a changed file. The transport, the node's own address and its directory stay as
+    /// they are. If the future is dropped, the call takes effect completely or not at all.
+    ///
+    /// # Errors
+    /// Fails if the node's id, `netmtu` or the presence of a quorum provider differs, or if the node has ended.
+    pub async fn reconfigure(&mut self, conf: Conf) -> Result<(), ConfError> {
+        let transport = self.transport.update(conf.0.transport);
+        self.node
+            .runtime
+            .reconfigure(conf.0.node)
+            .await
+            .map_err(ConfError::new)?;
+        self.transport = transport;
+        Ok(())
+    }
+
+    /// Sets how long the program may hang before this node gives up its leaderships and shards; see
+    /// [`Builder::hang_timeout`](crate::Builder::hang_timeout). Default: 10 s.
+    ///
+    /// The node watches the tokio runtime from which the program made its first
+    /// call about leaders, shards or replicas: the program hangs while that runtime runs no task.
+    ///
+    /// # Errors
+    /// [`Refusal::HangTimeoutTooShort`] for less than 100 ms.
+    pub fn set_hang_timeout(&self, timeout: std::time::Duration) -> Result<(), Refusal> {
+        self.node.heartbeat.set_timeout(HangTimeout::new(timeout)?);
+        Ok(())
+    }
+
+    /// Names the first voters for leaders, shards and replicas. Default: all nodes in the nodelist.
+    ///
+    /// This is needed if some nodes in the file don't run this program. Call it on every voter, before [`Node::lead`], [`Node::replica`]
+    /// and similar calls, and also on voters that make no such calls.
+    ///
+    /// Cancel safe: if the future is dropped, the node has no voters yet, and the call may be repeated.
+    ///
+    /// # Errors
+    ///
+    /// [`Refusal::HasVoters`] if the node has its voters already; [`Refusal::NoVoter`] for an empty list; [`ClusterError::Store`] if its
+    /// directory can't be used.
+    pub async fn vote_among(
+        &self,
+        voters: impl IntoIterator<Item = u32>,
+    ) -> Result<(), ClusterError> {
+        let voters: BTreeSet<u32> = voters.into_iter().collect();
+        if self.node.cluster.initialized() {
+            return Err(Refusal::HasVoters.into());
+        }
+        if voters.is_empty() {
+            return Err(Refusal::NoVoter.into());
+        }
+        self.node.join_cluster(Some(voters)).await.map(drop)
+    }
+}

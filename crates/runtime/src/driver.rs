@@ -1,0 +1,438 @@
+//! The event loop that runs a sans-IO node on tokio.
+//!
+//! The [`Driver`] waits for datagrams, timers and requests from the program's handles, feeds them to the node as inputs, and carries out
+//! the node's outputs. The submodules hold the parts of that loop.
+
+mod coordinating;
+mod outputs;
+mod requests;
+mod start;
+mod storing;
+mod thread;
+
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::future::{pending, poll_fn};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ringwright_stack::coordination::Topic;
+use ringwright_stack::{
+    Config, Input, Instant, LinkHint, Node as Core, Rejected, Stable, Target, manager,
+};
+use tokio::sync::{mpsc, watch};
+use tokio::task::yield_now;
+use tokio::time;
+use tracing::{debug, error, info, warn};
+
+use crate::clock::Clock;
+use crate::feed::Feed;
+use crate::log::Log;
+use crate::optional::{CoordinationRunner, HostEvent, Recorder, ResourceRunner};
+use crate::platform::Alarm;
+use crate::request::{Condition, Control, Inbox, SessionRequest};
+use crate::sessions::{SessionDropped, Sessions};
+use crate::store::SharedStore;
+use crate::{Batch, Counters, Ended, Socket, Transport};
+pub use start::StartError;
+use storing::StableSaver;
+pub use thread::NodeThread;
+
+/// First and last pause between attempts to bind; the pause doubles each time.
+const BIND_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
+
+/// Maximum number of consecutive batches of datagrams before requests and other tasks get a turn.
+const CONSECUTIVE_BATCHES_MAX: u32 = 64;
+
+/// The event loop around a node. See [`Driver::start`].
+pub struct Driver<T: Transport> {
+    /// The node's clock.
+    clock: Clock,
+    /// The node's only source of randomness.
+    seed: u64,
+    /// Initial configuration; `None` once the node has started, as it then keeps its own.
+    config: Option<Config>,
+    /// The state that the store had at the start.
+    stable: Stable,
+    /// The sans-IO node; `None` until the first socket is bound.
+    node: Option<Core>,
+    /// Creates sockets.
+    transport: T,
+    /// Wakes the loop at the node's next deadline.
+    alarm: Alarm,
+    /// The open socket; `None` while the node's address is missing or binding fails.
+    socket: Option<T::Socket>,
+    /// When to try to bind next; `None` if no attempt is planned.
+    bind_at: Option<time::Instant>,
+    /// The pause after the next failed attempt to bind.
+    bind_pause: Duration,
+    /// Received datagrams that haven't been fed to the node yet.
+    batch: Batch,
+    /// Number of batches received since other work got a turn.
+    consecutive_batches: u32,
+    /// Number of deliveries since the loop last let the sessions read. It is counted across turns, because the loop doesn't pause between
+    /// two turns if a datagram or a request is already waiting.
+    unyielded_deliveries: usize,
+    /// Datagrams to send together.
+    outgoing: Vec<(Target, Bytes)>,
+    /// Receives the datagrams in which other nodes' peer directories send addresses.
+    listener: Option<mpsc::Sender<Bytes>>,
+    /// The part for replicas, leaders and shards; `None` in the daemon.
+    coordination: Option<Box<dyn CoordinationRunner>>,
+    /// Reports whether the node's address is on this machine.
+    address: watch::Receiver<bool>,
+    /// True while the sender of `address` exists.
+    is_address_watched: bool,
+    /// The counters of the sockets that have been closed.
+    counters: Counters,
+    /// Time of the last logged send failure.
+    unsent_logged: Option<time::Instant>,
+    /// Number of consecutive batches that couldn't all be sent.
+    failed_sends: u32,
+    /// The store. It is shared with the futures that save the ring's state and the resource configuration while the loop runs.
+    store: Arc<SharedStore>,
+    /// Saves the ring's state in the background.
+    saver: StableSaver,
+    /// Logs the node's events, and summarises repeated events.
+    log: Log,
+    /// Control requests received while the ring's state could not be stored.
+    delayed: Vec<Control>,
+    /// The channels on which the program's handles send requests.
+    inbox: Inbox,
+    /// True while the program still has a handle to the node.
+    has_handles: bool,
+    /// True once the node must leave: no more requests are accepted.
+    leaving: bool,
+    /// Requests that the node refused because its send queue was full, oldest first. No other requests are accepted until these are
+    /// handled.
+    blocked_requests: VecDeque<SessionRequest>,
+    /// Reused buffer for pending requests.
+    taken: Vec<SessionRequest>,
+    /// The local processes in groups, and their queues of events.
+    sessions: Sessions,
+    /// Conditions that handles are waiting for.
+    conditions: Vec<Condition>,
+    /// Broadcasts the node's events to all readers.
+    feed: Feed,
+    /// `None` for a node that runs no resources.
+    resources: Option<Box<dyn ResourceRunner>>,
+    /// The next step to a new key, which must still be announced to the members.
+    rekey_next: Option<u32>,
+    /// Why the node is leaving, unless a handle requested it.
+    reason: Option<Ended>,
+    /// `None` if nothing is recorded, or the recording has failed.
+    journal: Option<Box<dyn Recorder>>,
+}
+
+/// The reason why the loop woke up.
+enum Wakeup {
+    /// Datagrams were received, or the socket failed.
+    Received(io::Result<()>),
+    /// A control request arrived; `None` once all handles are dropped.
+    Control(Option<Control>),
+    /// A request of a group session arrived.
+    Request(Option<SessionRequest>),
+    /// The resource executor or the store has an answer for the resource manager.
+    Resources(manager::Input),
+    /// Ring sequence numbers up to this number have been saved.
+    Preallocated(u64),
+    /// The program has dropped a group session.
+    Dropped(Option<SessionDropped>),
+    /// The node's address has appeared or disappeared. The value is false if the address is no longer monitored.
+    Address(bool),
+    /// A deadline has passed, or other work is waiting.
+    Time,
+}
+
+impl<T: Transport> Driver<T> {
+    /// Runs the loop until the node ends, cleans up, and returns the reason for the end.
+    async fn run(mut self) -> Ended {
+        let Err(ended) = self.run_loop().await;
+        self.sessions.flush();
+        if let Some(coordination) = &mut self.coordination {
+            coordination.finish(ended.clone()).await;
+        }
+        self.saver.finish().await;
+        self.log.end();
+        if let Some(journal) = &mut self.journal {
+            let settled = !matches!(ended, Ended::Store(_));
+            journal.end(self.clock.now(), &ended.to_string(), settled);
+        }
+        if let Ended::Left = ended {
+            info!("{ended}");
+        } else {
+            error!("{ended}");
+        }
+        ended
+    }
+
+    /// Runs the loop. It only returns when the node ends.
+    async fn run_loop(&mut self) -> Result<Infallible, Ended> {
+        let usable = *self.address.borrow_and_update();
+        self.on_address(usable);
+        loop {
+            let wakeup = self.wait().await;
+            self.on_wakeup(wakeup)?;
+            self.take_delayed()?;
+            self.bind_if_due().await?;
+            self.handle_batch().await?;
+            self.handle_link_hints().await?;
+            // Requests are taken before the timeout is handled: a node with the sender lease sends at its timeout, so these messages can
+            // then share packets.
+            self.take_requests();
+            if let Some(coordination) = &mut self.coordination {
+                coordination.take_requests();
+            }
+            self.coordinate().await?;
+            self.handle_timeout().await?;
+            self.coordinate().await?;
+            self.settle_journal();
+            self.check_conditions();
+            self.sessions.flush();
+            if let Some(node) = &self.node {
+                self.log.ring_counters(node.engine().ring().stats());
+            }
+            self.log.summarize();
+        }
+    }
+
+    /// Waits for the next event. Datagrams come first, but after many batches in a row, other work gets a turn.
+    async fn wait(&mut self) -> Wakeup {
+        let deadline = self.deadline();
+        let accepts_requests = self.has_handles
+            && !self.leaving
+            && self.node.is_some()
+            && self.blocked_requests.is_empty();
+        let receives = self.consecutive_batches < CONSECUTIVE_BATCHES_MAX;
+        self.consecutive_batches += 1;
+        let wakeup = tokio::select! {
+            biased;
+            packets = receive(&mut self.socket, &mut self.batch), if receives => Wakeup::Received(packets),
+            changed = self.address.changed(), if self.is_address_watched => Wakeup::Address(changed.is_ok()),
+            control = self.inbox.control.recv(), if self.has_handles => Wakeup::Control(control),
+            dropped = self.inbox.dropped.recv(), if self.has_handles => Wakeup::Dropped(dropped),
+            seq = self.saver.preallocated(&self.store) => Wakeup::Preallocated(seq),
+            answer = resource_input(&mut self.resources, &self.store) => Wakeup::Resources(answer),
+            request = self.inbox.requests.recv(), if accepts_requests => Wakeup::Request(request),
+            () = coordination_work(&mut self.coordination), if self.node.is_some() => Wakeup::Time,
+            () = self.alarm.sleep_until(deadline), if receives => Wakeup::Time,
+            () = yield_now(), if !receives => Wakeup::Time,
+        };
+        if !matches!(wakeup, Wakeup::Received(_)) {
+            self.consecutive_batches = 0;
+        }
+        wakeup
+    }
+
+    fn deadline(&self) -> Option<time::Instant> {
+        let node = self.node.as_ref().and_then(Core::poll_timeout);
+        let node = node.map(|at| self.clock.at(at));
+        [node, self.bind_at].into_iter().flatten().min()
+    }
+
+    fn on_wakeup(&mut self, wakeup: Wakeup) -> Result<(), Ended> {
+        match wakeup {
+            // The socket works. If it fails later, it is bound again at once, before the peers notice.
+            Wakeup::Received(Ok(())) => self.bind_pause = Duration::ZERO,
+            Wakeup::Time | Wakeup::Dropped(None) | Wakeup::Request(None) => {}
+            Wakeup::Received(Err(error)) => {
+                warn!("the socket failed: {error}; binding a new one");
+                self.record_host_event(|| HostEvent::SocketFailed(error.to_string()));
+                self.close();
+                self.bind_after_pause();
+            }
+            Wakeup::Address(is_watched) => {
+                self.is_address_watched = is_watched;
+                let usable = *self.address.borrow_and_update();
+                if is_watched {
+                    self.on_address(usable);
+                }
+            }
+            Wakeup::Resources(answer) => self.input(Input::Resource(answer)),
+            Wakeup::Preallocated(seq) => self.input(Input::Preallocated(seq)),
+            Wakeup::Control(control) => self.on_control(control)?,
+            Wakeup::Dropped(Some(dropped)) => self.on_dropped(dropped),
+            Wakeup::Request(Some(request)) => self.on_request(request),
+        }
+        Ok(())
+    }
+
+    /// Binds a new socket or closes the socket, as the node's address has appeared or disappeared.
+    fn on_address(&mut self, usable: bool) {
+        if usable {
+            // Rebind even if the address was gone so briefly that we only see its return: the old socket may receive nothing.
+            self.record_host_event(|| HostEvent::AddressBack);
+            self.close();
+            self.bind_pause = Duration::ZERO;
+            self.bind_at = Some(time::Instant::now());
+            return;
+        }
+        self.bind_at = None;
+        if self.socket.is_some() {
+            warn!(
+                "the node's address is gone from this machine, or has no carrier: nothing can be sent or received until it returns"
+            );
+            self.record_host_event(|| HostEvent::AddressGone);
+        } else {
+            info!("the node's address is not on this machine: waiting for it");
+            self.record_host_event(|| HostEvent::AddressAwaited);
+        }
+        self.close();
+        self.input(Input::LinkHint(LinkHint::LinkDown));
+    }
+
+    fn close(&mut self) {
+        if let Some(socket) = self.socket.take() {
+            self.counters += socket.counters();
+        }
+    }
+
+    fn bind_after_pause(&mut self) {
+        self.bind_at = Some(time::Instant::now() + self.bind_pause);
+        self.bind_pause = (self.bind_pause * 2).clamp(BIND_PAUSES.0, BIND_PAUSES.1);
+    }
+
+    async fn bind_if_due(&mut self) -> Result<(), Ended> {
+        if self.bind_at.is_none_or(|at| at > time::Instant::now()) {
+            return Ok(());
+        }
+        self.bind_at = None;
+        match self.transport.bind().await {
+            Ok(socket) => {
+                info!("the socket is bound");
+                self.record_host_event(|| HostEvent::Bound);
+                self.socket = Some(socket);
+                self.start_node()?;
+            }
+            Err(error) => {
+                if self.bind_pause.is_zero() {
+                    warn!("cannot bind the socket: {error}; retrying");
+                    self.record_host_event(|| HostEvent::NotBound(error.to_string()));
+                } else {
+                    debug!("cannot bind the socket: {error}");
+                }
+                self.bind_after_pause();
+            }
+        }
+        self.handle_outputs().await
+    }
+
+    /// Creates the sans-IO node, if this is the first time that a socket was bound.
+    fn start_node(&mut self) -> Result<(), Ended> {
+        if let Some(config) = self.config.take() {
+            let now = self.clock.now();
+            if let Some(journal) = &mut self.journal {
+                journal.start(now, &config, self.stable, self.seed);
+            }
+            let node = Core::new(config, self.stable, self.seed, now);
+            self.node = Some(node.map_err(Ended::Config)?);
+        }
+        Ok(())
+    }
+
+    async fn handle_batch(&mut self) -> Result<(), Ended> {
+        // The clock is read once for the whole batch, which takes less than a millisecond.
+        let now = self.clock.now();
+        while let Some(datagram) = self.batch.pop_front() {
+            if let Some(content) = Topic::Addresses.content(&datagram) {
+                // If the directory's queue is full, the datagram is dropped. Its sender repeats it.
+                let _ = self
+                    .listener
+                    .as_ref()
+                    .map(|it| it.try_send(datagram.slice_ref(content)));
+                continue;
+            }
+            self.feed_at(now, Input::Datagram(datagram));
+            self.handle_outputs().await?;
+        }
+        Ok(())
+    }
+
+    async fn handle_link_hints(&mut self) -> Result<(), Ended> {
+        while let Some(hint) = self.socket.as_mut().and_then(Socket::link_hint) {
+            self.input(Input::LinkHint(hint));
+            self.handle_outputs().await?;
+        }
+        Ok(())
+    }
+
+    async fn handle_timeout(&mut self) -> Result<(), Ended> {
+        let due = self.node.as_ref().and_then(Core::poll_timeout);
+        if due.is_some_and(|at| at <= self.clock.now()) {
+            self.input(Input::Timeout);
+            self.handle_outputs().await?;
+        }
+        Ok(())
+    }
+
+    /// Feeds the node an input that can't be refused.
+    fn input(&mut self, input: Input) {
+        if let Some(answer) = self.feed(input) {
+            answer.expect("only requests are refused");
+        }
+    }
+
+    /// Feeds an input to the node and the journal; `None` before the node has started.
+    fn feed(&mut self, input: Input) -> Option<Result<(), Rejected>> {
+        self.feed_at(self.clock.now(), input)
+    }
+
+    fn feed_at(&mut self, now: Instant, input: Input) -> Option<Result<(), Rejected>> {
+        let node = self.node.as_mut()?;
+        let Some(journal) = &mut self.journal else {
+            return Some(node.handle_input(now, input));
+        };
+        journal.begin_input(now, &input);
+        let answer = node.handle_input(now, input);
+        journal.end_input(answer.is_ok());
+        Some(answer)
+    }
+
+    /// Records a host event in the journal.
+    fn record_host_event(&mut self, event: impl FnOnce() -> HostEvent) {
+        if let Some(journal) = &mut self.journal {
+            journal.host(self.clock.now(), &event());
+        }
+    }
+
+    /// Lets the journal begin its next part. That is only possible between two turns of the loop, when all of the node's outputs have been
+    /// handled.
+    fn settle_journal(&mut self) {
+        let counters = self.counters();
+        if let Some(journal) = &mut self.journal {
+            journal.end_turn(self.node.as_ref(), counters);
+            if journal.is_dead() {
+                self.journal = None;
+            }
+        }
+    }
+}
+
+/// Receives from the socket, or waits for ever if there is no socket.
+async fn receive<S: Socket>(socket: &mut Option<S>, batch: &mut Batch) -> io::Result<()> {
+    match socket {
+        Some(socket) => socket.receive(batch).await,
+        None => pending().await,
+    }
+}
+
+/// Waits for the next input for the resource manager, or for ever if the node has no manager.
+async fn resource_input(
+    resources: &mut Option<Box<dyn ResourceRunner>>,
+    store: &SharedStore,
+) -> manager::Input {
+    match resources {
+        Some(resources) => resources.next(store).await,
+        None => pending().await,
+    }
+}
+
+/// Waits until there is work for replicas, leaders or shards, or for ever if the node has none of them.
+async fn coordination_work(coordination: &mut Option<Box<dyn CoordinationRunner>>) {
+    match coordination {
+        Some(coordination) => poll_fn(|cx| coordination.poll_work(cx)).await,
+        None => pending().await,
+    }
+}

@@ -1,0 +1,41 @@
+//! The step of the event loop that feeds the node its inputs for replicas, leaders and shards.
+
+use ringwright_stack::{Input, Node};
+
+use super::Driver;
+use crate::{CoordinationRunner, Ended, Transport};
+
+impl<T: Transport> Driver<T> {
+    /// Returns the runner and the node, if the node has started and has a runner.
+    pub(super) fn coordination(&mut self) -> Option<(&mut Box<dyn CoordinationRunner>, &Node)> {
+        self.coordination.as_mut().zip(self.node.as_ref())
+    }
+
+    /// Feeds the node all waiting inputs for replicas, leaders and shards, and carries out all of its outputs.
+    pub(super) async fn coordinate(&mut self) -> Result<(), Ended> {
+        loop {
+            while let Some(input) = self
+                .coordination()
+                .and_then(|(it, node)| it.next_input(node))
+            {
+                let result = self.feed(Input::Coordination(Box::new(input)));
+                if let Some(((runner, node), result)) = self.coordination().zip(result) {
+                    runner.on_fed(result, node);
+                }
+            }
+            self.handle_outputs().await?;
+            let Some((runner, node)) = self.coordination() else {
+                return Ok(());
+            };
+            runner.flush(node);
+            if runner.take_retirement() {
+                // This node has to leave, because the other nodes can't open links to its successor while it still answers.
+                self.reason = Some(Ended::Retired);
+                self.leave()?;
+                self.input(Input::Leave);
+            } else if !runner.has_work() {
+                return Ok(());
+            }
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! File operations for a node's stored state. Each goes to [private files](crate::private_files) on a real machine, and to the simulated
+//! disk in a simulation, so the code above is the same in both.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::host::{self, Disk};
+use crate::platform;
+use crate::private_files::{self, ignore_missing, with_path};
+
+/// An open file.
+#[derive(Debug)]
+pub enum File {
+    /// A file on a real machine.
+    Real(fs::File),
+    /// The file at this path on a simulated disk.
+    Simulated(Arc<dyn Disk>, PathBuf),
+}
+
+impl File {
+    /// Writes at an offset in bytes.
+    pub fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        match self {
+            Self::Real(file) => platform::write_all_at(file, bytes, offset),
+            Self::Simulated(disk, path) => disk.write(path, offset, bytes),
+        }
+    }
+
+    /// Sets the file's length in bytes.
+    pub fn set_len(&self, len: u64) -> io::Result<()> {
+        match self {
+            Self::Real(file) => file.set_len(len),
+            Self::Simulated(disk, path) => disk.set_len(path, len),
+        }
+    }
+
+    /// Makes the content durable.
+    pub fn sync_data(&self) -> io::Result<()> {
+        match self {
+            Self::Real(file) => file.sync_data(),
+            Self::Simulated(disk, _) => disk.sync(),
+        }
+    }
+
+    /// Fills the buffer from an offset in bytes.
+    pub fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        match self {
+            Self::Real(file) => platform::read_exact_at(file, buffer, offset),
+            Self::Simulated(disk, path) => disk.read_at(path, offset, buffer),
+        }
+    }
+
+    /// Sets the file's modification time.
+    pub fn set_modified(&self, since_1970: std::time::Duration) -> io::Result<()> {
+        match self {
+            Self::Real(file) => file.set_modified(std::time::UNIX_EPOCH + since_1970),
+            Self::Simulated(..) => Ok(()),
+        }
+    }
+
+    /// Returns the file's length, identity and modification time.
+    pub fn metadata(&self) -> io::Result<FileMetadata> {
+        Ok(match self {
+            Self::Real(file) => {
+                let found = file.metadata()?;
+                FileMetadata {
+                    len: found.len(),
+                    identity: platform::file_identity(file)?,
+                    modified: platform::last_write(&found)
+                        .and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok()),
+                }
+            }
+            Self::Simulated(disk, path) => FileMetadata {
+                len: disk.len(path).unwrap_or(0),
+                identity: disk.origin() + 1,
+                modified: None,
+            },
+        })
+    }
+
+    /// Returns false if the file was deleted, or replaced without being reopened.
+    pub fn still_exists(&self) -> bool {
+        match self {
+            Self::Real(file) => platform::link_count(file).is_ok_and(|count| count > 0),
+            Self::Simulated(disk, path) => disk.len(path).is_some(),
+        }
+    }
+}
+
+/// A file's length, identity and last change, as the file system reports them.
+#[derive(Clone, Copy, Debug)]
+pub struct FileMetadata {
+    /// The length in bytes.
+    pub len: u64,
+    /// A number that identifies this file, and that a copy of the file doesn't share.
+    pub identity: u64,
+    /// When the file was last written, as the time since 1970.
+    pub modified: Option<std::time::Duration>,
+}
+
+/// A file lock, which keeps other processes out until it is dropped.
+pub type Lock = Arc<dyn Send + Sync>;
+
+/// Locks a file, which is created if necessary; `None` if it is locked already.
+pub fn lock(path: &Path) -> io::Result<Option<Lock>> {
+    if let Some(disk) = disk() {
+        return Ok(disk.lock(path).map(|lock| lock as Lock));
+    }
+    let file = private_files::open_or_create(path)?;
+    match file.try_lock() {
+        Ok(()) => Ok(Some(Arc::new(file))),
+        Err(fs::TryLockError::WouldBlock) => Ok(None),
+        Err(fs::TryLockError::Error(error)) => Err(with_path(path, &error)),
+    }
+}
+
+/// Removes a file, if it exists. On a simulated disk, the file is truncated instead.
+pub fn remove(path: &Path) -> io::Result<()> {
+    match disk() {
+        Some(disk) => disk.len(path).map_or(Ok(()), |_| disk.set_len(path, 0)),
+        None => ignore_missing(fs::remove_file(path)).map_err(|error| with_path(path, &error)),
+    }
+}
+
+/// Renames a synced file to its final name in the same directory, and makes the rename durable.
+pub fn publish(from: &Path, to: &Path) -> io::Result<()> {
+    let published = if let Some(disk) = disk() {
+        disk.rename(from, to).and_then(|()| disk.sync())
+    } else {
+        fs::rename(from, to)
+            .and_then(|()| platform::open_directory(private_files::directory_of(to))?.sync_all())
+    };
+    published.map_err(|error| with_path(to, &error))
+}
+
+/// Returns the simulated disk, or `None` on a real machine.
+fn disk() -> Option<Arc<dyn Disk>> {
+    host::simulated().map(|host| host.disk())
+}
+
+/// Creates a directory if necessary; see [`private_files::open_data_directory`].
+pub fn open_directory(directory: &Path) -> io::Result<()> {
+    disk().map_or_else(|| private_files::open_data_directory(directory), |_| Ok(()))
+}
+
+/// Reads a file; `None` if it doesn't exist.
+pub fn read(path: &Path) -> io::Result<Option<Vec<u8>>> {
+    disk().map_or_else(|| private_files::read(path), |disk| Ok(disk.read(path)))
+}
+
+/// Opens a file for reading and, if permitted, writing; `None` if it doesn't exist.
+pub fn open(path: &Path) -> io::Result<Option<File>> {
+    let Some(disk) = disk() else {
+        let file = private_files::open_file(path).map_err(|error| with_path(path, &error))?;
+        return Ok(file.map(File::Real));
+    };
+    Ok(Some(File::Simulated(disk, path.to_owned())).filter(File::still_exists))
+}
+
+/// Opens a file for reading and writing, and creates it if it is missing.
+pub fn open_or_create(path: &Path) -> io::Result<File> {
+    let Some(disk) = disk() else {
+        return private_files::open_or_create(path).map(File::Real);
+    };
+    disk.write(path, 0, &[])?;
+    Ok(File::Simulated(disk, path.to_owned()))
+}
+
+/// Atomically replaces a file in a directory, and returns the new one.
+pub fn replace(directory: &Path, path: &Path, content: &[u8]) -> io::Result<File> {
+    let Some(disk) = disk() else {
+        return private_files::replace(directory, path, content).map(File::Real);
+    };
+    let new = path.with_extension("new");
+    let write = || {
+        disk.set_len(&new, 0)?;
+        disk.write(&new, 0, content)?;
+        disk.sync()?;
+        disk.rename(&new, path)?;
+        disk.sync()
+    };
+    write().map_err(|error| with_path(path, &error))?;
+    Ok(File::Simulated(disk, path.to_owned()))
+}
+
+/// Atomically makes `copy` a second name for the current content of `path`, if `path` exists.
+pub fn keep_copy(path: &Path, copy: &Path) -> io::Result<()> {
+    if let Some(disk) = disk() {
+        let keep = |content: Vec<u8>| replace(Path::new(""), copy, &content).map(drop);
+        return disk.read(path).map_or(Ok(()), keep);
+    }
+    let linked = copy.with_extension("new");
+    let keep = || {
+        ignore_missing(fs::remove_file(&linked))?;
+        ignore_missing(fs::hard_link(path, &linked))?;
+        ignore_missing(fs::rename(&linked, copy))
+    };
+    keep().map_err(|error| with_path(copy, &error))
+}
+
+/// Renames a damaged file to an unused name: `a.xml` to `a.damaged-1.xml`.
+pub fn set_aside(path: &Path) -> io::Result<PathBuf> {
+    let disk = disk();
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    let extension = path.extension().map(|end| end.to_string_lossy());
+    let extension = extension.map_or(String::new(), |end| format!(".{end}"));
+    let name = |number| path.with_file_name(format!("{stem}.damaged-{number}{extension}"));
+    let is_free = |path: &PathBuf| match &disk {
+        Some(disk) => disk.len(path).is_none(),
+        None => fs::symlink_metadata(path).is_err(),
+    };
+    let free = (1..u32::MAX).map(name).find(is_free);
+    let aside = free.unwrap_or_else(|| name(u32::MAX));
+    let renamed = match &disk {
+        Some(disk) => disk.rename(path, &aside),
+        None => fs::rename(path, &aside),
+    };
+    renamed.map_err(|error| with_path(&aside, &error))?;
+    Ok(aside)
+}
