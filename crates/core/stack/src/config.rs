@@ -186,6 +186,12 @@ impl Config {
         &self.nodes
     }
 
+    /// Returns true if a node may become a voter. If quorum comes from the voters, the nodelist follows them, so any node may.
+    #[must_use]
+    pub fn admits(&self, id: NodeId) -> bool {
+        self.uses_registry_quorum || self.nodes.iter().any(|node| node.id == id)
+    }
+
     /// Returns the ring's timers and constants.
     #[must_use]
     pub fn timing(&self) -> &Timing {
@@ -253,6 +259,7 @@ impl From<&Config> for manager::Nodelist {
         let quorum = config.quorum.as_ref();
         if let Some(options) = quorum.filter(|options| options.is_plain_majority()) {
             list.set_votes(options.nodes.iter().copied());
+            list.set_tie_breaker(options.auto_tie_breaker != 0);
         }
         list
     }

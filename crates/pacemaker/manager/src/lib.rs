@@ -11,8 +11,8 @@
 //!                                          reports ◄── local ◄─ executor
 //! ```
 //!
-//! [`Manager`] has no clock, socket or thread. The crate `ringwright-stack` feeds it what the ring delivers, and forwards its [`Output`]s to
-//! the *executor*, which is the code that runs agents and changes the host's addresses.
+//! [`Manager`] has no clock, socket or thread. The crate `ringwright-stack` feeds it what the ring delivers, and forwards its [`Output`]s
+//! to the *executor*, which is the code that runs agents and changes the host's addresses.
 //!
 //! The folders follow the diagram. `shared` is the replicated state, and `sync` brings all members to the same state after a membership
 //! change. `input` prepares that state for the scheduler. `plan` turns the scheduler's result into a `graph` of steps and carries the steps
@@ -64,6 +64,7 @@ pub use lease::acks::datagram_name;
 pub use lease::timers::LEASE_MIN;
 pub use lease::wait_of;
 pub use nodelist::Nodelist;
+pub use plan::changes::configuration_errors;
 pub use resource::RevocationNonce;
 pub use shared::SharedState;
 pub use shared::change::{Change, ChangeError, STALE};
@@ -186,6 +187,7 @@ impl Manager {
             names,
             hosts,
             votes,
+            has_tie_breaker,
         } = nodes;
         let others = PeerLeases::new(names.keys().copied(), timing, now);
         Self {
@@ -196,7 +198,11 @@ impl Manager {
                     unix_at_zero: settings.unix_at_zero,
                     started: now,
                 },
-                listed: ListedNodes { names, hosts },
+                listed: ListedNodes {
+                    names,
+                    hosts,
+                    has_tie_breaker,
+                },
                 ring: RingState::new(now),
                 view: None,
             },
@@ -238,13 +244,17 @@ impl Manager {
             names,
             hosts,
             votes,
+            has_tie_breaker,
         } = nodes.into();
         self.lease_policy.lengths = LeaseDurations::new(timing, settings.exact_leases);
         self.lease_acks.reconfigure(votes);
         self.fencing.corosync_detection_time = fencing::corosync_detection_time(timing);
         self.peer_leases.reconfigure(names.keys().copied(), timing);
-        self.cx.listed.hosts = hosts;
-        self.cx.listed.names = names;
+        self.cx.listed = ListedNodes {
+            names,
+            hosts,
+            has_tie_breaker,
+        };
     }
 
     /// Returns the next output to carry out, oldest first.

@@ -17,6 +17,8 @@ pub struct Nodelist {
     pub(crate) hosts: BTreeMap<IpAddr, String>,
     /// The votes of each node. Empty if a majority of these votes doesn't rule out a second quorate partition.
     pub(crate) votes: BTreeMap<NodeId, u32>,
+    /// True if half of the votes may have quorum, by `auto_tie_breaker`.
+    pub(crate) has_tie_breaker: bool,
 }
 
 impl Nodelist {
@@ -31,6 +33,11 @@ impl Nodelist {
     pub(crate) fn name(&self, node: NodeId) -> String {
         let listed = self.names.get(&node).cloned();
         listed.unwrap_or_else(|| node.to_string())
+    }
+
+    /// Declares that half of the votes may have quorum, by `auto_tie_breaker`.
+    pub fn set_tie_breaker(&mut self, is_on: bool) {
+        self.has_tie_breaker = is_on;
     }
 
     /// Sets the votes of each node, which lets members acknowledge each other's lease renewals while the token is missing.

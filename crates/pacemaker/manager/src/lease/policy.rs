@@ -246,8 +246,10 @@ impl LeasePolicyHandler<'_> {
                 .collect()
         };
         let on_ring = others(&self.cx.ring.members);
-        let is_needed_for_majority =
-            self.lease_acks.is_majority_required() && !self.lease_acks.is_majority(&on_ring);
+        // With a tie breaker, the others may take over without a majority.
+        let is_needed_for_majority = !self.cx.listed.has_tie_breaker
+            && self.lease_acks.is_majority_required()
+            && !self.lease_acks.is_majority(&on_ring);
         if on_ring.is_empty() || is_needed_for_majority {
             // The others couldn't take over without this node anyway, so a short lease gains nothing. And a node that returns may run
             // corosync, which acknowledges no renewals.

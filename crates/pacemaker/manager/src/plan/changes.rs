@@ -2,8 +2,10 @@
 //!
 //! The requesting node checks a change and sends it over the ring. All members then apply it at the same point of the message order.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
 use ringwright_cib::primitive::base_id;
 
@@ -107,17 +109,9 @@ impl ChangeHandler<'_> {
 
     /// Returns the reasons to refuse a configuration.
     fn refusals(&self, config: &StoredCib) -> Vec<String> {
-        let mut reasons = document::refusals(config);
-        reasons.extend(document::misnamed_nodes(
-            config,
-            &self.cx.listed.names,
-            &self.shared.names(),
-        ));
-        reasons.extend(refusals::refusals(config));
-        reasons.extend(addresses::refusals(
-            config.document(),
-            &self.cx.listed.hosts,
-        ));
+        let mut reasons =
+            document::misnamed_nodes(config, &self.cx.listed.names, &self.shared.names());
+        reasons.extend(configuration_errors(config, &self.cx.listed.hosts));
         reasons
     }
 
@@ -151,6 +145,15 @@ impl ChangeHandler<'_> {
         }
         made
     }
+}
+
+/// Returns the reasons why any cluster would refuse a configuration. `hosts` are the nodes' own addresses, each with its node's name.
+#[must_use]
+pub fn configuration_errors(config: &StoredCib, hosts: &BTreeMap<IpAddr, String>) -> Vec<String> {
+    let mut reasons = document::refusals(config);
+    reasons.extend(refusals::refusals(config));
+    reasons.extend(addresses::refusals(config.document(), hosts));
+    reasons
 }
 
 impl Planning {

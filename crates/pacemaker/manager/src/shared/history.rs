@@ -294,7 +294,8 @@ impl History {
 
     /// Returns the digest of the resource's parameters if the resource certainly runs here: it was started or found here, and since then no
     /// stop was tried and no monitor has missed it. A failed start proves nothing.
-    pub(crate) fn digest_if_running(&self) -> Option<&str> {
+    #[must_use]
+    pub fn digest_if_running(&self) -> Option<&str> {
         let mut records: Vec<_> = self.records.values().collect();
         records.sort_by_key(|record| record.call);
         let held = records.into_iter().fold(false, |held, record| {
