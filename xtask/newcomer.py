@@ -19,6 +19,8 @@ ENVIRONMENT = {**os.environ, "CARGO_TARGET_DIR": str(TARGET / "outside"), "CARGO
 TIME_LIMIT = 120
 # Runs a command as an ordinary user without capabilities, as a restricted pod does.
 UNPRIVILEGED = "setpriv --reuid 65534 --regid 65534 --clear-groups --inh-caps=-all --bounding-set=-all --no-new-privs".split()
+# The positions of the README's two examples.
+WORKER, LEADER = 0, 1
 
 
 def until(what, find):
@@ -45,32 +47,50 @@ def start(stack, command, **options):
     return process
 
 
-def block(page, language):
-    """Returns a page's first block of code in a language."""
-    return re.search(rf"^```{language}.*\n((?s:.*?))^```", (ROOT / page).read_text(), re.M)[1]
+def block(page, language, index=0):
+    """Returns one of a page's blocks of code in a language."""
+    return re.findall(rf"^```{language}.*\n((?s:.*?))^```", (ROOT / page).read_text(), re.M)[index]
 
 
-def write_example(crate, dependencies):
-    """Makes a crate of the README's example."""
+def write_example(crate, dependencies, example=LEADER):
+    """Makes a crate of one of the README's examples."""
     (crate / "src").mkdir(parents=True, exist_ok=True)
     (crate / "Cargo.toml").write_text(f'[workspace]\n[package]\nname = "app"\nversion = "0.1.0"\nedition = "2024"\n{dependencies}')
-    (crate / "src/main.rs").write_text(block("README.md", "rust"))
+    (crate / "src/main.rs").write_text(block("README.md", "rust", example))
     # Use our lock file, so that the result doesn't depend on new releases of other crates.
     shutil.copy(ROOT / "Cargo.lock", crate)
 
 
-def run_example(program, prefix=(), drops_root=True):
-    """Runs three processes of the README's example behind the words in `prefix`. Kills the leader, and then kills and restarts all."""
-    with ExitStack() as stack:
-        directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        command = [*prefix, shutil.copy(program, directory)]
-        if drops_root and os.geteuid() == 0:
-            os.chown(directory, 65534, 65534)
-            command = UNPRIVILEGED + command
-        log = directory / "log"
+def prepare(stack, program, prefix=(), drops_root=True):
+    """Makes a directory for an example. Returns the file for its output, and a function that starts its three processes."""
+    directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+    command = [*prefix, shutil.copy(program, directory)]
+    if drops_root and os.geteuid() == 0:
+        os.chown(directory, 65534, 65534)
+        command = UNPRIVILEGED + command
+    log = directory / "log"
 
-        def start_all():
-            return {node: start(stack, [*command, str(node)], cwd=directory, stdout=log.open("a")) for node in (1, 2, 3)}
+    def start_all():
+        return {node: start(stack, [*command, str(node)], cwd=directory, stdout=log.open("a")) for node in (1, 2, 3)}
+
+    return log, start_all
+
+
+def run_worker(program):
+    """Runs three processes of the README's worker example, and kills the worker's process."""
+    with ExitStack() as stack:
+        log, start_all = prepare(stack, program)
+        nodes = start_all()
+        until("the worker runs on its preferred node", lambda: "worker runs on node 2" in log.read_text())
+        before = len(log.read_text())
+        nodes[2].kill()
+        until("the worker runs on another node", lambda: re.search(r"worker runs on node [13]\n.*\n  node 2: lost", log.read_text()[before:]))
+
+
+def run_example(program, prefix=(), drops_root=True):
+    """Runs three processes of the README's leader example behind the words in `prefix`. Kills the leader, and then kills and restarts all."""
+    with ExitStack() as stack:
+        log, start_all = prepare(stack, program, prefix, drops_root)
 
         def counts():
             """Returns the fencing token, the count and the node of each line so far."""

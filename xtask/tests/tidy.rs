@@ -113,6 +113,8 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("demo", "totem config"),
         ("testbed", "faults"),
         ("xtask", ""),
+        ("listing", ""),
+        ("node", "knet stack placement"),
         ("runtime", "map knet stack config settings"),
         (
             "hosts",
@@ -331,7 +333,8 @@ fn only_the_platform_layer_asks_for_the_operating_system() {
     ]
     .concat()
     .iter()
-    .filter(|it| !it.starts_with(src.join("platform")))
+    // Floating addresses are the only part of the API that other systems lack.
+    .filter(|it| !it.starts_with(src.join("platform")) && !it.ends_with("resource/address.rs"))
     {
         let text = read(file);
         // Tests may be for one system, and the attribute that says so precedes their module.

@@ -13,11 +13,13 @@ use ringwright_cluster::Profile;
 use ringwright_knet::NODES_MAX;
 use ringwright_map::VecMap;
 use ringwright_runtime::{
-    BoundKnet, BoxFuture, Driver, FileStore, MemoryStore, NodeThread, StartError, host,
+    BoundKnet, BoxFuture, Driver, FileStore, MemoryStore, NodeThread, StartError, Store, host,
 };
-use ringwright_stack::NodeId;
+use ringwright_stack::api::quorum::{self, Quorum};
+use ringwright_stack::quorum::Options;
 use ringwright_stack::ring::FailureDetection;
 use ringwright_stack::ring::timing::{Timing, TimingKeys};
+use ringwright_stack::{Config, NodeId};
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::{sleep, timeout};
 use tracing::{Instrument, info_span};
@@ -68,6 +70,45 @@ pub struct Builder {
     founds_on_request: bool,
     /// See [`Builder::hang_timeout`].
     hang_timeout: Duration,
+    /// See [`Builder::quorum`].
+    quorum: Option<Quorum>,
+    /// The resources with their agents and constraints.
+    #[cfg(feature = "resources")]
+    pub(crate) resources: crate::DeclaredResources,
+}
+
+/// The parts of the event loop that are prepared on the program's runtime.
+struct EventLoop {
+    /// The node's thread.
+    thread: NodeThread,
+    /// The checked resources, whose agents wait for tasks; `None` for a node without resources.
+    #[cfg(feature = "resources")]
+    resources: Option<crate::PreparedResources>,
+}
+
+impl EventLoop {
+    fn start(
+        self,
+        config: Config,
+        transport: BoundKnet,
+        store: impl Store,
+    ) -> Result<Node, StartError> {
+        #[cfg(feature = "resources")]
+        if let Some(resources) = self.resources {
+            return resources.start(self.thread, config, transport, store);
+        }
+        // The address isn't monitored: if the socket fails, binding is retried until it succeeds.
+        let address = watch::channel(true).1;
+        Driver::start_on(
+            self.thread,
+            config,
+            host::unique(),
+            transport,
+            store,
+            address,
+        )
+        .map(Node::new)
+    }
 }
 
 /// Why a node can't start. After such an error nothing is running, and the other nodes have noticed nothing.
@@ -77,7 +118,7 @@ pub enum BuildError {
     /// There is neither a [key](Builder::key) nor a request for [clear text](Builder::clear_text).
     #[error("the node has no key: give all nodes the same with `key`, or ask for `clear_text`")]
     NoKey,
-    /// A setting is invalid. The text says which and why.
+    /// A setting, a resource or a constraint is invalid. The text names it, and says why.
     #[error("{0}")]
     Invalid(String),
     /// The node can't listen at this address, for example because the port is in use.
@@ -135,6 +176,9 @@ impl Builder {
             timing: TimingKeys::default(),
             founds_on_request: false,
             hang_timeout: HANG_TIMEOUT,
+            quorum: None,
+            #[cfg(feature = "resources")]
+            resources: crate::DeclaredResources::default(),
         }
     }
 
@@ -149,6 +193,18 @@ impl Builder {
     /// doesn't answer.
     pub fn peers<A: Into<Address>>(mut self, nodes: impl IntoIterator<Item = (u32, A)>) -> Self {
         self.peers = nodes.into_iter().map(|(id, at)| (id, at.into())).collect();
+        self
+    }
+
+    /// Sets the rule for quorum, which resources and [`Members::is_quorate`](crate::Members::is_quorate) follow. Default: a majority, but
+    /// two nodes with resources have to choose. **Leaders, shards and replicas need a majority under every rule.**
+    ///
+    /// With a rule or with resources, [`Builder::peers`] is a fixed list like corosync's nodelist: the rule counts these nodes, and no
+    /// other node can join. To add or remove a node, restart the nodes one after another with a list that differs in that one node. Then
+    /// call [`Node::add_peer`] or [`Node::remove_peer`], so that the voters follow. Stop all nodes to change to or from a `two_node` rule,
+    /// or to change the tie breaker.
+    pub fn quorum(mut self, quorum: Quorum) -> Self {
+        self.quorum = Some(quorum);
         self
     }
 
@@ -294,7 +350,17 @@ impl Builder {
         let span = info_span!("node", id = self.me);
         let start = async move {
             let thread = NodeThread::start(self.me).map_err(BuildError::Thread)?;
-            let (runtime, launch) = (thread.runtime(), self.launch(thread));
+            let places = self.parse_peers().map_err(BuildError::Invalid)?;
+            let event_loop = EventLoop {
+                thread,
+                #[cfg(feature = "resources")]
+                resources: self
+                    .resources
+                    .prepare(self.me, &places, self.quorum)
+                    .await
+                    .map_err(BuildError::Invalid)?,
+            };
+            let (runtime, launch) = (event_loop.thread.runtime(), self.launch(event_loop, places));
             let node = if host::simulated().is_some() {
                 launch.await?
             } else {
@@ -308,14 +374,18 @@ impl Builder {
         Box::pin(start.instrument(span))
     }
 
-    /// Starts the node. This runs on `thread`, so that the sockets and the task of the peer directory belong to that thread's runtime.
-    async fn launch(mut self, thread: NodeThread) -> Result<Node, BuildError> {
+    /// Starts the node. This runs on the node's thread, so that the sockets and the task of the peer directory belong to its runtime.
+    async fn launch(
+        mut self,
+        event_loop: EventLoop,
+        places: VecMap<u32, ParsedAddress>,
+    ) -> Result<Node, BuildError> {
         let socket = self.claim_socket().await.map_err(BuildError::Invalid)?;
         let hang_timeout = HangTimeout::new(self.hang_timeout);
         let hang_timeout = hang_timeout.map_err(|why| BuildError::Invalid(why.to_string()))?;
-        let (keys, places) = (
+        let (keys, votequorum) = (
             self.keys()?,
-            self.parse_peers().map_err(BuildError::Invalid)?,
+            self.votequorum().map_err(BuildError::Invalid)?,
         );
         Timing::resolve(&self.timing, places.len())
             .map_err(|why| BuildError::Invalid(why.to_string()))?;
@@ -343,6 +413,7 @@ impl Builder {
             keys,
             prepared.identity(),
             self.timing.clone(),
+            votequorum,
             self.directory.clone(),
         )
         .await;
@@ -351,30 +422,21 @@ impl Builder {
         if self.listen.is_none() {
             directory.follow_own_name(own);
         }
-        let (config, seed) = (directory.config(), host::unique());
-        // The address isn't monitored: if the socket fails, binding is retried until it succeeds.
-        let address = watch::channel(true).1;
-        let node = match self.directory.clone() {
-            None => Driver::start_on(
-                thread,
-                config,
-                seed,
-                transport,
-                MemoryStore::default(),
-                address,
-            ),
-            Some(path) => {
-                let (me, opened) = (NodeId(self.me), path.clone());
-                let store = host::on_disk(move || FileStore::open(opened, me))
-                    .await
-                    .flatten();
-                let store = store.map_err(|error| BuildError::Store(path, error))?;
-                Driver::start_on(thread, config, seed, transport, store, address)
-            }
+        let (config, path) = (
+            directory.config(),
+            self.directory.clone().unwrap_or_default(),
+        );
+        let node = if self.directory.is_some() {
+            let (me, opened) = (NodeId(self.me), path.clone());
+            let store = host::on_disk(move || FileStore::open(opened, me))
+                .await
+                .flatten();
+            let store = store.map_err(|error| BuildError::Store(path.clone(), error))?;
+            event_loop.start(config, transport, store)
+        } else {
+            event_loop.start(config, transport, MemoryStore::default())
         };
-        let node = Node::new(node.map_err(|error| {
-            BuildError::of_start(error, self.directory.clone().unwrap_or_default())
-        })?);
+        let node = node.map_err(|error| BuildError::of_start(error, path))?;
         node.heartbeat.set_timeout(hang_timeout);
         let cluster = cluster::start(&node, prepared, profile, Some(directory));
         // Setting the handle can't fail, because no other code has the node yet.
@@ -408,6 +470,16 @@ impl Builder {
             .map_err(|error| format!("the `socket` has no address: {error}"))?;
         self.listen = Some(own.into());
         Ok(Some(socket))
+    }
+
+    /// Returns votequorum's options; `None` if the node has neither a rule nor resources, so that its quorum is a majority of the voters.
+    fn votequorum(&self) -> Result<Option<Options>, String> {
+        let is_needed = self.quorum.is_some();
+        #[cfg(feature = "resources")]
+        let is_needed = is_needed || !self.resources.is_empty();
+        let ids: Vec<_> = self.peers.iter().map(|(id, _)| *id).collect();
+        let (options, _) = quorum::resolve(self.quorum, &ids, false)?;
+        Ok(is_needed.then_some(options))
     }
 
     /// Converts an error from opening the registry's files.

@@ -22,7 +22,7 @@ use ringwright_replica::Identity;
 use ringwright_runtime::{BoundKnet, Contact, Knet, files, host};
 use ringwright_stack::coordination::{ClusterInput, Topic, View};
 use ringwright_stack::ring::timing::{Timing, TimingKeys};
-use ringwright_stack::{Config, NodeId};
+use ringwright_stack::{Config, NodeId, quorum};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep_until};
@@ -178,6 +178,9 @@ pub(crate) struct PeerDirectory {
     identity: Identity,
     /// The timer settings, from which the timeouts are computed again when the number of nodes changes.
     timing: TimingKeys,
+    /// votequorum's options, for a node with a quorum rule or resources. Only the nodes in this node's settings are then admitted, because
+    /// votequorum would count the vote of any member.
+    votequorum: Option<quorum::Options>,
     /// The node's directory on disk, if it has one.
     path: Option<PathBuf>,
     /// The text that was last read from or written to the file `peers`.
@@ -209,6 +212,7 @@ impl PeerDirectory {
         keys: Keys,
         identity: Identity,
         timing: TimingKeys,
+        votequorum: Option<quorum::Options>,
         path: Option<PathBuf>,
     ) -> Self {
         let others = places.into_iter().filter(|(id, _)| *id != me);
@@ -221,6 +225,7 @@ impl PeerDirectory {
             keys,
             identity,
             timing,
+            votequorum,
             path,
             stored: String::new(),
             writer: None,
@@ -251,10 +256,10 @@ impl PeerDirectory {
         this
     }
 
-    /// Returns the entry for a node, and creates it unless the limit on nodes is reached.
+    /// Returns the entry for a node, and creates it unless the list of nodes is fixed or full.
     fn entry(&mut self, id: u32) -> Option<&mut Entry> {
-        let has_capacity = self.entries.len() + 1 < NODES_MAX;
-        if id != self.me && has_capacity && !self.entries.contains_key(&id) {
+        let may_grow = self.votequorum.is_none() && self.entries.len() + 1 < NODES_MAX;
+        if id != self.me && may_grow && !self.entries.contains_key(&id) {
             self.entries.insert(id, Entry::new(None));
             self.is_changed = true;
         }
@@ -290,9 +295,12 @@ impl PeerDirectory {
     /// Returns the ring's configuration, which lists every known node.
     pub(crate) fn config(&self) -> Config {
         let ids: BTreeSet<u32> = self.entries.keys().copied().chain([self.me]).collect();
-        Config::new(self.me, ids)
-            .with_timing(self.timing())
-            .with_registry_quorum()
+        let config = Config::new(self.me, ids).with_timing(self.timing());
+        if self.votequorum.is_some() {
+            config.with_quorum(self.votequorum.clone())
+        } else {
+            config.with_registry_quorum()
+        }
     }
 
     /// Builds the transport for the current addresses, identities and keys.
@@ -387,7 +395,8 @@ impl PeerDirectory {
         if let Some((knet, listen)) = &self.bound
             && std::mem::take(&mut self.is_changed)
         {
-            knet.update(self.transport(*listen));
+            // The result is only for comparing keys, which the directory tracks itself.
+            let _ = knet.update(self.transport(*listen));
             if let Err(error) = node.runtime.reconfigure(self.config()).await {
                 warn!("the list of peers can't be applied: {error}");
             }

@@ -35,6 +35,12 @@ pub enum Refusal {
     /// The node has 4096 sessions and replicas already.
     #[error("a node has at most 4096 sessions and replicas")]
     TooManyGroups,
+    /// The node was started without resources.
+    #[error("this node has no resources")]
+    NoResources,
+    /// Neither this node nor the cluster has a resource with this name.
+    #[error("there is no resource {0:?}")]
+    UnknownResource(String),
     /// The node has 1024 leaderships and assignments already.
     #[error("a node has at most 1024 leaderships and assignments")]
     TooManyCandidacies,

@@ -1,5 +1,5 @@
-//! A cluster inside your program: members, leaders with fencing tokens, shards, and replicated state. It is encrypted, finds its peers by
-//! name, grows while it runs, and needs no other service.
+//! A cluster inside your program: members, quorum, resources that fail over, leaders with fencing tokens, shards, and replicated state. It
+//! is encrypted, finds its peers by name, and needs no other service.
 //!
 //! ```no_run
 //! # #[derive(Default, serde::Serialize, serde::Deserialize)]
@@ -22,34 +22,26 @@
 //! | for | see |
 //! |---|---|
 //! | names, ports, keys | [`Builder`], [`Node::change_key`] |
-//! | which nodes are present | [`Node::watch_members`] |
+//! | which nodes are present, and whether they have quorum | [`Node::watch_members`], [`Quorum`] |
+//! | workers and addresses that fail over under constraints, also on two nodes | the module `resource` |
 //! | one leader | [`Node::lead`], [`Node::leader`], [`LeaseGuard`] |
 //! | work that is spread over the nodes | [`Node::assign`] |
 //! | state that loses no acknowledged command | [`Node::replica`] |
 //! | founding, growing, shrinking, replacing | [`Node::found`], [`Node::add_peer`], [`Node::remove_peer`], [`Node::force_peers`] |
 //! | messages in one order | [`Node::join`] |
 //!
-//! The node runs on a thread of its own. Your states, and the closures that read them, run on your tokio runtime.
+//! The node runs on a thread of its own. Your agents, your states, and the closures that read them, run on your tokio runtime.
 //!
 //! Logs go to `tracing`, within a span `node`, and gauges to the `metrics` facade. `docs/embedding/cluster.md` has the guarantees.
 //!
-//! # Beside corosync
-//! [`Driver::start`] runs a [`ringwright_stack::Node`] with any transport and store, for example in a ring of corosync nodes.
-//!
-//! - [`Transport`] and [`Socket`]: send and receive datagrams. [`Udp`] implements corosync's `udpu` and `udp`, [`Knet`] its `knet`,
-//!   and [`Network`] is the one configured in a corosync.conf.
-//! - [`Store`]: state that survives a restart. [`FileStore`] uses corosync's own files.
-//! - A channel of `bool` reports whether the node's address is on this machine: see [`Driver::start`].
-//! - `from_conf`: configures all of this from a corosync.conf.
-//!
 //! # Features
-//! None is needed for the calls above, and none is on by default.
+//! None is on by default. `cargo doc` only shows the features that your program has chosen.
 //!
 //! | feature | adds |
 //! |---|---|
-//! | `corosync-conf` | the module `from_conf`, and the ciphers, hashes and compression models that a corosync.conf may ask for |
-//! | `resources` | Pacemaker's scheduler and the resource manager: `Executor`, `Driver::start_with`, `Node::change` |
-//! | `journal` | the daemon's record of a node's inputs; internal, and includes `resources` |
+//! | `resources` | the module `resource`, with Pacemaker's scheduler |
+//! | `floating-address` | `Builder::floating_address`; includes `resources` |
+//! | `corosync-conf` | the module `corosync`: a node from a corosync.conf, in a ring of corosync nodes |
 //!
 //! # Systems
 //! The crate builds for Linux, macOS and Windows, and needs no privileges. `docs/embedding/systems.md` lists the differences.
@@ -58,9 +50,6 @@
 //! [`Builder::socket`] starts real nodes on ports that the system chooses.
 //!
 //! The crate `ringwright-turmoil` runs your program unchanged on simulated hosts. Start its tasks with [`spawn`].
-//!
-//! All time comes from tokio, so a [`Driver`] also runs under a paused or simulated clock, if its transport
-//! [keeps it on the caller's runtime](Transport::needs_callers_runtime). A transport for a real network may provide a better timer.
 
 #![warn(clippy::missing_errors_doc)]
 
@@ -76,6 +65,8 @@ pub mod group;
 mod heartbeat;
 mod node;
 pub mod replica;
+#[cfg(feature = "resources")]
+pub mod resource;
 mod secret;
 
 pub use address::Address;
@@ -89,6 +80,12 @@ pub use error::{Effect, Ended, Refusal};
 pub use node::Node;
 use replica::Progress as StateProgress;
 pub use replica::{Replica, State};
+#[cfg(feature = "resources")]
+use resource::{
+    Declared as DeclaredResources, Handle as ResourceHandle, Prepared as PreparedResources,
+};
+#[doc(inline)]
+pub use ringwright_stack::api::quorum::Quorum;
 #[doc(inline)]
 pub use ringwright_stack::ring::FailureDetection;
 pub use secret::key_file;
@@ -140,6 +137,7 @@ struct ProjectReadme;
 /// The examples of the book are tests.
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/embedding/cluster.md")]
+#[doc = include_str!("../../../docs/embedding/resources.md")]
 #[doc = include_str!("../../../docs/embedding/replicas.md")]
 #[doc = include_str!("../../../docs/embedding/kubernetes.md")]
 #[doc = include_str!("../../../docs/embedding/systems.md")]

@@ -11,7 +11,7 @@ use crate::heartbeat::Heartbeat;
 use crate::{Builder, Ended};
 
 /// A handle to a running node. Clones refer to the same node. The node leaves the cluster cleanly once all its handles have been dropped,
-/// including its sessions, replicas, leaderships, assignments and lease guards.
+/// including its sessions, replicas, leaderships, assignments and their guards. The guards of resources don't keep it running.
 ///
 /// Each async method is cancel safe: dropping its future never leaves the node in a state that a completed call couldn't have produced. A
 /// method that only reads has no effect at all. The other methods document what a dropped future leaves behind.
@@ -25,6 +25,9 @@ pub struct Node {
     pub(crate) cluster: Arc<OnceCell<crate::ClusterHandle>>,
     /// The channel for requests about replicas, leaders and shards.
     pub(crate) coordination: mpsc::UnboundedSender<crate::CoordinationRequest>,
+    /// The handle for resources; `None` on a node without resources.
+    #[cfg(feature = "resources")]
+    pub(crate) resources: Option<crate::ResourceHandle>,
     /// Tells the node that the program still runs.
     pub(crate) heartbeat: Heartbeat,
     /// The `tracing` span in which the node logs.
@@ -63,6 +66,8 @@ impl Node {
             runtime,
             cluster: Arc::default(),
             coordination,
+            #[cfg(feature = "resources")]
+            resources: None,
             heartbeat: Heartbeat::default(),
             span: tracing::Span::current(),
         }
@@ -99,7 +104,7 @@ impl Node {
     /// ring at once.
     ///
     /// This node's leaderships and shards end at once, and other nodes take over without waiting for a lease. So stop the work that depends
-    /// on them first.
+    /// on them first. This node's resources are stopped in order, and the call waits up to 10 s for them to start elsewhere.
     ///
     /// If the future is dropped, the node either leaves completely or stays as it was.
     pub async fn leave(&self) -> Ended {

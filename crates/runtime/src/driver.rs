@@ -135,7 +135,7 @@ enum Wakeup {
     /// A request of a group session arrived.
     Request(Option<SessionRequest>),
     /// The resource executor or the store has an answer for the resource manager.
-    Resources(manager::Input),
+    Resources(Option<manager::Input>),
     /// Ring sequence numbers up to this number have been saved.
     Preallocated(u64),
     /// The program has dropped a group session.
@@ -150,6 +150,8 @@ impl<T: Transport> Driver<T> {
     /// Runs the loop until the node ends, cleans up, and returns the reason for the end.
     async fn run(mut self) -> Ended {
         let Err(ended) = self.run_loop().await;
+        // This ends the guards of the program's resources, which must not wait for the disk below.
+        self.resources = None;
         self.sessions.flush();
         if let Some(coordination) = &mut self.coordination {
             coordination.finish(ended.clone()).await;
@@ -187,6 +189,7 @@ impl<T: Transport> Driver<T> {
             }
             self.coordinate().await?;
             self.handle_timeout().await?;
+            self.handle_program_inputs().await?;
             self.coordinate().await?;
             self.settle_journal();
             self.check_conditions();
@@ -236,7 +239,10 @@ impl<T: Transport> Driver<T> {
         match wakeup {
             // The socket works. If it fails later, it is bound again at once, before the peers notice.
             Wakeup::Received(Ok(())) => self.bind_pause = Duration::ZERO,
-            Wakeup::Time | Wakeup::Dropped(None) | Wakeup::Request(None) => {}
+            Wakeup::Time
+            | Wakeup::Resources(None)
+            | Wakeup::Dropped(None)
+            | Wakeup::Request(None) => {}
             Wakeup::Received(Err(error)) => {
                 warn!("the socket failed: {error}; binding a new one");
                 self.record_host_event(|| HostEvent::SocketFailed(error.to_string()));
@@ -250,7 +256,7 @@ impl<T: Transport> Driver<T> {
                     self.on_address(usable);
                 }
             }
-            Wakeup::Resources(answer) => self.input(Input::Resource(answer)),
+            Wakeup::Resources(Some(answer)) => self.input(Input::Resource(answer)),
             Wakeup::Preallocated(seq) => self.input(Input::Preallocated(seq)),
             Wakeup::Control(control) => self.on_control(control)?,
             Wakeup::Dropped(Some(dropped)) => self.on_dropped(dropped),
@@ -367,6 +373,16 @@ impl<T: Transport> Driver<T> {
         Ok(())
     }
 
+    async fn handle_program_inputs(&mut self) -> Result<(), Ended> {
+        while let Some((resources, node)) = self.resources.as_mut().zip(self.node.as_ref())
+            && let Some(input) = resources.program_input(self.clock, node)
+        {
+            self.input(Input::Resource(input));
+            self.handle_outputs().await?;
+        }
+        Ok(())
+    }
+
     /// Feeds the node an input that can't be refused.
     fn input(&mut self, input: Input) {
         if let Some(answer) = self.feed(input) {
@@ -422,7 +438,7 @@ async fn receive<S: Socket>(socket: &mut Option<S>, batch: &mut Batch) -> io::Re
 async fn resource_input(
     resources: &mut Option<Box<dyn ResourceRunner>>,
     store: &SharedStore,
-) -> manager::Input {
+) -> Option<manager::Input> {
     match resources {
         Some(resources) => resources.next(store).await,
         None => pending().await,

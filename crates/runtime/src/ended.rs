@@ -1,5 +1,5 @@
-//! The reasons why a node's event loop ends. [`NodeHandle::ended`](crate::NodeHandle::ended) returns one of them, and so do the errors of calls on a
-//! node that has ended.
+//! The reasons why a node's event loop ends. [`NodeHandle::ended`](crate::NodeHandle::ended) returns one of them, and so do the errors of
+//! calls on a node that has ended.
 
 use std::io;
 use std::sync::Arc;

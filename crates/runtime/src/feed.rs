@@ -1,7 +1,7 @@
 //! Broadcasts a node's events to any number of readers in the program, all in the same order.
 //!
-//! The event loop writes to the [`Feed`], and [`NodeHandle::feed`](crate::NodeHandle::feed) and [`NodeHandle::events`](crate::NodeHandle::events) create
-//! [`Reader`]s.
+//! The event loop writes to the [`Feed`], and [`NodeHandle::feed`](crate::NodeHandle::feed) and
+//! [`NodeHandle::events`](crate::NodeHandle::events) create [`Reader`]s.
 
 use std::fmt;
 

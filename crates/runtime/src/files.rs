@@ -140,7 +140,7 @@ fn disk() -> Option<Arc<dyn Disk>> {
     host::simulated().map(|host| host.disk())
 }
 
-/// Creates a directory if necessary; see [`private_files::open_data_directory`].
+/// Creates a directory if necessary, with mode 0750. Warns if every user could replace its files.
 pub fn open_directory(directory: &Path) -> io::Result<()> {
     disk().map_or_else(|| private_files::open_data_directory(directory), |_| Ok(()))
 }

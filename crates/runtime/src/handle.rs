@@ -1,5 +1,5 @@
-//! [`NodeHandle`], through which the daemon and the crate `ringwright` talk to a running node. Each method sends a request to the node's event
-//! loop and waits for the answer.
+//! [`NodeHandle`], through which the daemon and the crate `ringwright` talk to a running node. Each method sends a request to the node's
+//! event loop and waits for the answer.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -338,8 +338,8 @@ impl NodeHandle {
         self.request(Control::Statistics(reply), answer).await
     }
 
-    /// Stops this node's resources as [`NodeHandle::leave`] does, and waits until the node could leave. It stays in the ring for the programs
-    /// that still need it, but runs no resources again.
+    /// Stops this node's resources as [`NodeHandle::leave`] does, and waits until the node could leave. It stays in the ring for the
+    /// programs that still need it, but runs no resources again.
     ///
     /// If the future is dropped, the resources are either all stopped, or stay as they were.
     ///

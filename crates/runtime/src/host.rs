@@ -1,7 +1,7 @@
 //! The interface through which a simulation replaces the machine: its network, disk, clock, randomness and processor.
 //!
-//! All other code in this crate and in `ringwright` is the same in production and in a simulation. A simulation gives each machine a tokio runtime of its own,
-//! as turmoil does, and calls [`install`] on that runtime. `ringwright-turmoil` does this.
+//! All other code in this crate and in `ringwright` is the same in production and in a simulation. A simulation gives each machine a tokio
+//! runtime of its own, as turmoil does, and calls [`install`] on that runtime. `ringwright-turmoil` does this.
 
 use std::any::Any;
 use std::cell::RefCell;

@@ -114,12 +114,14 @@ impl Knet {
     }
 
     /// Sets the credentials that the cluster is about to change to.
+    #[must_use]
     pub fn with_next_key(mut self, next: Option<Credentials>) -> Self {
         self.links.next = next;
         self
     }
 
     /// Sets the channel that receives reports of packets from nodes that have no working link.
+    #[must_use]
     pub fn with_callers(mut self, callers: mpsc::Sender<Contact>) -> Self {
         self.callers = Some(callers);
         self
@@ -144,6 +146,7 @@ impl Knet {
     }
 
     /// See [`Network::update`](crate::Network::update).
+    #[must_use]
     pub fn update(&self, changed: Self) -> Self {
         let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
         *pending = Some(changed.links.clone());
@@ -236,7 +239,7 @@ impl Transport for Knet {
 }
 
 /// A [`Knet`] transport whose first socket is already open, so that a port in use is reported as an error of
-/// [`Builder::start`](crate::Builder::start). Unlike `Knet`, it accepts peers that have no address yet.
+/// `ringwright::Builder::start`. Unlike `Knet`, it accepts peers that have no address yet.
 #[derive(Debug)]
 pub struct BoundKnet {
     /// The transport, which binds all later sockets.

@@ -10,6 +10,10 @@
 //! All time comes from tokio, so a [`Driver`] also runs under a paused or simulated clock, if its transport
 //! [keeps it on the caller's runtime](Transport::needs_callers_runtime).
 
+#![expect(
+    clippy::missing_panics_doc,
+    reason = "the undocumented panics are assertions that no caller can violate"
+)]
 #![cfg_attr(
     not(feature = "resources"),
     allow(
@@ -57,7 +61,7 @@ pub use network::{Network, NetworkSocket};
 pub use optional::CoordinationRunner;
 pub use platform::Alarm;
 #[cfg(feature = "resources")]
-pub use resources::{Executor, NoExecutor};
+pub use resources::{Executor, NoExecutor, ProgramResources};
 pub use ringwright_knet::{LinkStats, LinkStatus};
 pub use session::{GroupSender, GroupSession, SendError};
 pub use sessions::{SESSION_BYTES_MAX, SESSION_EVENTS_MAX, SessionEnded};

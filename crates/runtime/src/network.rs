@@ -39,8 +39,8 @@ impl Network {
     }
 
     /// Hands the transport of a changed corosync.conf to the running node, which has a clone of `self`. The next
-    /// [`NodeHandle::reconfigure`](crate::NodeHandle::reconfigure) applies it. Returns the value that the caller should keep instead of `self` if that
-    /// call succeeds.
+    /// [`NodeHandle::reconfigure`](crate::NodeHandle::reconfigure) applies it. Returns the value that the caller should keep instead of
+    /// `self` if that call succeeds.
     ///
     /// `udpu` and `udp` need no such step, because the node's configuration has all their settings.
     #[must_use]

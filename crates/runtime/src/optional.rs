@@ -18,8 +18,12 @@ use crate::{BoxFuture, Ended};
 
 /// Carries out the decisions of the node's resource manager. The feature `resources` implements it.
 pub(crate) trait ResourceRunner: Send {
-    /// Returns the manager's next input; pending while nothing is in progress. Cancel safe.
-    fn next<'a>(&'a mut self, store: &'a SharedStore) -> BoxFuture<'a, manager::Input>;
+    /// Returns the manager's next input; pending while nothing is in progress. Returns `None` when
+    /// [`Self::program_input`] has work. Cancel safe.
+    fn next<'a>(&'a mut self, store: &'a SharedStore) -> BoxFuture<'a, Option<manager::Input>>;
+
+    /// Returns the manager's next input from the program's own resources.
+    fn program_input(&mut self, clock: Clock, node: &Node) -> Option<manager::Input>;
 
     /// Passes the current nodelist to the executor.
     fn set_nodes(&mut self, nodes: Vec<NodeEntry>);
@@ -33,7 +37,14 @@ pub(crate) trait ResourceRunner: Send {
     ) -> manager::Input;
 
     /// Handles an output of the manager.
-    fn handle_output(&mut self, clock: Clock, log: &mut Log, feed: &Feed, output: manager::Output);
+    fn handle_output(
+        &mut self,
+        clock: Clock,
+        log: &mut Log,
+        feed: &Feed,
+        node: &Node,
+        output: manager::Output,
+    );
 }
 
 /// Carries out the decisions about replicas, leaders and shards. The crate `ringwright` implements it.

@@ -219,8 +219,8 @@ impl GroupSession {
         }
     }
 
-    /// Makes this session a proxy for another program, which gets its events from [`NodeHandle::feed`]: this session no longer receives events,
-    /// and dropping it reports to the other members that the process died.
+    /// Makes this session a proxy for another program, which gets its events from [`NodeHandle::feed`]: this session no longer receives
+    /// events, and dropping it reports to the other members that the process died.
     pub fn detach(&mut self) {
         self.deliveries.close();
         self.sender.shared.detached.store(true, Ordering::Relaxed);

@@ -1,7 +1,7 @@
 //! The disk of a simulated machine. Its syncs take time, it can fill up or fail, and it loses what wasn't synced when the power fails.
 //!
-//! A node's files go to this disk through `ringwright_runtime::host::Disk`. A test gets it from [`SimHosts::disk`](crate::SimHosts::disk) to cause
-//! disk faults.
+//! A node's files go to this disk through `ringwright_runtime::host::Disk`. A test gets it from [`SimHosts::disk`](crate::SimHosts::disk)
+//! to cause disk faults.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -239,6 +239,7 @@ fn index(number: u64) -> usize {
     usize::try_from(number).expect("simulated files are small")
 }
 
+#[doc(hidden)]
 impl host::Disk for Disk {
     fn read(&self, path: &Path) -> Option<Vec<u8>> {
         self.state().cached.0.get(path).cloned()

@@ -1,6 +1,6 @@
 //! Connects the simulated sockets inside the turmoil hosts with the [`Network`](ringwright_step::host::Network), which decides where, when
-//! and how often a packet arrives. Before each tick the engine delivers the packets that have arrived, and after it collects those that
-//! were sent.
+//! and how often a packet arrives. Before each tick the engine delivers the packets that have arrived, and after it collects the packets
+//! that were sent.
 
 use std::net::SocketAddr;
 

@@ -7,6 +7,7 @@ mod cluster;
 mod damage;
 mod handles;
 mod identity;
+mod own_resources;
 mod own_store;
 mod retries;
 mod service;

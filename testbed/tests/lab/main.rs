@@ -10,6 +10,7 @@ mod compiled;
 mod conflicts;
 mod containers;
 mod detection;
+mod embedded;
 mod faults;
 mod garbage;
 mod isolation;

@@ -6,7 +6,7 @@ use std::os::unix::net::UnixStream;
 use ringwright_testbed::{Lab, RINGWRIGHT, ringwright_stack};
 use serde_json::{Value, json};
 
-const FLOATING: &str = "192.168.56.99";
+pub(crate) const FLOATING: &str = "192.168.56.99";
 
 fn try_ask(lab: &Lab, host: usize, request: &Value) -> Option<Value> {
     let path = lab.dir(host).join("run/ringwright/control.sock");

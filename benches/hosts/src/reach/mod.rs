@@ -1,5 +1,5 @@
-//! The benchmarks of real programs under difficult conditions: many hosts (`measure scale`), distant hosts (`measure distance`), and a slow or
-//! flaky host (`measure sick`).
+//! The benchmarks of real programs under difficult conditions: many hosts (`measure scale`), distant hosts (`measure distance`), and a slow
+//! or flaky host (`measure sick`).
 //!
 //! They share the hosts and probes in `site`. The daemons use encrypted knet and corosync's default timers.
 

@@ -1,7 +1,7 @@
 //! A minimal replicated store on ringwright, and an HTTP client for it.
 //!
-//! `measure distance` and `measure sick` compare writes to it with writes to etcd and hiqlite. It answers the same two requests as etcd's JSON
-//! gateway, so one client serves for all three.
+//! `measure distance` and `measure sick` compare writes to it with writes to etcd and hiqlite. It answers the same two requests as etcd's
+//! JSON gateway, so one client serves for all three.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};

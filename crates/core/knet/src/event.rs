@@ -282,3 +282,35 @@ pub enum Rejected {
     #[error("the configuration is that of node {0}")]
     Identity(NodeId),
 }
+
+impl DropReason {
+    /// Returns the reason in words, for a log.
+    #[must_use]
+    pub fn describe(self) -> alloc::string::String {
+        match self {
+        Self::Credentials => {
+            "its key, crypto_cipher or crypto_hash differs from this node's".into()
+        }
+        Self::Malformed => "malformed".into(),
+        Self::Node => "its node is not in the nodelist".into(),
+        Self::Address => "the nodelist has another address for its node, or two processes have that node's id".into(),
+        Self::Replayed => {
+            "replayed, or from a new process that has not answered a ping yet".into()
+        }
+        Self::Compression(model) => {
+            let model = crate::compress::model(model);
+            alloc::format!("compressed with {model}, which is not supported, or damaged")
+        }
+        Self::Misdirected => "meant for another node".into(),
+        Self::OtherCluster => {
+            "its node has this cluster's key, but belongs to another cluster, and is ignored".into()
+        }
+        Self::Retired => "its node's disk is retired, as another disk has replaced it".into(),
+        Self::UnknownVoter => {
+            "its node says that this node's disk is retired, but is not a voter that this node knows, and is ignored. If all machines were \
+             replaced, leave this machine off. If that node runs on a copy of this cluster's disks, give the copy another key".into()
+        }
+        Self::Early => "the link has not answered this node's pings yet".into(),
+    }
+    }
+}

@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! kronosnet's protocol as corosync 3.1 uses it (`transport: knet`): up to eight encrypted links between any two nodes, of which one is
 //! enough. Sans-IO: no clocks, sockets or threads.
 //!

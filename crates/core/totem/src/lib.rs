@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! Totem single-ring membership and total order, service synchronisation, process groups and votequorum, wire-compatible with
 //! corosync 3.1. Sans-IO: no clocks, sockets or threads.
 //!

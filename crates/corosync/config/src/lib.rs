@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! Parser for corosync.conf that accepts and rejects the same files as corosync 3.1.7, except for ringwright's own keys. Every diagnostic
 //! has a location.
 //!

@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! Pacemaker's configuration, the cluster information base (CIB): the resources, their constraints, and the current status of the nodes. A
 //! [`Cib`] can be parsed from XML or built in Rust, and written as XML again.
 //!

@@ -6,7 +6,6 @@ mod connection;
 mod defence;
 mod executor;
 mod firewall;
-mod floating_ip;
 mod http_agent;
 mod ipaddr2;
 mod leases;

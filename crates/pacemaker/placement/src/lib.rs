@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! A resource scheduler that makes the same decisions as Pacemaker's.
 //!
 //! [`place`] takes a cluster information base (CIB), which holds the configuration and the current status. It returns where each resource

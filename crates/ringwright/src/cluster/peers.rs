@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ringwright_cluster::Command;
 use ringwright_replica::Voters;
+use ringwright_stack::NodeId;
 use ringwright_stack::coordination::{ClusterInput, View};
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
@@ -111,7 +112,7 @@ impl Node {
     }
 
     /// Adds a peer, or changes a peer's address. Call it on one node only. The change is replicated and stored, and applies to the quorum,
-    /// leaders, shards and replicas alike.
+    /// leaders, shards and replicas alike. It doesn't change a [rule for quorum](crate::Builder::quorum), or where resources may run.
     ///
     /// Start the new node before or after this call, with all peers in its list. It only gets its vote once it runs and has caught up, so a
     /// wrong address can't cost the cluster its majority. If the node is already among [`Members::present`], this call waits until it
@@ -137,17 +138,19 @@ impl Node {
                 .check_same_ip_version(&place)
                 .map_err(Refusal::InvalidPeer)?;
         }
+        // The query would fail before the event loop has bound its socket.
+        self.runtime
+            .until(|_| true)
+            .await
+            .map_err(ClusterError::of_node)?;
+        let lacks_node = self
+            .runtime
+            .query(move |core| !core.config().admits(NodeId(id)));
+        if lacks_node.await.map_err(ClusterError::of_node)? {
+            return Err(Refusal::NotInNodelist(id).into());
+        }
         // On a node from a corosync.conf, the file has the addresses, and the registry only has the ids.
         if !cluster.is_built() {
-            if !self
-                .runtime
-                .nodelist()
-                .await
-                .map_err(ClusterError::of_node)?
-                .contains(&id)
-            {
-                return Err(Refusal::NotInNodelist(id).into());
-            }
             address.clear();
         }
         cluster.apply(Command::AddPeer(id, address)).await?;

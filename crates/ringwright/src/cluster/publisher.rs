@@ -209,6 +209,14 @@ impl Publisher {
             None => Members::new(view.is_quorate, &view.members, &view, key),
         };
         members.other_keys.remove(&self.me);
+        let is_half = |it: &Members| {
+            it.is_quorate && !it.has_majority && it.present.len() * 2 <= it.voters.len()
+        };
+        if is_half(&members) && !is_half(&self.members.borrow()) {
+            warn!(
+                "this node has quorum, but no majority: resources run, while leaders, shards and replicas wait for the other nodes"
+            );
+        }
         if self
             .members
             .send_if_modified(|known| std::mem::replace(known, members) != *known)

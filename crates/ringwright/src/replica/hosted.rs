@@ -97,7 +97,7 @@ pub(crate) struct HostedReplica {
 impl Drop for HostedReplica {
     fn drop(&mut self) {
         // The reason is set first, because callers ask for it as soon as their reply channels are closed.
-        self.ends.end.get_or_init(|| Ended::with_node());
+        self.ends.end.get_or_init(Ended::with_node);
         self.callers.clear();
         if let Some(claim) = self.ends.claim.upgrade() {
             claim.release();
@@ -278,7 +278,7 @@ impl HostedReplica {
                     Failure::Panicked => {
                         "It is skipped once a majority has panicked too; until then, this replica applies no later command"
                     }
-                    Failure::Transient => "It is tried again every second",
+                    _ => "It is tried again every second",
                 };
                 error!("{name}: {command} has failed: {}. {then}", self.failure);
             }

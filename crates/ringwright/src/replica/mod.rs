@@ -171,8 +171,8 @@ impl<S: Machine> Replication<S> {
     /// voters, and must be the same on all nodes. [`Replica::add`] and [`Replica::remove`] change them later.
     ///
     /// By default, a replica uses the cluster's voters, which [`Node::add_peer`] changes. On a node from a corosync.conf, the cluster's
-    /// first voters are the nodelist, or the nodes given to `corosync::Peer::vote_among`. If `among` is used on such a node, the replica needs no
-    /// cluster, but it is only created once all of its voters have opened it.
+    /// first voters are the nodelist, or the nodes given to `corosync::Peer::vote_among`. If `among` is used on such a node, the replica
+    /// needs no cluster, but it is only created once all of its voters have opened it.
     pub fn among(mut self, nodes: impl IntoIterator<Item = u32>) -> Self {
         self.settings.among = Some(nodes.into_iter().collect());
         self

@@ -173,8 +173,8 @@ impl Earlier<'_> {
     }
 }
 
-/// State that the program keeps in a store of its own, such as a database. Wrap it in [`WithStorage`] to replicate it. `examples/database.rs`
-/// shows a complete implementation on redb.
+/// State that the program keeps in a store of its own, such as a database. Wrap it in [`WithStorage`] to replicate it.
+/// `examples/database.rs` shows a complete implementation on redb.
 ///
 /// The replica's log makes commands durable, so `apply` needn't wait for a disk. It shouldn't either, because it runs on your tokio
 /// runtime. After a crash, the store may have gone back to any command since the last [`Checkpoint::persist`].

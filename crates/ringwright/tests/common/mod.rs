@@ -31,7 +31,7 @@ pub(crate) fn loopback(host: u16) -> Ipv4Addr {
     Ipv4Addr::new(127, high ^ (block << 5), low, last)
 }
 
-/// Returns true if the machine has all of 127.0.0.0/8. A Mac only has 127.0.0.1, and wine 8 treats the other addresses as one.
+/// Returns true if the machine has all of 127.0.0.0/8. A Mac only has 127.0.0.1, and wine 8 treats the other addresses as equal.
 fn has_loopback_network() -> bool {
     static ANSWER: OnceLock<bool> = OnceLock::new();
     let share_a_port = || {

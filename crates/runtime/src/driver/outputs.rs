@@ -62,9 +62,10 @@ impl<T: Transport> Driver<T> {
                 }
                 Output::Event(event) => self.on_event(event),
                 Output::Resource(output) => {
-                    let resources = self.resources.as_mut();
-                    let resources = resources.expect("a node without resources has no manager");
-                    resources.handle_output(self.clock, &mut self.log, &self.feed, *output);
+                    let resources = self.resources.as_mut().zip(self.node.as_ref());
+                    let (resources, node) =
+                        resources.expect("a node without resources has no manager");
+                    resources.handle_output(self.clock, &mut self.log, &self.feed, node, *output);
                 }
                 Output::Coordination(output) => {
                     let (runner, node) = self

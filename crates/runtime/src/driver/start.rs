@@ -1,5 +1,5 @@
-//! The `start` functions of [`Driver`]: they load the stored state, check the configuration, spawn the event loop, and return the [`NodeHandle`]
-//! handle.
+//! The `start` functions of [`Driver`]: they load the stored state, check the configuration, spawn the event loop, and return the
+//! [`NodeHandle`] handle.
 
 use std::collections::VecDeque;
 use std::io;
@@ -78,10 +78,13 @@ impl Launch {
         seed: u64,
         mut store: impl Store,
         executor: impl crate::Executor,
+        program: Option<Box<dyn crate::ProgramResources>>,
     ) -> Result<Self, StartError> {
         let config = crate::resources::load(config, &mut store).map_err(StartError::Store)?;
         Ok(Self {
-            resources: Some(Box::new(crate::resources::Resources::new(executor))),
+            resources: Some(Box::new(crate::resources::Resources::new(
+                executor, program,
+            ))),
             ..Self::load(config, seed, store)?
         })
     }
@@ -156,8 +159,29 @@ impl<T: Transport> Driver<T> {
         executor: impl crate::Executor,
     ) -> Result<NodeHandle, StartError> {
         let thread = Self::thread_for(&config, &transport)?;
-        let launch = Launch::load_with(config, seed, store, executor)?;
+        let launch = Launch::load_with(config, seed, store, executor, None)?;
         Ok(Self::launch(thread, launch, transport, address))
+    }
+
+    /// Like [`Driver::start_with`], on a thread that is already running, for a program with resources of its own. The node's address isn't
+    /// monitored.
+    #[cfg(feature = "resources")]
+    pub fn start_program(
+        thread: NodeThread,
+        config: Config,
+        seed: u64,
+        transport: T,
+        store: impl Store,
+        executor: impl crate::Executor,
+        program: Box<dyn crate::ProgramResources>,
+    ) -> Result<NodeHandle, StartError> {
+        let launch = Launch::load_with(config, seed, store, executor, Some(program))?;
+        Ok(Self::launch(
+            thread,
+            launch,
+            transport,
+            watch::channel(true).1,
+        ))
     }
 
     /// Like [`Driver::start_with`], but also records the node's inputs in `journal`. With `None`, nothing is recorded.
@@ -181,7 +205,7 @@ impl<T: Transport> Driver<T> {
     ) -> Result<NodeHandle, StartError> {
         let launch = Launch {
             journal: journal.map(|journal| Box::new(journal) as Box<dyn Recorder>),
-            ..Launch::load_with(config, seed, store, executor)?
+            ..Launch::load_with(config, seed, store, executor, None)?
         };
         Ok(Self::launch(
             NodeThread::of_caller(),

@@ -1,6 +1,6 @@
 //! Turns the events of the knet protocol into log lines for the operator: links that fail or work again, and packets that were dropped.
 
-use ringwright_knet::{Cause, Config, DropReason, Event, compress};
+use ringwright_knet::{Cause, Config, DropReason, Event};
 use ringwright_stack::NodeId;
 use tracing::{debug, info, warn};
 
@@ -32,7 +32,7 @@ pub(super) fn event(config: &Config, event: &Event) {
             from,
             count,
         } => {
-            let why = reason_text(reason);
+            let why = reason.describe();
             // These two reasons occur in healthy clusters, for example while a node starts.
             if let DropReason::Early | DropReason::Misdirected = reason {
                 debug!("{count} packets dropped on link {link}, the last from {from}: {why}");
@@ -50,34 +50,5 @@ fn cause_text(cause: Cause) -> &'static str {
         Cause::OthersAnswer => "no answer while other links answer",
         Cause::Refused => "its port is closed",
         Cause::NoSocket => "this node's end of the link is gone",
-    }
-}
-
-fn reason_text(reason: DropReason) -> String {
-    match reason {
-        DropReason::Credentials => {
-            "its key, crypto_cipher or crypto_hash differs from this node's".into()
-        }
-        DropReason::Malformed => "malformed".into(),
-        DropReason::Node => "its node is not in the nodelist".into(),
-        DropReason::Address => "the nodelist has another address for its node, or two processes have that node's id".into(),
-        DropReason::Replayed => {
-            "replayed, or from a new process that has not answered a ping yet".into()
-        }
-        DropReason::Compression(model) => {
-            let model = compress::model(model);
-            format!("compressed with {model}, which is not supported, or damaged")
-        }
-        DropReason::Misdirected => "meant for another node".into(),
-        DropReason::OtherCluster => {
-            "its node has this cluster's key, but belongs to another cluster, and is ignored".into()
-        }
-        DropReason::Retired => "its node's disk is retired, as another disk has replaced it".into(),
-        DropReason::UnknownVoter => {
-            "its node says that this node's disk is retired, but is not a voter that this node knows, and is ignored. If all machines were \
-             replaced, leave this machine off. If that node runs on a copy of this cluster's disks, give the copy another key".into()
-        }
-        DropReason::Early => "the link has not answered this node's pings yet".into(),
-        _ => format!("{reason:?}"),
     }
 }

@@ -73,7 +73,7 @@ pub(super) struct Ports {
 }
 
 impl Ports {
-    /// Binds a socket for each address that is present. Fails if none can be bound. Link 0 uses the socket `given`, if there is one.
+    /// Binds a socket for each address that is present. Fails if none can be bound. Link 0 uses the socket `given`, unless it is `None`.
     pub(super) fn bind(
         own: &BTreeMap<u8, SocketAddr>,
         mut states: watch::Receiver<AddressStates>,

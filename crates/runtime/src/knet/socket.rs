@@ -235,7 +235,7 @@ impl Layer {
 }
 
 impl KnetSocket {
-    /// Opens the sockets of all links. Link 0 uses the socket `given`, if there is one.
+    /// Opens the sockets of all links. Link 0 uses the socket `given`, unless it is `None`.
     pub(super) fn bind(knet: &Knet, given: Option<&UdpSocket>) -> io::Result<Self> {
         let seed = random_seed()?;
         let clock = Clock::start()?;

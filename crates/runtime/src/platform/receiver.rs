@@ -49,7 +49,7 @@ impl Receiver {
         Ok(())
     }
 
-    /// Passes pending datagrams to `take`, up to one system call's worth; `None` stands for one that is too long. Returns true if no
+    /// Passes pending datagrams to `take`, up to one system call's worth; `None` stands for a datagram that is too long. Returns true if no
     /// more are pending.
     #[cfg(target_os = "linux")]
     pub(super) fn receive_batch(

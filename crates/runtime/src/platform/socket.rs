@@ -38,7 +38,7 @@ pub(crate) fn is_too_long(error: &io::Error) -> bool {
     error.raw_os_error() == Some(TOO_LONG)
 }
 
-/// Asks the system not to fragment a socket's datagrams. quinn-udp knows each system's option for that.
+/// Asks the system not to fragment a socket's datagrams. quinn-udp knows the socket option of each system.
 fn forbid_fragments(socket: &Socket) {
     // If the system refuses, as wine 8 does, knet finds a larger MTU than the path has. Long messages then travel as IP fragments.
     if let Err(error) = UdpSocketState::new(socket.into()) {

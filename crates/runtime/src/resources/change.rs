@@ -22,8 +22,8 @@ impl NodeHandle {
     ///
     /// # Errors
     ///
-    /// [`RequestError::Change`] with the manager's reason; [`RequestError::NotStarted`] before the node has started; [`RequestError::Ended`] if the node
-    /// has ended.
+    /// [`RequestError::Change`] with the manager's reason; [`RequestError::NotStarted`] before the node has started;
+    /// [`RequestError::Ended`] if the node has ended.
     pub async fn change(&self, change: Change) -> Result<CibVersion, RequestError> {
         let (reply, answer) = oneshot::channel();
         match self.request(Control::Change(change, reply), answer).await? {

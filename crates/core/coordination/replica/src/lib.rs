@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! Replicated state for the members of a group.
 //!
 //! A command is committed once a majority of the voters has stored it. A minority's uncommitted entries are discarded when it rejoins.
@@ -96,6 +98,7 @@ pub trait State {
 /// Why a command wasn't applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
 pub enum Failure {
     /// The program has a bug, which may have left the state half changed. If that happens on a majority of the voters, all replicas
     /// skip the command. Otherwise this replica waits before the command, and applies no later command meanwhile.

@@ -62,6 +62,7 @@ pub(crate) struct Position {
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
+#[non_exhaustive]
 pub enum LogCondition {
     /// A part of the log is lost.
     Damaged,

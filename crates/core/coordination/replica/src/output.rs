@@ -105,6 +105,7 @@ pub struct Part {
 /// Identifies a command that has failed or has had different effects, for a log line.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
 pub struct CommandExcerpt {
     /// The command's index among all commands, from 1.
     pub index: u64,

@@ -20,6 +20,10 @@ pub enum Topic {
     Addresses,
     /// A datagram between two replicas.
     Replicas,
+    /// A stand-in for an ICMP ping, between nodes whose callers can't send pings. The content is empty.
+    Ping,
+    /// The answer to [`Topic::Ping`].
+    Pong,
 }
 
 impl Topic {

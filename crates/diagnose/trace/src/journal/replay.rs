@@ -165,8 +165,8 @@ impl Outcome {
 
 /// Replays a journal's files in order, and reports every event to `each`.
 ///
-/// After a damaged file, which is reported, the replay continues from the next file's snapshot. See [`parts`](ringwright_runtime::journal::parts) for
-/// the files of a journal.
+/// After a damaged file, which is reported, the replay continues from the next file's snapshot. See
+/// [`parts`](ringwright_runtime::journal::parts) for the files of a journal.
 pub fn replay(files: &[PathBuf], mut each: impl FnMut(ReplayStep<'_>)) -> Outcome {
     let mut replay = Replay {
         each: &mut each,

@@ -5,6 +5,10 @@
 //!
 //! [`AddressExecutor`] carries out the resource manager's actions. [`AddressLease`] holds one address, described by an [`AddressSpec`].
 //! [`Expiry`] is the precision with which the kernel ends a lease.
+#![cfg_attr(
+    not(feature = "agents"),
+    allow(dead_code, reason = "only the daemon's executor revokes leases")
+)]
 
 mod announce;
 mod arp;
@@ -36,11 +40,13 @@ mod spec;
 pub use arp::Mac;
 pub use error::AddressError;
 pub use expiry::Expiry;
+#[cfg(feature = "agents")]
 pub(crate) use filter::allow_revocation;
 pub use guard::{enable_guard, is_guard, run_guard};
 pub use kernel::PROTOCOL;
 pub use lease::AddressLease;
 pub use lifetime::{KERNEL_SLACK, LEASE_MIN};
 pub use resource::AddressExecutor;
+#[cfg(feature = "agents")]
 pub(crate) use revoke::{RevocationSecrets, revoke};
 pub use spec::{AddressSpec, Broadcast, FrameSchedule, SpecError};

@@ -34,7 +34,7 @@ pub(super) struct Socket {
     offload: UdpSocketState,
 }
 
-/// Sets whether the kernel may coalesce received datagrams. An error is ignored, because a kernel without this option never does that.
+/// Sets whether the kernel may coalesce received datagrams. An error is ignored, because a kernel without this option never coalesces.
 pub(super) fn set_receive_offload(socket: &impl AsFd, is_on: bool) {
     let _ = setsockopt(socket, sockopt::UdpGroSegment, &is_on);
 }

@@ -1,0 +1,182 @@
+//! [`Config`], the description of a cluster, and the errors of starting a node with it.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+use core::time::Duration;
+
+use ringwright_knet::{Credentials, Key, Suite};
+use ringwright_stack::ring::timing::TimingKeys;
+
+use crate::Quorum;
+
+/// The description of a cluster, for one of its nodes. Apart from that node's id, it must be the same on all nodes.
+/// [`Node::new`](crate::Node::new) checks it.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Config {
+    /// This node's id.
+    pub(crate) me: u32,
+    /// The id and the address of each node.
+    pub(crate) peers: Vec<(u32, SocketAddr)>,
+    /// The key of the links, or why there is none.
+    key: Result<Key, String>,
+    /// See [`Config::quorum`].
+    pub(crate) quorum: Option<Quorum>,
+    /// The token timeout, if it was set.
+    pub(crate) timing: TimingKeys,
+    /// See [`Config::group`].
+    pub(crate) group: Option<String>,
+    /// The resources and their constraints.
+    #[cfg(feature = "resources")]
+    pub(crate) declaration: crate::resources::Declaration,
+}
+
+/// Why a node can't start. Leave the stored state as it is.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum StartError {
+    /// A setting, a resource or a constraint is invalid. The text names it, and says why.
+    #[error("{0}")]
+    Invalid(String),
+    /// The stored state is damaged.
+    #[error(
+        "the stored state is damaged: move it away, and start without it while the other nodes run"
+    )]
+    Damaged,
+    /// The stored state is intact, but has this version of the format, which another release has written.
+    #[error(
+        "the stored state has format {0}, which this release can't read: run the release that wrote it"
+    )]
+    OtherFormat(u32),
+    /// The stored state belongs to the node with this id.
+    #[error("the stored state belongs to node {0}")]
+    OtherNode(u32),
+}
+
+impl StartError {
+    pub(crate) fn invalid(why: impl core::fmt::Display) -> Self {
+        Self::Invalid(why.to_string())
+    }
+}
+
+impl Config {
+    /// Describes a cluster for its node `me`. `peers` has the id (1 to 65535) and the address of every node, including `me`. Each node must
+    /// send from its listed address. To change the list, add or remove one node at a time, and restart all nodes one after another.
+    pub fn new(me: u32, peers: impl IntoIterator<Item = (u32, SocketAddr)>) -> Self {
+        Self {
+            me,
+            peers: peers.into_iter().collect(),
+            key: Err("the node has no key: give all nodes the same with `key`".into()),
+            quorum: None,
+            timing: TimingKeys::default(),
+            group: None,
+            #[cfg(feature = "resources")]
+            declaration: crate::resources::Declaration::default(),
+        }
+    }
+
+    /// Sets the secret with which all datagrams are encrypted and authenticated (AES-256, HMAC-SHA-256). It must have at least 16 random
+    /// bytes. Whoever has the secret can read and change everything. A node needs either this key or [`Config::corosync_key`].
+    pub fn key(mut self, secret: impl AsRef<[u8]>) -> Self {
+        let secret = secret.as_ref();
+        self.key = match secret.len() {
+            len @ ..16 => Err(format!("the key has {len} bytes, and needs at least 16")),
+            _ => Ok(Key::derive(secret, b"ringwright-node")),
+        };
+        self
+    }
+
+    /// Sets the content of corosync's file `authkey` as the key, so that the node can join a ring of corosync 3 nodes.
+    ///
+    /// Their corosync.conf must list this node, and have `transport: knet` with one link, `crypto_cipher: aes256`, `crypto_hash: sha256`,
+    /// no compression, and votequorum with one vote for each node. Give this node the same [`Config::token_timeout`] and
+    /// [`Config::quorum`]. The corosync nodes vote, and their programs can join the [group](Config::group), but they run none of this
+    /// node's resources.
+    pub fn corosync_key(mut self, authkey: impl AsRef<[u8]>) -> Self {
+        self.key = Key::new(authkey.as_ref()).map_err(|why| why.to_string());
+        self
+    }
+
+    /// Sets the rule for quorum. Default: a majority, but two nodes with resources have to choose.
+    pub fn quorum(mut self, quorum: Quorum) -> Self {
+        self.quorum = Some(quorum);
+        self
+    }
+
+    /// Sets corosync's `token`, to which 650 ms are added for each node beyond two. A node may then be silent for 2.2 times that sum before
+    /// it is excluded, and leases last a little longer still.
+    ///
+    /// By default, three or more nodes exclude a node whose loop is silent for about 0.2 s, and leases last about 0.5 s. Set a timeout if
+    /// the loop may stall for longer. A ring with a `two_node` rule, a resource that isn't leased, or a corosync node always waits as
+    /// corosync does, with a default of 3 s.
+    pub fn token_timeout(mut self, timeout: Duration) -> Self {
+        self.timing.token = Some(u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX));
+        self
+    }
+
+    /// Makes the node a member of the process group with this name of up to 127 bytes. All members get the group's
+    /// [messages](crate::Input::Multicast) in the same order, with or without quorum. Default: no group.
+    pub fn group(mut self, name: &str) -> Self {
+        self.group = Some(name.into());
+        self
+    }
+
+    /// Adds a resource, for which the node asks the program to run [`Task`](crate::Task)s.
+    #[cfg(feature = "resources")]
+    pub fn resource(mut self, resource: crate::Resource) -> Self {
+        self.declaration.resources.push(resource);
+        self
+    }
+
+    /// Adds a constraint on the resources.
+    #[cfg(feature = "resources")]
+    pub fn constraint(mut self, constraint: crate::Constraint) -> Self {
+        self.declaration.constraints.push(constraint);
+        self
+    }
+
+    /// Declares that the program carries out [`Task::Fence`](crate::Task::Fence). Every node that disappears without leaving is then
+    /// fenced, and so is a node that hasn't appeared 20 s after the others have gained quorum.
+    #[cfg(feature = "resources")]
+    pub fn fencing(mut self) -> Self {
+        self.declaration.can_fence = true;
+        self
+    }
+
+    pub(crate) fn credentials(&self) -> Result<Credentials, StartError> {
+        Ok(Credentials {
+            suite: Suite::SECAUTH,
+            key: self.key.clone().map_err(StartError::Invalid)?,
+        })
+    }
+
+    /// Checks the peers, and returns their ids.
+    pub(crate) fn ids(&self) -> Result<Vec<u32>, String> {
+        for (index, (id, address)) in self.peers.iter().enumerate() {
+            if address.ip().is_unspecified() || address.port() == 0 {
+                return Err(format!("node {id} can't be reached at {address}"));
+            }
+            for (other, known) in &self.peers[..index] {
+                if other == id {
+                    return Err(format!("node {id} is listed twice"));
+                } else if known == address {
+                    return Err(format!("nodes {other} and {id} are both at {address}"));
+                } else if known.is_ipv4() != address.is_ipv4() {
+                    return Err(format!(
+                        "nodes {other} and {id} have different versions of IP"
+                    ));
+                }
+            }
+        }
+        let ids: Vec<_> = self.peers.iter().map(|(id, _)| *id).collect();
+        if !ids.contains(&self.me) {
+            return Err(format!(
+                "this is node {}, which isn't among the peers",
+                self.me
+            ));
+        }
+        Ok(ids)
+    }
+}

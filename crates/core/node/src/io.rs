@@ -1,0 +1,183 @@
+//! The inputs and outputs of a [`Node`](crate::Node), each with its contract.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+/// Something that has happened, or that the program wants.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Input<'a> {
+    /// A datagram has arrived on the node's UDP socket. It may have up to 65,536 bytes. A foreign, damaged or repeated datagram is dropped.
+    Datagram {
+        /// The sender's address.
+        from: SocketAddr,
+        /// The datagram. It is decrypted in place, so its content is lost.
+        bytes: &'a mut [u8],
+    },
+    /// The time from [`Node::poll_timeout`](crate::Node::poll_timeout) has come. An early or repeated timeout does no harm.
+    Timeout,
+    /// The bytes of the last [`Output::Store`] are durable.
+    Stored,
+    /// A task from [`Output::Run`] has ended.
+    Done {
+        /// The task.
+        id: TaskId,
+        /// Its result.
+        outcome: Outcome,
+    },
+    /// Sends a message of up to 1 MiB to the [process group](crate::Config::group), which includes this node.
+    Multicast(&'a [u8]),
+    /// With `true`, moves all resources away from this node, which goes on voting. Standby lasts until `false`, or until the node restarts.
+    Standby(bool),
+    /// Stops this node's resources, and leaves the ring, so that no other node waits for a lease. Keep running the loop until
+    /// [`Output::Left`].
+    Leave,
+}
+
+/// Something that the program has to do. This enum is exhaustive on purpose: a program that skipped an output would be unsafe.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Output {
+    /// Send a datagram from the node's UDP socket. If that fails, drop the datagram; the node repeats what it needs.
+    Transmit {
+        /// The peer's address.
+        to: SocketAddr,
+        /// The encrypted datagram.
+        bytes: Bytes,
+    },
+    /// Replace the stored state by these bytes, atomically and durably, and then pass [`Input::Stored`]. Give the stored bytes to
+    /// [`Node::new`](crate::Node::new) at the next start.
+    ///
+    /// There is only one such request at a time. Write on another thread, and retry after an error. The node holds back whatever must wait
+    /// for the write. It stores at its start, and about once for each change of the members.
+    Store(Vec<u8>),
+    /// Begin a task, and pass [`Input::Done`] when it has ended. Work that takes more than a few milliseconds belongs on another thread.
+    ///
+    /// Answer every task. A resource gets no further task until its last task is answered.
+    Run {
+        /// The id to answer with.
+        id: TaskId,
+        /// What to do.
+        task: Task,
+        /// After this time, give up and answer [`Outcome::Failed`]. Without any answer, the cluster assumes a failure 5 s later.
+        timeout: Duration,
+    },
+    /// The resource may act until this time, and **must not act later**, even if the loop hangs or the process is paused. So compare the
+    /// time with the clock before each action.
+    ///
+    /// This output precedes each [`Task::Start`], and is repeated several times a second. The time may also move back, and the new time
+    /// must be in force before the next output is carried out. It is zero once the resource has lost its right to run, and `Duration::MAX`
+    /// for a running resource that isn't leased.
+    Lease {
+        /// The resource's name.
+        resource: String,
+        /// The end of the lease, on the clock that [`Node::handle_input`](crate::Node::handle_input) is given.
+        until: Duration,
+    },
+    /// News for the program, which needs no answer.
+    Event(Event),
+    /// The node has left the ring, after [`Input::Leave`] or on an order from a corosync node. All leases have ended. This is the last
+    /// output.
+    Left,
+}
+
+/// The id of a task, which is unique for its node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TaskId(pub(crate) u64);
+
+/// Work on a resource, or the fencing of a node. Like [`Output`], this enum is exhaustive on purpose.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Task {
+    /// Start the resource. After a failure it is stopped, and started on another node.
+    Start {
+        /// The resource's name.
+        resource: String,
+        /// The fencing token, which is higher than the token of every other node that has run this resource before. Tokens may fall if a
+        /// quorum forms from nodes that have lost their stored state or have missed the last holder's ring.
+        token: u64,
+    },
+    /// Stop the resource, and succeed if it is stopped already. A stop follows every start, also a failed start and a lost lease.
+    Stop {
+        /// The resource's name.
+        resource: String,
+    },
+    /// Check the resource: answer [`Outcome::Ok`] if it runs, and [`Outcome::NotRunning`] if it doesn't. A resource that isn't leased is
+    /// also checked before its first start, because an earlier process may have left it running.
+    Monitor {
+        /// The resource's name.
+        resource: String,
+    },
+    /// Switch a node's machine off, or reset it. Answer [`Outcome::Ok`] only once nothing runs there any more. A failure is retried.
+    Fence {
+        /// The node's id.
+        node: u32,
+    },
+}
+
+/// The result of a [`Task`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Outcome {
+    /// The task has succeeded. For a monitor, this means that the resource runs.
+    Ok,
+    /// The resource doesn't run. This is a success for a stop, and a failure for a start or a fencing.
+    NotRunning,
+    /// The task has failed. The first line of the text is shown on all nodes.
+    Failed(String),
+}
+
+/// News from a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Event {
+    /// The members or the quorum have changed.
+    Members(Members),
+    /// A resource has started or stopped on some node, or the nodes on standby have changed.
+    #[cfg(feature = "resources")]
+    Placement(crate::Placement),
+    /// An event of the [process group](crate::Config::group).
+    Group(crate::group::Event),
+    /// A line for the log. Its wording may change in any release.
+    Log(String),
+}
+
+/// The nodes of the present ring.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Members {
+    /// The ids of the nodes, including this node; empty before the first ring.
+    pub present: BTreeSet<u32>,
+    /// True if these nodes have [quorum](crate::Quorum).
+    pub is_quorate: bool,
+}
+
+/// Why a node refuses an input. The input has no effect.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum InputError {
+    /// [`Input::Done`] or [`Input::Stored`] answers a request that has been answered already, or was never made.
+    #[error("the node isn't waiting for this answer")]
+    NotAwaited,
+    /// [`Input::Multicast`] needs [`Config::group`](crate::Config::group).
+    #[error("the node has no process group")]
+    NoGroup,
+    /// [`Input::Standby`] needs a node with resources.
+    #[error("the node has no resources")]
+    NoResources,
+    /// The message has this many bytes, which is more than 1 MiB.
+    #[error("the message has {0} bytes, and at most 1 MiB is possible")]
+    TooLong(usize),
+    /// Too many messages wait to be sent, or the node waits for [`Input::Stored`]. Try again after the next event of the group.
+    #[error("the node can't take a message now")]
+    Busy,
+    /// The node is leaving, or has left, and sends no more messages.
+    #[error("the node is leaving")]
+    Leaving,
+    /// The time is earlier than the time of the last input.
+    #[error("the time has gone back")]
+    TimeWentBack,
+}

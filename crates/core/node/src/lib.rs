@@ -1,0 +1,54 @@
+//! Ring membership, votequorum and resource placement as one sans-IO state machine: `no_std`, without a clock, socket or thread.
+//!
+//! Describe the cluster in a [`Config`], and create a [`Node`]. Then repeat three steps:
+//!
+//! 1. Carry out each [`Output`] of [`Node::poll_output`], in order.
+//! 2. Wait for a datagram or a result, at most until [`Node::poll_timeout`].
+//! 3. Pass what has happened to [`Node::handle_input`], as an [`Input`].
+//!
+//! The node encrypts and authenticates its datagrams itself. Two nodes that get the same seed and inputs return the same outputs. With
+//! tokio, use the crate `ringwright` instead, which also has floating addresses, leaders and replicas. All nodes of a cluster have to use
+//! the same crate, except in [a ring of corosync nodes](Config::corosync_key).
+//!
+//! # A complete program on `std`
+//!
+//! It also depends on `getrandom` 0.4 with the feature `std`.
+//!
+#![doc = concat!("```no_run\n", include_str!("../examples/std_udp.rs"), "```")]
+//!
+//! # Features
+//!
+//! `resources` is on by default. Without it, a node has only members, quorum and messages, and doesn't build Pacemaker's scheduler.
+#![no_std]
+#![warn(clippy::missing_errors_doc)]
+
+extern crate alloc;
+
+mod config;
+mod io;
+mod links;
+mod node;
+#[cfg(feature = "resources")]
+mod resources;
+mod stored;
+
+pub use config::{Config, StartError};
+pub use io::{Event, Input, InputError, Members, Outcome, Output, Task, TaskId};
+pub use node::Node;
+#[cfg(feature = "resources")]
+pub use resources::{Constraint, Explanation, INFINITY, Placement, Resource};
+#[doc(inline)]
+pub use ringwright_stack::api::quorum::Quorum;
+
+/// The events of the [process group](Config::group).
+pub mod group {
+    #[doc(inline)]
+    pub use ringwright_stack::api::group::{Event, Process};
+}
+
+/// The parts that the crate `ringwright` shares with this crate. Any release may change them.
+#[cfg(feature = "resources")]
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::resources::{Declaration, Supervisor, explain, floating_address};
+}

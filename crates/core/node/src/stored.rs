@@ -1,0 +1,96 @@
+//! The format of [`Output::Store`](crate::Output::Store). Numbers are little-endian. All formats keep the first two fields.
+//!
+//! ```text
+//! 0  XXH3 of the rest (8)   8  format (4)   12  node id (4)   16  ring sequence (8)   24  the resource configuration, as text
+//! ```
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::StartError;
+
+/// The version of the format.
+const FORMAT: u32 = 1;
+
+/// What a node keeps across restarts.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct StoredState {
+    /// No ring of this node has had a higher sequence number.
+    pub(crate) ring_seq: u64,
+    /// The encoded configuration of the resource manager; empty if there is none.
+    pub(crate) resources: String,
+}
+
+impl StoredState {
+    pub(crate) fn encode(&self, me: u32) -> Vec<u8> {
+        let body = [
+            &FORMAT.to_le_bytes(),
+            &me.to_le_bytes(),
+            &self.ring_seq.to_le_bytes()[..],
+            self.resources.as_bytes(),
+        ]
+        .concat();
+        [&xxh3_64(&body).to_le_bytes()[..], &body].concat()
+    }
+
+    pub(crate) fn decode(me: u32, mut bytes: &[u8]) -> Result<Self, StartError> {
+        if u64::from_le_bytes(take(&mut bytes)?) != xxh3_64(bytes) {
+            return Err(StartError::Damaged);
+        }
+        let format = u32::from_le_bytes(take(&mut bytes)?);
+        if format != FORMAT {
+            return Err(StartError::OtherFormat(format));
+        }
+        let node = u32::from_le_bytes(take(&mut bytes)?);
+        if node != me {
+            return Err(StartError::OtherNode(node));
+        }
+        Ok(Self {
+            ring_seq: u64::from_le_bytes(take(&mut bytes)?),
+            resources: String::from_utf8(bytes.into()).map_err(|_| StartError::Damaged)?,
+        })
+    }
+}
+
+/// Removes and returns the next field.
+fn take<const N: usize>(bytes: &mut &[u8]) -> Result<[u8; N], StartError> {
+    let (field, rest) = bytes.split_first_chunk().ok_or(StartError::Damaged)?;
+    *bytes = rest;
+    Ok(*field)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn damage_another_format_and_another_node_are_told_apart() {
+        let state = StoredState {
+            ring_seq: 260,
+            resources: "x".into(),
+        };
+        let bytes = state.encode(2);
+        assert_eq!(bytes[8..], *b"\x01\0\0\0\x02\0\0\0\x04\x01\0\0\0\0\0\0x");
+        assert_eq!(StoredState::decode(2, &bytes), Ok(state));
+        assert_eq!(
+            StoredState::decode(3, &bytes),
+            Err(StartError::OtherNode(2))
+        );
+        for index in 0..bytes.len() {
+            let mut flipped = bytes.clone();
+            flipped[index] ^= 2;
+            assert_eq!(StoredState::decode(2, &flipped), Err(StartError::Damaged));
+            assert_eq!(
+                StoredState::decode(2, &bytes[..index]),
+                Err(StartError::Damaged)
+            );
+        }
+        let later = [&xxh3_64(&[2, 0, 0, 0]).to_le_bytes()[..], &[2, 0, 0, 0]].concat();
+        assert_eq!(
+            StoredState::decode(2, &later),
+            Err(StartError::OtherFormat(2))
+        );
+    }
+}

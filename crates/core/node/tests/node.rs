@@ -1,0 +1,388 @@
+//! Clusters of nodes in memory, driven only through the public API.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use ringwright_node::{
+    Config, Constraint, Event, INFINITY, Input, InputError, Node, Outcome, Output, Quorum,
+    Resource, Task, group,
+};
+
+/// The length of a step of the simulation, and the latency of a datagram.
+const STEP: Duration = Duration::from_millis(1);
+
+fn address(id: u32) -> SocketAddr {
+    format!("10.0.0.{id}:7400").parse().unwrap()
+}
+
+fn config(me: u32, count: u32) -> Config {
+    Config::new(me, (1..=count).map(|id| (id, address(id))))
+        .key([7; 32])
+        .group("chat")
+        .resource(Resource::leased("worker"))
+}
+
+/// A process with a node and the resource `worker`.
+struct Process {
+    node: Node,
+    /// When the process started, on the cluster's clock.
+    started: Duration,
+    /// The end of the worker's lease, on the cluster's clock.
+    until: Duration,
+    /// True between a start and a stop.
+    is_started: bool,
+    /// The bytes of the write in progress.
+    writing: Option<Vec<u8>>,
+    /// The lengths of the messages so far.
+    messages: Vec<usize>,
+}
+
+/// Processes, their disks and their network. Each step checks that at most one worker may act.
+#[derive(Default)]
+struct Cluster {
+    now: Duration,
+    processes: BTreeMap<u32, Process>,
+    disks: BTreeMap<u32, Vec<u8>>,
+    /// Datagrams with their senders and destinations.
+    network: Vec<(u32, SocketAddr, Vec<u8>)>,
+    /// The nodes that are cut off.
+    cut: BTreeSet<u32>,
+    /// The nodes whose disks complete no write.
+    stuck_disks: BTreeSet<u32>,
+    /// The nodes whose programs answer no task.
+    hanging: BTreeSet<u32>,
+    /// The last token that a worker was started with.
+    token: u64,
+}
+
+impl Cluster {
+    fn of_three() -> Self {
+        let mut cluster = Self::default();
+        (1..=3).for_each(|me| cluster.start(me));
+        cluster.until(|it| {
+            it.holder().is_some()
+                && it
+                    .processes
+                    .values()
+                    .all(|it| it.node.members().present.len() == 3)
+        });
+        // The failure detector first tests whether its peers answer pings.
+        cluster.pass(3);
+        cluster
+    }
+
+    fn start(&mut self, me: u32) {
+        let mut seed = [0; 32];
+        seed[..16].copy_from_slice(&(self.now.as_nanos() + u128::from(me)).to_le_bytes());
+        let node = Node::new(
+            &config(me, 3),
+            self.disks.get(&me).map(Vec::as_slice),
+            seed,
+            self.now,
+        )
+        .unwrap();
+        let process = Process {
+            node,
+            started: self.now,
+            until: Duration::ZERO,
+            is_started: false,
+            writing: None,
+            messages: Vec::new(),
+        };
+        self.processes.insert(me, process);
+    }
+
+    fn input(&mut self, me: u32, input: Input<'_>) -> Result<(), InputError> {
+        let process = self.processes.get_mut(&me).unwrap();
+        process
+            .node
+            .handle_input(self.now.saturating_sub(process.started), input)
+    }
+
+    fn holder(&self) -> Option<u32> {
+        let mut holders = self
+            .processes
+            .iter()
+            .filter(|(_, it)| it.until > self.now)
+            .map(|(id, _)| *id);
+        holders
+            .next()
+            .inspect(|_| assert_eq!(holders.next(), None, "two holders at {:?}", self.now))
+    }
+
+    fn step(&mut self) {
+        self.now += STEP;
+        let mut arrived = std::mem::take(&mut self.network);
+        for me in self.processes.keys().copied().collect::<Vec<_>>() {
+            let own = address(me);
+            for (from, to, bytes) in &mut arrived {
+                if *to == own && !self.cut.contains(from) && !self.cut.contains(&me) {
+                    self.input(
+                        me,
+                        Input::Datagram {
+                            from: address(*from),
+                            bytes,
+                        },
+                    )
+                    .unwrap();
+                }
+            }
+            let process = self.processes.get_mut(&me).unwrap();
+            let is_due = process
+                .node
+                .poll_timeout()
+                .is_some_and(|at| process.started + at <= self.now);
+            if let Some(bytes) = process.writing.take_if(|_| !self.stuck_disks.contains(&me)) {
+                self.disks.insert(me, bytes);
+                self.input(me, Input::Stored).unwrap();
+            }
+            if is_due {
+                self.input(me, Input::Timeout).unwrap();
+            }
+            self.carry_out(me);
+        }
+        self.holder();
+    }
+
+    fn carry_out(&mut self, me: u32) {
+        while let Some(process) = self.processes.get_mut(&me)
+            && let Some(output) = process.node.poll_output()
+        {
+            match output {
+                Output::Transmit { to, bytes } => {
+                    assert!(bytes.len() <= 1280 && !bytes.windows(6).any(|it| it == b"worker"));
+                    self.network.push((me, to, bytes.into()));
+                }
+                Output::Store(bytes) => assert_eq!(process.writing.replace(bytes), None),
+                Output::Lease { until, .. } => process.until = process.started + until,
+                Output::Run { .. } if self.hanging.contains(&me) => {}
+                Output::Run { id, task, .. } => {
+                    let was_started = std::mem::replace(
+                        &mut process.is_started,
+                        !matches!(task, Task::Stop { .. }),
+                    );
+                    assert_eq!(was_started, !matches!(task, Task::Start { .. }), "{task:?}");
+                    if let Task::Start { token, .. } = task {
+                        assert!(
+                            std::mem::replace(&mut self.token, token) < token
+                                && process.until > self.now
+                        );
+                    }
+                    for result in [Ok(()), Err(InputError::NotAwaited)] {
+                        assert_eq!(
+                            self.input(
+                                me,
+                                Input::Done {
+                                    id,
+                                    outcome: Outcome::Ok
+                                }
+                            ),
+                            result
+                        );
+                    }
+                }
+                Output::Event(Event::Group(group::Event::Message { payload, .. })) => {
+                    process.messages.push(payload.len());
+                }
+                Output::Event(event) => println!("{:?} {me}: {event:?}", self.now),
+                Output::Left => assert!(!self.processes.remove(&me).unwrap().is_started),
+            }
+        }
+    }
+
+    /// Runs until the condition holds, and returns the simulated time that this took.
+    #[track_caller]
+    fn until(&mut self, holds: impl Fn(&Self) -> bool) -> Duration {
+        let mut passed = Duration::ZERO;
+        while !holds(self) {
+            assert!(passed < Duration::from_mins(1));
+            self.step();
+            passed += STEP;
+        }
+        passed
+    }
+
+    fn pass(&mut self, seconds: u32) {
+        (0..seconds * 1000).for_each(|_| self.step());
+    }
+
+    /// Does something to the holder's node, and returns that node and the simulated time until another node runs the worker.
+    #[track_caller]
+    fn fail_over(&mut self, fault: impl FnOnce(&mut Self, u32)) -> (u32, Duration) {
+        let old = self.holder().unwrap();
+        fault(self, old);
+        (
+            old,
+            self.until(|it| it.holder().is_some_and(|new| new != old)),
+        )
+    }
+}
+
+#[test]
+fn the_worker_moves_within_about_one_lease_after_a_cut_or_a_kill() {
+    let mut cluster = Cluster::of_three();
+    let (old, time) = cluster.fail_over(|it, old| _ = it.cut.insert(old));
+    assert!(time < Duration::from_millis(600), "{time:?}");
+    cluster.until(|it| !it.processes[&old].node.members().is_quorate);
+    cluster.pass(1);
+    let why = cluster.processes[&old].node.why("worker").unwrap();
+    assert_eq!(
+        why.summary,
+        "worker runs nowhere: this node's partition has no quorum"
+    );
+    assert!(!cluster.processes[&old].is_started);
+    cluster.cut.clear();
+    cluster.pass(20);
+    let (_, time) = cluster.fail_over(|it, old| _ = it.processes.remove(&old));
+    assert!(time < Duration::from_millis(600), "{time:?}");
+}
+
+#[test]
+fn standby_and_leaving_wait_for_no_lease() {
+    let mut cluster = Cluster::of_three();
+    for input in [Input::Standby(true), Input::Leave] {
+        let (_, time) = cluster.fail_over(|it, old| it.input(old, input).unwrap());
+        assert!(time < Duration::from_millis(200), "{time:?}");
+    }
+    cluster.until(|it| {
+        it.processes.len() == 2
+            && it
+                .processes
+                .values()
+                .all(|it| it.node.members().present.len() == 2)
+    });
+}
+
+#[test]
+fn the_worker_leaves_a_program_that_never_answers() {
+    Cluster::of_three().fail_over(|it, old| _ = it.hanging.insert(old));
+}
+
+#[test]
+fn tokens_rise_across_a_restart_of_all_nodes() {
+    let mut cluster = Cluster::of_three();
+    (1..=3).for_each(|me| cluster.start(me));
+    cluster.until(|it| it.holder().is_some());
+}
+
+#[test]
+fn a_stuck_disk_delays_a_start_but_no_failover() {
+    let mut cluster = Cluster::of_three();
+    cluster.stuck_disks.extend(1..=3);
+    let (old, _) = cluster.fail_over(|it, old| _ = it.processes.remove(&old));
+    cluster.start(old);
+    cluster.pass(5);
+    assert!(!cluster.processes[&old].node.members().is_quorate);
+    cluster.stuck_disks.clear();
+    cluster.until(|it| it.processes[&old].node.members().is_quorate);
+}
+
+#[test]
+fn messages_have_one_order_and_mistakes_are_refused() {
+    let mut cluster = Cluster::of_three();
+    let long = vec![0; (1 << 20) + 1];
+    assert_eq!(
+        cluster.input(1, Input::Multicast(&long)),
+        Err(InputError::TooLong(long.len()))
+    );
+    assert_eq!(cluster.input(1, Input::Stored), Err(InputError::NotAwaited));
+    assert_eq!(
+        cluster
+            .processes
+            .get_mut(&1)
+            .unwrap()
+            .node
+            .handle_input(STEP, Input::Leave),
+        Err(InputError::TimeWentBack)
+    );
+    for (me, len) in [(1, 100_000), (2, 0), (3, 5), (1, 6)] {
+        cluster.input(me, Input::Multicast(&long[..len])).unwrap();
+    }
+    cluster.until(|it| it.processes.values().all(|it| it.messages.len() == 4));
+    assert!(
+        cluster
+            .processes
+            .values()
+            .all(|it| it.messages == cluster.processes[&1].messages)
+    );
+}
+
+#[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
+fn an_invalid_declaration_is_refused_by_name() {
+    let three = || config(1, 3).resource(Resource::leased("ip"));
+    let with = |constraint| {
+        let config = three()
+            .constraint(Constraint::order("ip", "worker"))
+            .constraint(Constraint::colocation("worker", "ip", INFINITY));
+        config.constraint(constraint)
+    };
+    for (config, start) in [
+        (
+            with(Constraint::order("ip", "db")),
+            r#"constraint order("ip", "db"): there is no resource "db""#,
+        ),
+        (
+            with(Constraint::order("worker", "ip")),
+            r#"constraint order("worker", "ip"): it forms a cycle"#,
+        ),
+        (
+            with(Constraint::order("ip", "ip")),
+            r#"constraint order("ip", "ip"): it names the same"#,
+        ),
+        (
+            with(Constraint::location("ip", 4, 1)),
+            r#"constraint location("ip", 4, 1): node 4 isn't"#,
+        ),
+        (
+            with(Constraint::location("ip", 1, i32::MIN)),
+            r#"constraint location("ip", 1, -2147483648): a score"#,
+        ),
+        (
+            with(Constraint::colocation("worker", "ip", -INFINITY)),
+            r#"constraint colocation("worker", "ip", -INFINITY): there already"#,
+        ),
+        (
+            three().resource(Resource::leased("ip")),
+            r#"resource "ip": it is declared twice"#,
+        ),
+        (
+            three().resource(Resource::leased("a b")),
+            r#"resource "a b": a name has"#,
+        ),
+        (
+            three().resource(Resource::leased("a").timeout(Duration::MAX)),
+            r#"resource "a": its `monitor_interval` and `timeout`"#,
+        ),
+        (
+            three().resource(Resource::unleased("db")),
+            r#"resource "db": it could run twice"#,
+        ),
+        (config(1, 2), "two nodes can't tell a dead peer from a cut"),
+        (
+            config(1, 2).quorum(Quorum::two_node_with_fencing()),
+            "`Quorum::two_node_with_fencing` needs `fencing`",
+        ),
+        (
+            config(1, 2).quorum(Quorum::tie_breaker(3)),
+            "the tie breaker, node 3, isn't",
+        ),
+        (
+            three().quorum(Quorum::tie_breaker(1)),
+            "a tie breaker needs an even number",
+        ),
+        (
+            three().quorum(Quorum::two_node_accepting_two_holders()),
+            "`two_node` needs exactly two peers",
+        ),
+        (three().key("short"), "the key has 5 bytes"),
+        (config(4, 3), "this is node 4"),
+    ] {
+        let error = Node::new(&config, None, [0; 32], Duration::ZERO)
+            .map(drop)
+            .unwrap_err()
+            .to_string();
+        assert!(error.starts_with(start), "{error}");
+    }
+}

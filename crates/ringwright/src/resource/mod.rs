@@ -1,0 +1,264 @@
+//! Resources: things that the cluster keeps running on exactly one node, placed by Pacemaker's rules. This module needs the feature
+//! `resources`.
+//!
+//! Implement [`Agent`], and give it to [`Builder::resource`] on every node. [`Builder::constraint`] says where resources belong, and
+//! [`Builder::quorum`] which nodes may run them after a split. A running node has [`Node::watch_placement`], [`Node::why`] and
+//! [`Node::set_standby`].
+//!
+//! This program needs the feature `floating-address`. It runs on two hosts, and keeps a worker beside a floating address:
+//!
+#![cfg_attr(feature = "floating-address", doc = "```no_run")]
+#![cfg_attr(not(feature = "floating-address"), doc = "```ignore")]
+#![doc = include_str!("../../examples/failover.rs")]
+#![doc = "```"]
+//!
+//! # How long a failover takes
+//!
+//! After a host has died or been cut off, with the default timers, in simulation:
+//!
+//! | cluster | the resources run elsewhere after |
+//! |---|---|
+//! | three or more nodes, all resources leased | 0.5 s |
+//! | two nodes and a tie breaker | 2.5 s |
+//! | two nodes that accept two holders | 7.5 s |
+//! | two nodes with fencing | 13 s, or 18 s if the first node is lost, and the time that fencing takes |
+//! | three nodes, a resource that isn't leased | 16 s, and the time that fencing takes |
+//!
+//! [`Builder::token_timeout`] shortens the long times. [`Node::leave`] and [`Node::set_standby`] wait for no timer.
+
+mod address;
+mod agent;
+mod guard;
+mod runner;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use ringwright_map::VecMap;
+use ringwright_node::internal::{Declaration, Supervisor, explain};
+#[doc(inline)]
+pub use ringwright_node::{Constraint, Explanation, INFINITY, Placement, Resource};
+use ringwright_runtime::{BoundKnet, Driver, NodeThread, StartError, Store, host};
+use ringwright_stack::Config;
+use ringwright_stack::manager::Settings;
+use tokio::sync::{Mutex, mpsc, oneshot, watch};
+
+use crate::address::ParsedAddress;
+use crate::{Builder, ClusterError, Node, Quorum, Refusal};
+use address::Addresses;
+pub use agent::{Agent, Result};
+use agent::{FenceCallback, SharedAgent};
+pub use guard::Guard;
+use runner::{Message, Runner};
+
+/// What a [`Builder`] has been told about resources.
+#[derive(Clone, Default)]
+pub(crate) struct Declared {
+    /// The resources and constraints.
+    declaration: Declaration,
+    /// The agent of each resource, by the resource's name. Floating addresses have none.
+    agents: BTreeMap<String, SharedAgent>,
+    /// See [`Builder::fencing`].
+    fence: Option<FenceCallback>,
+}
+
+impl fmt::Debug for Declared {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.declaration.fmt(f)
+    }
+}
+
+impl Declared {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.declaration.is_empty()
+    }
+
+    /// Checks the declaration and the host. The agents will run on the current runtime. Returns `None` if there are no resources.
+    pub(crate) async fn prepare(
+        &self,
+        me: u32,
+        places: &VecMap<u32, ParsedAddress>,
+        quorum: Option<Quorum>,
+    ) -> Result<Option<Prepared>, String> {
+        if self.is_empty() {
+            return Ok(None);
+        }
+        let ip = |place: &ParsedAddress| match place {
+            ParsedAddress::Fixed(address) => Some(address.ip()),
+            ParsedAddress::Named(..) => None,
+        };
+        let peers: Vec<(u32, Option<IpAddr>)> =
+            places.iter().map(|(id, place)| (*id, ip(place))).collect();
+        let mut supervisor = Supervisor::new(me, &peers, quorum, &self.declaration)?;
+        let mut addresses = Addresses::default();
+        if self.agents.len() < self.declaration.resources.len() && host::simulated().is_none() {
+            supervisor.leave_addresses_to_caller();
+            let hosts = peers.iter().filter_map(|(_, ip)| *ip).collect();
+            addresses = host::on_disk(|| Addresses::open(hosts))
+                .await
+                .flatten()
+                .map_err(|why| format!("no floating address is possible: {why}"))?;
+        }
+        let runner = Runner::new(me, supervisor, self.agents.clone(), self.fence.clone());
+        Ok(Some(Prepared { runner, addresses }))
+    }
+}
+
+/// The checked resources of a node that is about to start.
+pub(crate) struct Prepared {
+    /// Runs the program's own resources.
+    runner: Runner,
+    /// Holds the floating addresses.
+    addresses: Addresses,
+}
+
+impl Prepared {
+    /// Starts the event loop with a resource manager.
+    pub(crate) fn start(
+        self,
+        thread: NodeThread,
+        config: Config,
+        transport: BoundKnet,
+        store: impl Store,
+    ) -> Result<Node, StartError> {
+        // The settings have no secret for revocations. A kernel that confirms a revocation has only silenced its addresses, but the other
+        // nodes would then stop waiting for the guards of this process too.
+        let settings = Settings::default()
+            .with_unix_at_zero(host::since_1970().as_secs())
+            .with_exact_leases(self.addresses.are_exact());
+        let (config, resources) = (
+            config.with_resources(Some(settings)),
+            Some(self.runner.handle()),
+        );
+        let runtime = Driver::start_program(
+            thread,
+            config,
+            host::unique(),
+            transport,
+            store,
+            self.addresses,
+            Box::new(self.runner),
+        )?;
+        Ok(Node {
+            resources,
+            ..Node::new(runtime)
+        })
+    }
+}
+
+/// The state behind a [`Node`]'s methods for resources.
+#[derive(Clone, Debug)]
+pub(crate) struct Handle {
+    /// Where the resources run.
+    placement: watch::Receiver<Placement>,
+    /// The queue to the event loop.
+    messages: mpsc::Sender<Message>,
+}
+
+impl Builder {
+    /// Adds a resource, and the agent that starts, stops and monitors it on this node. The module [`resource`](crate::resource) has an
+    /// example. Clones of this builder share the agent.
+    ///
+    /// [`Builder::start`] checks all resources and constraints. It fails with the name of the first invalid item, before the other nodes
+    /// have noticed anything.
+    pub fn resource(mut self, resource: Resource, agent: impl Agent) -> Self {
+        self.resources
+            .agents
+            .insert(resource.name().into(), Arc::new(Mutex::new(agent)));
+        self.resources.declaration.resources.push(resource);
+        self
+    }
+
+    /// Adds a leased resource that is an IP address, such as `192.0.2.7/24` or `2001:db8::7`. Its node adds the address to the interface
+    /// that leads to the address's network, and announces it. The kernel silences the address when its lease ends, even if the process is
+    /// dead or paused. This needs the feature `floating-address`.
+    ///
+    /// [`Builder::start`] fails unless the process runs on Linux, with `CAP_NET_ADMIN` and `CAP_NET_RAW`. It creates `nf_tables` tables
+    /// called `ringwright`, so only one such node or daemon may run in a network namespace. Without `nf_tables`, all leases last seconds.
+    ///
+    /// Under `ringwright-turmoil`, on any system, the address is placed like any other resource, but no packets are routed to it.
+    #[cfg(feature = "floating-address")]
+    pub fn floating_address(mut self, name: &str, address: &str) -> Self {
+        self.resources
+            .declaration
+            .resources
+            .push(ringwright_node::internal::floating_address(name, address));
+        self
+    }
+
+    /// Adds a constraint on the resources.
+    pub fn constraint(mut self, constraint: Constraint) -> Self {
+        self.resources.declaration.constraints.push(constraint);
+        self
+    }
+
+    /// Sets the function that *fences* the node with a given id: it switches that node's machine off or resets it, for example through a
+    /// cloud's API. It must return `Ok` only once nothing runs there any more. An error, or no answer within a minute, is retried.
+    ///
+    /// Every node that disappears without [leaving](Node::leave) is fenced, unless it returns within some seconds. So is a node that hasn't
+    /// appeared 20 s after the others have gained quorum, and a node that can't stop an [unleased](Resource::unleased) resource.
+    pub fn fencing<F: Future<Output = Result> + Send + 'static>(
+        mut self,
+        fence: impl Fn(u32) -> F + Send + Sync + 'static,
+    ) -> Self {
+        self.resources.fence = Some(Arc::new(move |node| Box::pin(fence(node))));
+        self.resources.declaration.can_fence = true;
+        self
+    }
+}
+
+impl Node {
+    /// Returns a channel that shows where the resources run. It closes when the node ends.
+    ///
+    /// # Errors
+    /// [`Refusal::NoResources`] if the node was started without resources.
+    pub fn watch_placement(&self) -> Result<watch::Receiver<Placement>, ClusterError> {
+        Ok(self
+            .resources
+            .as_ref()
+            .ok_or(Refusal::NoResources)?
+            .placement
+            .clone())
+    }
+
+    /// Explains why a resource is where it is, or runs nowhere. This runs the scheduler on the node's thread. Cancel safe.
+    ///
+    /// # Errors
+    /// [`Refusal::NoResources`]; [`Refusal::UnknownResource`]; [`ClusterError::Ended`] if the node has ended.
+    pub async fn why(&self, resource: &str) -> Result<Explanation, ClusterError> {
+        let (placement, name) = (self.watch_placement()?, resource.to_owned());
+        self.runtime
+            .until(|_| true)
+            .await
+            .map_err(ClusterError::of_node)?;
+        let found = self
+            .runtime
+            .query(move |node| explain(node.manager()?, &placement.borrow(), &name));
+        found
+            .await
+            .map_err(ClusterError::of_node)?
+            .ok_or_else(|| Refusal::UnknownResource(resource.into()).into())
+    }
+
+    /// With `true`, moves all resources away from this node, and returns once they have stopped here. The node goes on voting, and keeps
+    /// its leaderships and shards. Standby lasts until a call with `false`, or until the node restarts.
+    ///
+    /// The call needs no quorum. It also returns when another call reverses it. If the future is dropped, the request may stay in force.
+    ///
+    /// # Errors
+    /// [`Refusal::NoResources`]; [`ClusterError::Ended`] if the node has ended.
+    pub async fn set_standby(&self, is_on: bool) -> Result<(), ClusterError> {
+        let (handle, (reply, answer)) = (
+            self.resources.as_ref().ok_or(Refusal::NoResources)?,
+            oneshot::channel(),
+        );
+        // If the event loop is gone, so is the sender of the answer.
+        let _ = handle.messages.send(Message::Standby(is_on, reply)).await;
+        match answer.await {
+            Ok(()) => Ok(()),
+            Err(_) => Err(ClusterError::Ended(self.ended().await)),
+        }
+    }
+}

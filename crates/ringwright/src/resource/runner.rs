@@ -1,0 +1,302 @@
+//! Carries out the outputs of the sans-IO [`Supervisor`] in the event loop: it updates guards, and runs the agents on the program's
+//! runtime.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use ringwright_node::internal::Supervisor;
+use ringwright_node::{Event, Outcome, Output, Placement, Task, TaskId};
+use ringwright_runtime::clock::Clock;
+use ringwright_runtime::{BoxFuture, ProgramResources, host};
+use ringwright_stack::manager::{self, Manager};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::timeout;
+use tracing::{error, warn};
+
+use super::Handle;
+use super::agent::{Call, FenceCallback, Result, SharedAgent};
+use super::guard::{Guard, Lease};
+
+/// How many messages may wait for the event loop before their senders have to wait.
+const MESSAGES_MAX: usize = 64;
+
+/// A message from the program's runtime to the event loop.
+pub(super) enum Message {
+    /// A task has ended.
+    Done(TaskId, Outcome),
+    /// The program begins or ends standby, and waits for the answer.
+    Standby(bool, oneshot::Sender<()>),
+}
+
+/// A call of an agent, with the id and the timeout of its task.
+type Order = (TaskId, Call, Duration);
+
+/// The event loop's state for the program's resources.
+pub(super) struct Runner {
+    /// This node's id.
+    me: u32,
+    /// Decides which tasks to run.
+    supervisor: Supervisor,
+    /// The queue to each agent's task, by the resource's name. It never has more than one order.
+    agents: BTreeMap<String, mpsc::UnboundedSender<Order>>,
+    /// The program's function for fencing.
+    fence: Option<FenceCallback>,
+    /// The program's runtime.
+    runtime: tokio::runtime::Handle,
+    /// The leases that haven't been ended, by the resource's name.
+    leases: BTreeMap<String, Arc<Lease>>,
+    /// Shows the placement to the program.
+    placement: watch::Sender<Placement>,
+    /// The callers of `set_standby`, each with its argument.
+    callers: Vec<(bool, oneshot::Sender<()>)>,
+    /// The sending end of `messages`.
+    sender: mpsc::Sender<Message>,
+    /// The messages from the program's runtime.
+    messages: mpsc::Receiver<Message>,
+    /// The message that has woken the event loop.
+    received: Option<Message>,
+    /// True if the supervisor has had an output of the manager since it was last polled.
+    has_work: bool,
+}
+
+impl Runner {
+    /// Starts a task for each agent on the current runtime.
+    pub(super) fn new(
+        me: u32,
+        supervisor: Supervisor,
+        agents: BTreeMap<String, SharedAgent>,
+        fence: Option<FenceCallback>,
+    ) -> Self {
+        let (sender, messages) = mpsc::channel(MESSAGES_MAX);
+        let start = |(name, agent): (String, SharedAgent)| {
+            let (queue, orders) = mpsc::unbounded_channel();
+            host::spawn(serve(name.clone(), agent, orders, sender.clone()));
+            (name, queue)
+        };
+        Self {
+            me,
+            placement: watch::Sender::new(supervisor.placement().clone()),
+            supervisor,
+            agents: agents.into_iter().map(start).collect(),
+            fence,
+            runtime: tokio::runtime::Handle::current(),
+            leases: BTreeMap::new(),
+            callers: Vec::new(),
+            sender,
+            messages,
+            received: None,
+            has_work: false,
+        }
+    }
+
+    pub(super) fn handle(&self) -> Handle {
+        Handle {
+            placement: self.placement.subscribe(),
+            messages: self.sender.clone(),
+        }
+    }
+
+    fn on_message(&mut self, clock: Clock, message: Message) {
+        match message {
+            Message::Done(id, outcome) => {
+                self.supervisor
+                    .on_done(clock.elapsed(), id, &outcome)
+                    .expect("each task is answered once");
+                self.has_work = true;
+            }
+            Message::Standby(is_on, reply) => {
+                self.supervisor.set_standby(is_on);
+                self.answer_callers(!is_on);
+                self.callers.push((is_on, reply));
+            }
+        }
+    }
+
+    /// Answers the calls of `set_standby` with this argument, and forgets the callers that are gone.
+    fn answer_callers(&mut self, is_on: bool) {
+        for (_, reply) in self
+            .callers
+            .extract_if(.., |(wanted, reply)| *wanted == is_on || reply.is_closed())
+        {
+            let _ = reply.send(());
+        }
+    }
+
+    fn on_lease(&mut self, clock: Clock, resource: String, until: Duration) {
+        let Some(lease) = self.leases.get(&resource) else {
+            self.leases
+                .insert(resource, Arc::new(Lease::new(clock, until)));
+            return;
+        };
+        let was_valid = lease.set_end(until);
+        if until.is_zero() {
+            self.leases.remove(&resource);
+        } else if !was_valid {
+            // The process was paused between the supervisor's decision and this renewal.
+            self.supervisor
+                .end_leases(clock.elapsed(), |name| name == resource);
+        }
+    }
+
+    fn run(&mut self, clock: Clock, id: TaskId, task: Task, limit: Duration) {
+        let (call, resource) = match task {
+            Task::Start { resource, token } => (
+                Call::Start(Guard {
+                    token,
+                    lease: self.leases[&resource].clone(),
+                }),
+                resource,
+            ),
+            Task::Stop { resource } => {
+                if let Some(lease) = self.leases.get(&resource) {
+                    lease.begin_stop();
+                }
+                (Call::Stop, resource)
+            }
+            Task::Monitor { resource } => (Call::Monitor, resource),
+            Task::Fence { node } => return self.fence(id, node, limit),
+        };
+        let outcome = match self
+            .agents
+            .get(&resource)
+            .map(|queue| queue.send((id, call, limit)))
+        {
+            Some(Ok(())) => return,
+            Some(Err(_)) => Outcome::Failed("the program's runtime has shut down".into()),
+            // A simulated floating address has no agent, and nothing to do.
+            None => Outcome::Ok,
+        };
+        self.on_message(clock, Message::Done(id, outcome));
+    }
+
+    fn fence(&self, id: TaskId, node: u32, limit: Duration) {
+        let (fence, sender) = (
+            self.fence.clone().expect("the declaration has fencing"),
+            self.sender.clone(),
+        );
+        let _entered = self.runtime.enter();
+        host::spawn(async move {
+            let outcome = attempt(
+                Box::pin(async move { fence(node).await.map(|()| true) }),
+                limit,
+            )
+            .await;
+            // The node may have ended.
+            let _ = sender.send(Message::Done(id, outcome)).await;
+        });
+    }
+}
+
+impl ProgramResources for Runner {
+    // The supervisor's timers need no wake-up here. Guards read the clock themselves, and the token wakes the loop for the rest.
+    fn poll_work(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if !self.has_work && self.received.is_none() {
+            self.received = std::task::ready!(self.messages.poll_recv(cx));
+        }
+        Poll::Ready(())
+    }
+
+    fn next_input(&mut self, clock: Clock, manager: &Manager) -> Option<manager::Input> {
+        if let Some(message) = self
+            .received
+            .take()
+            .or_else(|| self.messages.try_recv().ok())
+        {
+            self.on_message(clock, message);
+        }
+        self.has_work = false;
+        let input = self.supervisor.poll_input(clock.elapsed(), manager);
+        while let Some(output) = self.supervisor.poll_output() {
+            match output {
+                Output::Lease { resource, until } => self.on_lease(clock, resource, until),
+                Output::Run { id, task, timeout } => self.run(clock, id, task, timeout),
+                Output::Event(Event::Placement(placement)) => {
+                    _ = self.placement.send_replace(placement);
+                }
+                Output::Event(Event::Log(line)) => error!("{line}"),
+                other => unreachable!("{other:?} isn't about resources"),
+            }
+        }
+        self.answer_callers(self.supervisor.placement().standby.contains(&self.me));
+        input
+    }
+
+    fn on_output(
+        &mut self,
+        clock: Clock,
+        output: manager::Output,
+        manager: &Manager,
+    ) -> Option<manager::Output> {
+        self.has_work = true;
+        self.supervisor.on_output(clock.elapsed(), output, manager)
+    }
+}
+
+/// The node has ended, or its thread has panicked, so all guards end.
+impl Drop for Runner {
+    fn drop(&mut self) {
+        for lease in self.leases.values() {
+            lease.set_end(Duration::ZERO);
+        }
+        self.placement.send_modify(|placement| {
+            placement
+                .resources
+                .values_mut()
+                .for_each(|node| *node = None);
+            placement.standby.clear();
+        });
+    }
+}
+
+/// Makes the calls of one agent, until the node has ended. Then stops the resource if it is still started.
+async fn serve(
+    name: String,
+    agent: SharedAgent,
+    mut orders: mpsc::UnboundedReceiver<Order>,
+    results: mpsc::Sender<Message>,
+) {
+    let make = async |call, limit| {
+        let (agent, is_stop) = (agent.clone(), matches!(call, Call::Stop));
+        let outcome = attempt(
+            Box::pin(async move { agent.lock().await.call(call).await }),
+            limit,
+        )
+        .await;
+        // The resource manager logs other failures, but doesn't see every stop.
+        if is_stop && let Outcome::Failed(why) = &outcome {
+            warn!("{name}: its stop has failed: {why}");
+        }
+        outcome
+    };
+    let mut stop_limit = None;
+    while let Some((id, call, limit)) = orders.recv().await {
+        match call {
+            Call::Start(_) => stop_limit = Some(limit),
+            Call::Stop => stop_limit = None,
+            Call::Monitor => {}
+        }
+        // The node may have ended.
+        let _ = results
+            .send(Message::Done(id, make(call, limit).await))
+            .await;
+    }
+    if let Some(limit) = stop_limit {
+        make(Call::Stop, limit).await;
+    }
+}
+
+/// Runs the program's code in a task of its own, so that a panic becomes a failure. Returns once that task is gone.
+async fn attempt(work: BoxFuture<'static, Result<bool>>, limit: Duration) -> Outcome {
+    let task = host::spawn(async move {
+        match timeout(limit, work).await {
+            Ok(Ok(true)) => Outcome::Ok,
+            Ok(Ok(false)) => Outcome::NotRunning,
+            Ok(Err(error)) => Outcome::Failed(error.to_string()),
+            Err(_) => Outcome::Failed(format!("it took longer than {limit:?}")),
+        }
+    });
+    task.await
+        .unwrap_or_else(|error| Outcome::Failed(error.to_string()))
+}
