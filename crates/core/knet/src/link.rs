@@ -17,7 +17,7 @@ use core::time::Duration;
 use ringwright_totem::ring::LinkHint;
 use ringwright_totem::tuning::{
     BUSY_MESSAGES, CHECK_INTERVAL, IDLE_CHECK_INTERVAL, LOSSES_IN_A_ROW, MARGIN,
-    MTU_CHECK_INTERVAL, PING_INTERVAL, PROOF_PINGS, RELAY_AFTER_SILENCE, REPEATS, SCHEDULING_DELAY,
+    MTU_CHECK_INTERVAL, PING_INTERVAL, PROOF_PINGS, RELAY_AFTER_SILENCE, SCHEDULING_DELAY,
     SETUP_INTERVAL,
 };
 use ringwright_totem::{Instant, NodeId};
@@ -29,6 +29,12 @@ use crate::mtu::Discovery;
 use crate::replay_protection::PendingPings;
 use crate::round_trip::RoundTrip;
 use crate::stats::LinkStats;
+
+/// How many quick pings a silent link gets at most while other links answer.
+const QUICK_PINGS_MAX: u32 = PROOF_PINGS * 4;
+
+/// A lost ping is repeated this many times within the ping interval, so that packet loss alone doesn't take the link down.
+const PING_REPEATS: u32 = 16;
 
 /// For this many ping timeouts after a link has fallen silent, it is pinged often, as it may return at any moment. libknet keeps a new link
 /// up for that long.
@@ -194,7 +200,7 @@ impl Link {
             return if pinged < half { half } else { until };
         }
         let interval = self.timing.ping_interval;
-        let repeat = interval / REPEATS;
+        let repeat = interval / PING_REPEATS;
         let is_redundant = redundancy == Redundancy::Redundant;
         let is_idle_due = self
             .carried
@@ -252,7 +258,7 @@ impl Link {
     /// the silence has a consequence.
     fn retry_after(&self, pinged: Instant) -> Duration {
         // While other links answer, keep pinging quickly until their answers prove that this link is dead.
-        if self.evidence > 0 && self.unanswered <= PROOF_PINGS * MARGIN {
+        if self.evidence > 0 && self.unanswered <= QUICK_PINGS_MAX {
             return PING_INTERVAL;
         }
         let since = self.unanswered_since;

@@ -4,18 +4,14 @@
 //! kinds of number stay beside their code: facts about corosync, libknet and IP; the bounds on memory and on work per input; and the
 //! defaults of options, which are in `timing`.
 //!
-//! The table is limited to 45 constants. Before you add a constant, look for an existing constant with the same meaning.
+//! A factor that only one file uses may stay in that file. Never share a constant between two meanings.
 
 use core::time::Duration;
 
 // Assumptions about machines and networks, which all layers share.
 
-/// A deadline is this many times the delay that was measured, which covers a request, its answer and their variation. Likewise, a
-/// measured load is only extrapolated this far.
+/// A deadline is this many times the delay that was measured, which covers a request, its answer and their variation.
 pub const MARGIN: u32 = 4;
-/// A request is repeated this many times within its deadline, so that packet loss alone doesn't make it fail. This applies to a JOIN within
-/// `consensus`, to a lost knet ping within the ping interval, and to the renewal of a lease.
-pub const REPEATS: u32 = 16;
 /// This many consecutive losses of pings, MTU probes or bursts are rarely chance, so they count as a property of the path.
 pub const LOSSES_IN_A_ROW: u8 = 4;
 /// This many answered pings prove that a path works. The number exceeds the bursts of five or ten pings that rate limits usually allow.

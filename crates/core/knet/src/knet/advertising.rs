@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use ringwright_totem::tuning::{BACKGROUND_INTERVAL, MARGIN, PING_INTERVAL};
+use ringwright_totem::tuning::{BACKGROUND_INTERVAL, PING_INTERVAL};
 use ringwright_totem::{Instant, NodeId};
 
 use super::Knet;
@@ -12,6 +12,9 @@ use crate::host::PeerHost;
 use crate::interval_scaling::IntervalScaling;
 use crate::outbox::wire_id;
 use crate::packet::{Body, Route, Routes};
+
+/// A change in a node's reachability is reported once it has lasted for this many background intervals.
+const SETTLING_INTERVALS: u32 = 4;
 
 /// Maximum number of routes in a packet, which then fits every path.
 const ROUTES_MAX: usize = 64;
@@ -59,8 +62,8 @@ impl Knet {
             let (reach, since) = self.hosts[index].reach;
             // A relay route is only reported once it has lasted. At first, a dead node seems reachable through members that haven't noticed
             // its death yet.
-            let is_settled =
-                now - since >= BACKGROUND_INTERVAL * MARGIN + withdrawal.unwrap_or_default();
+            let is_settled = now - since
+                >= BACKGROUND_INTERVAL * SETTLING_INTERVALS + withdrawal.unwrap_or_default();
             if is_settled && reach != self.hosts[index].reported {
                 report_reachability(&mut self.outbox, &mut self.hosts[index]);
             }

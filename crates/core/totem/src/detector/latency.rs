@@ -8,9 +8,10 @@ use core::time::Duration;
 use super::estimator::Estimator;
 use crate::Instant;
 use crate::timing::Timing;
-use crate::tuning::{
-    AGREED_FACTOR, DOUBLINGS_MAX, LONG_MEMORY, MARGIN, PAUSE_MIN, REPEATS, WINDOW_MAX,
-};
+use crate::tuning::{AGREED_FACTOR, DOUBLINGS_MAX, LONG_MEMORY, MARGIN, PAUSE_MIN, WINDOW_MAX};
+
+/// A JOIN is repeated at least this many times within `consensus`, so that packet loss alone excludes no node.
+const JOIN_REPEATS: u32 = 16;
 
 /// The latency measurements that concern the whole ring, not a single peer. They outlast changes of the ring.
 #[derive(Debug, Default)]
@@ -139,7 +140,7 @@ impl Deadlines<'_> {
         } = *self.timing;
         (join * self.size)
             .max(self.overload())
-            .min(consensus / REPEATS)
+            .min(consensus / JOIN_REPEATS)
             .max(join)
     }
 

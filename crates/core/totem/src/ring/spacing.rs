@@ -9,8 +9,11 @@ use core::time::Duration;
 use super::Target;
 use super::context::Context;
 use super::timers::Timer;
-use crate::tuning::{AGREED_FACTOR, CHANGES_MAX, REPEATS};
+use crate::tuning::{AGREED_FACTOR, CHANGES_MAX};
 use crate::wire::Join;
+
+/// In a small ring, the pause before a token's next retransmission is the time since its first transmission, divided by this number.
+const RETRANSMIT_BACKOFF_DIVISOR: u32 = 16;
 
 impl Context {
     /// Sends the current JOIN, and schedules its repetition. With `send_join`, the JOIN leaves after a random delay. In a large ring, it
@@ -84,7 +87,7 @@ impl Context {
         let part = if self.deadlines().is_large() {
             2
         } else {
-            REPEATS
+            RETRANSMIT_BACKOFF_DIVISOR
         };
         (waited / part).clamp(self.timing.retransmit(), self.timing.token_retransmit)
     }

@@ -23,7 +23,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_totem::ring::Visits;
-use ringwright_totem::tuning::{REPEATS, TIMER_ERROR_MAX};
+use ringwright_totem::tuning::TIMER_ERROR_MAX;
 use serde::{Deserialize, Serialize};
 
 use crate::{Instant, RingId};
@@ -56,7 +56,7 @@ impl HeldLease {
         // Compare with the end that the executor has confirmed, because the executor may not have carried out the last request.
         let lengthens = self
             .until
-            .is_none_or(|old| until > old + lease / (2 * REPEATS));
+            .is_none_or(|old| until > old + lease / (2 * timers::RENEWALS));
         // After the length of leases was reduced, the end moves back, but not so far that the lease would be about to expire.
         let shortens =
             !self.starting && self.requested_until > Some(until) && until > now + lease / 2;
@@ -257,7 +257,7 @@ impl Leases {
     /// Returns when leases may be renewed again: at once if their length has changed.
     fn renew_at(&self, lease: Duration) -> Instant {
         let last = self.renewed_at.filter(|(_, length)| *length == lease);
-        last.map_or(Instant::ZERO, |(at, _)| at + lease / REPEATS)
+        last.map_or(Instant::ZERO, |(at, _)| at + lease / timers::RENEWALS)
     }
 
     /// Records the executor's answer to a renewal. `until` is `None` if the renewal failed.

@@ -8,9 +8,12 @@ use core::time::Duration;
 use ringwright_totem::ring::Conditions;
 use ringwright_totem::ring::timing::Timing;
 use ringwright_totem::tuning::{
-    ACK_REQUESTS_MAX, CHANGE_ROTATIONS, LEASE_EXTENSION_MAX, MARGIN, REPEATS, TIMER_ERROR_MAX,
+    ACK_REQUESTS_MAX, CHANGE_ROTATIONS, LEASE_EXTENSION_MAX, MARGIN, TIMER_ERROR_MAX,
 };
 use serde::{Deserialize, Serialize};
+
+/// A lease is renewed this many times within its length, so that a few late renewals don't end it.
+pub(super) const RENEWALS: u32 = 16;
 
 /// The shortest lease that can be configured if a member's kernel counts address lifetimes in whole seconds. With this length, a single
 /// late renewal doesn't lose the resource. If all members end leases precisely, their default lease may be shorter.
@@ -51,9 +54,9 @@ impl LeaseDurations {
             Duration::from_secs(lease.as_secs() + started).max(LEASE_MIN)
         };
         let kept = timing.outage() + forming;
-        let fast = for_kernel(kept + timing.hold_time().max(kept / (REPEATS - 1)));
+        let fast = for_kernel(kept + timing.hold_time().max(kept / (RENEWALS - 1)));
         let kept = timing.token() + timing.consensus() + forming;
-        let patient = |rest| kept + kept / (REPEATS - 1) + rest;
+        let patient = |rest| kept + kept / (RENEWALS - 1) + rest;
         let limit = for_kernel(patient(timing.hold()) + LEASE_EXTENSION_MAX);
         // On an idle ring, the evidence is up to two token hold times old. It must not be older than half of a lease.
         let kept = detection.suspect_timeout + forming;

@@ -6,8 +6,11 @@
 use crate::detector::observation::{Verdict, View};
 use crate::detector::peers::Peers;
 use crate::event::Event;
-use crate::tuning::{CHANGE_ROTATIONS, DOUBLINGS_MAX, MARGIN};
+use crate::tuning::{CHANGE_ROTATIONS, DOUBLINGS_MAX};
 use crate::{Instant, NodeId};
+
+/// The shortest quarantine lasts this many times as long as a suspected node has for its answer.
+const ANSWER_TIMEOUTS_MIN: u32 = 4;
 
 /// Counts the exclusions from a new ring, and sets the quarantines.
 pub(in crate::detector) fn on_install(peers: &mut Peers, view: &mut View<'_>) {
@@ -25,9 +28,10 @@ pub(in crate::detector) fn on_install(peers: &mut Peers, view: &mut View<'_>) {
     let longest = if size * 2 > view.nodes.len() {
         full_timeout
     } else {
-        suspect * MARGIN
+        suspect * ANSWER_TIMEOUTS_MIN
     };
-    let shortest = (suspect * MARGIN).max(view.latency.delay(now) * CHANGE_ROTATIONS * 2);
+    let shortest =
+        (suspect * ANSWER_TIMEOUTS_MIN).max(view.latency.delay(now) * CHANGE_ROTATIONS * 2);
     for &node in view.lists.failed() {
         let proposal = peers
             .candidates

@@ -7,7 +7,10 @@
 use core::time::Duration;
 
 use super::length::PACKET_MIN;
-use crate::tuning::{BYTE_TIME_MAX, MARGIN, PROBE_AFTER, PROBE_PERIOD, ROTATION_BYTES_MIN};
+use crate::tuning::{BYTE_TIME_MAX, PROBE_AFTER, PROBE_PERIOD, ROTATION_BYTES_MIN};
+
+/// A measured load is extrapolated by at most this factor.
+const EXTRAPOLATION_MAX: usize = 4;
 
 /// A rotation must carry at least this many bytes to measure the bandwidth. The duration of a lighter rotation is mostly latency.
 const BUSY_MIN: usize = ROTATION_BYTES_MIN / 2;
@@ -69,7 +72,7 @@ impl Budget {
         let queued = (previous.length + length).saturating_sub(distance * 2);
         if load >= BUSY_MIN {
             let fits = load as u128 * target.as_micros() / queued.as_micros().max(1);
-            let most = load.saturating_mul(MARGIN as usize);
+            let most = load.saturating_mul(EXTRAPOLATION_MAX);
             let fits = usize::try_from(fits).map_or(most, |fits| fits.min(most));
             // The capacity only shrinks if the target was really exceeded.
             let is_late = queued > target + previous.hold_time + rest;
@@ -82,7 +85,7 @@ impl Budget {
         if rest.is_zero() {
             self.note_base_latency(length, load.max(carried));
         }
-        let is_slow_and_light = (BUSY_MIN..ROTATION_BYTES_MIN * MARGIN as usize)
+        let is_slow_and_light = (BUSY_MIN..ROTATION_BYTES_MIN * EXTRAPOLATION_MAX)
             .contains(&load.max(carried))
             && queued > target / 4 + previous.hold_time + rest;
         self.slow_light_rotations = if is_slow_and_light {

@@ -11,8 +11,10 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
-use crate::tuning::REPEATS;
 use crate::{Instant, NodeId};
+
+/// The longest silence within a peer's claim of a sequence number, in multiples of `suspect_timeout`.
+const CLAIM_GAP_MAX: u32 = 16;
 
 /// The highest ring sequence accepted. A node whose own sequence is higher restarts numbering.
 pub const RING_SEQ_MAX: u64 = u64::MAX - (1 << 40);
@@ -45,7 +47,7 @@ struct Claim {
 impl Claims {
     /// Returns true if a JOIN's ring sequence number is accepted, given the number `own` of our ring. A number that is far ahead must be
     /// repeated consistently for `suspect_timeout`. The peer is silent between its attempts to form a ring with us, so gaps of up to
-    /// [`REPEATS`] times that timeout don't restart the count.
+    /// [`CLAIM_GAP_MAX`] times that timeout don't restart the count.
     pub(super) fn accept(
         &mut self,
         own: u64,
@@ -67,7 +69,7 @@ impl Claims {
         };
         let claim = self.0.entry(node).or_insert(new);
         let same = (claim.seq..=claim.seq.saturating_add(LEAP_MAX)).contains(&seq);
-        if !same || now.since(claim.last) > suspect_timeout * REPEATS {
+        if !same || now.since(claim.last) > suspect_timeout * CLAIM_GAP_MAX {
             *claim = new;
         }
         claim.last = now;
