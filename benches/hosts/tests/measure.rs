@@ -11,13 +11,15 @@ fn namespaces() -> String {
 fn runs(args: &[&str]) -> Vec<serde_json::Value> {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("runs.json");
-    // Saturated daemons with real-time priority would starve the rings of the tests that run at the same time.
     let mut command = Command::new("setpriv");
-    command.args([
-        "--bounding-set=-sys_nice,-sys_resource",
-        "prlimit",
-        "--rtprio=0",
-    ]);
+    // Saturated daemons with real-time priority would starve the rings of the tests that run at the same time.
+    if args[0] == "throughput" {
+        command.args([
+            "--bounding-set=-sys_nice,-sys_resource",
+            "prlimit",
+            "--rtprio=0",
+        ]);
+    }
     command.arg(env!("CARGO_BIN_EXE_measure"));
     command.args(args).arg("--json").arg(&file);
     let child = command.spawn().unwrap();

@@ -177,10 +177,9 @@ fn measure(
         let mut words = if let Some(client) = libcpg.filter(|_| is_client) {
             strings(&[&client.display().to_string(), &nodes, &seconds])
         } else {
-            // The node runs in real time, as it does in every daemon.
             let node = format!("--node={node}");
             let load: [&str; 5] = [&own, "load", &node, &nodes, &seconds];
-            strings(&[&["chrt", "--rr", "1"][..], &load].concat())
+            strings(&[real_time(), &load].concat())
         };
         words.extend(options.sizes.iter().map(usize::to_string));
         words
@@ -212,6 +211,20 @@ fn measure_plain_udp(options: &Options, hosts: &Daemons) -> Result<f64, Failure>
         receiver.wait()?;
     }
     sent?.trim().parse().map_err(Failure::new)
+}
+
+/// Returns the words that run a program with real-time priority. Like the daemons, a node does without it where it isn't permitted.
+fn real_time() -> &'static [&'static str] {
+    const WORDS: &[&str] = &["chrt", "--rr", "1"];
+    let trial = Command::new(WORDS[0])
+        .args(&WORDS[1..])
+        .arg("true")
+        .output();
+    if trial.is_ok_and(|it| it.status.success()) {
+        WORDS
+    } else {
+        &[]
+    }
 }
 
 fn own_path() -> Result<String, Failure> {
