@@ -317,7 +317,8 @@ impl Builder {
     /// Setting it also makes failure detection patient: the ring waits for this timeout, and then 1.2 times as long again, before it
     /// excludes a silent node. Leases last for both times together.
     pub fn token_timeout(mut self, timeout: Duration) -> Self {
-        self.timing.token = Some(u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX));
+        // Zero would stand for the default, instead of being refused as too short.
+        self.timing.token = Some(u32::try_from(timeout.as_millis().max(1)).unwrap_or(u32::MAX));
         self
     }
 

@@ -8,8 +8,8 @@
 //! | cause faults by hand | [`SimHosts`], and each host's [`Disk`] |
 //! | run any test with many seeds, and replay the seed that fails | [`seeds()`] |
 //!
-//! Start your program's tasks with `ringwright::spawn`. The guide `docs/simulating/your-program.md` has a complete example, and the rules
-//! that keep a run deterministic.
+//! Your tests also depend on `turmoil = "0.7"`. Start your program's tasks with `ringwright::spawn`. The guide
+//! `docs/simulating/your-program.md` has a complete example, and the rules that keep a run deterministic.
 
 #![warn(clippy::missing_errors_doc)]
 

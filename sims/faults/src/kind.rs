@@ -178,7 +178,8 @@ catalogue! {
 }
 
 impl FaultKind {
-    /// The faults of machines and networks that a search draws by default.
+    /// The faults of machines and networks that a search draws by default: crashes, pauses, busy hosts, cuts, narrow links, filtered pings,
+    /// and slow, full or failing disks. None of them damages stored data.
     pub const USUAL: &[Self] = &[
         Self::Crash,
         Self::Blackout,

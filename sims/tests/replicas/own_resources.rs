@@ -370,6 +370,56 @@ fn two_accepted_holders_become_one_again_and_a_lone_start_waits_for_all() {
 }
 
 #[test]
+fn different_rules_for_quorum_are_shown_until_they_are_corrected() {
+    let world = World::default();
+    let mut lab = world.settle(2, |me| world.node(me, 2).quorum(Quorum::tie_breaker(me)));
+    let text = why(&mut lab, 1, "ip");
+    assert!(
+        text.contains("node 2: DISAGREES on quorum, with tie_breaker(2) among nodes [1, 2]"),
+        "{text}"
+    );
+    lab.builders
+        .borrow_mut()
+        .insert(2, world.node(2, 2).quorum(Quorum::tie_breaker(1)));
+    lab.reboot(2);
+    lab.pass(Duration::from_secs(5));
+    assert!(!why(&mut lab, 1, "ip").contains("DISAGREES"));
+}
+
+#[test]
+fn a_start_without_one_node_says_that_it_waits_for_leases() {
+    let world = World::default();
+    let mut lab = world.settle(3, |me| world.node(me, 3));
+    for id in 1..=3 {
+        lab.sim.crash(name(id));
+    }
+    lab.reboot(1);
+    lab.reboot(2);
+    lab.pass(Duration::from_secs(5));
+    let text = why(&mut lab, 2, "worker");
+    assert!(text.contains("leases that other nodes may hold"), "{text}");
+    world.until(&mut lab, "start worker 2");
+}
+
+#[test]
+fn a_damaged_ring_sequence_is_refused_before_it_reaches_a_token() {
+    let world = World::default();
+    let mut lab = world.settle(3, |me| world.node(me, 3));
+    lab.on(2, async |node| node.leave().await);
+    lab.hosts
+        .disk(&name(2))
+        .corrupt("/data/ringid_2", |bytes| bytes[5] ^= 1);
+    let builder = world.node(2, 3);
+    let error = lab.on(2, async move |_| {
+        builder.start().await.unwrap_err().to_string()
+    });
+    assert!(
+        error.contains("ringid_2 has an implausible number"),
+        "{error}"
+    );
+}
+
+#[test]
 fn no_faults_give_a_resource_two_holders_or_none_for_good() {
     let seeds = std::env::var("RINGWRIGHT_SCHEDULES").map_or(9, |it| it.parse().unwrap());
     Search::new(0..seeds).run(|trial| {

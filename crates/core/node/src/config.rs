@@ -112,7 +112,8 @@ impl Config {
     /// the loop may stall for longer. A ring with a `two_node` rule, a resource that isn't leased, or a corosync node always waits as
     /// corosync does, with a default of 3 s.
     pub fn token_timeout(mut self, timeout: Duration) -> Self {
-        self.timing.token = Some(u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX));
+        // Zero would stand for the default, instead of being refused as too short.
+        self.timing.token = Some(u32::try_from(timeout.as_millis().max(1)).unwrap_or(u32::MAX));
         self
     }
 

@@ -35,7 +35,7 @@ pub enum Input<'a> {
     /// With `true`, moves all resources away from this node, which goes on voting. Standby lasts until `false`, or until the node restarts.
     Standby(bool),
     /// Stops this node's resources, and leaves the ring, so that no other node waits for a lease. Keep running the loop until
-    /// [`Output::Left`].
+    /// [`Output::Left`], which may wait for [`Input::Stored`] and [`Input::Done`].
     Leave,
 }
 
@@ -180,4 +180,7 @@ pub enum InputError {
     /// The time is earlier than the time of the last input.
     #[error("the time has gone back")]
     TimeWentBack,
+    /// The time is above 500 years, which no real clock shows.
+    #[error("the time is above 500 years")]
+    TimeTooLarge,
 }

@@ -20,6 +20,8 @@ use crate::{Config, Event, Input, InputError, Members, Output, StartError};
 
 /// The process id of a node's member of the process group.
 const PID: u32 = 1;
+/// The highest time that a node accepts, 500 years, so that no timer's end overflows.
+const TIME_MAX: Duration = Duration::from_hours(500 * 365 * 24);
 
 /// A cluster node without a clock, socket or thread. The [crate's documentation](crate) has a complete program.
 ///
@@ -78,6 +80,9 @@ impl Node {
         seed: [u8; 32],
         since_1970: Duration,
     ) -> Result<Self, StartError> {
+        if since_1970 > TIME_MAX {
+            return Err(StartError::invalid(InputError::TimeTooLarge));
+        }
         let ids = config.ids().map_err(StartError::Invalid)?;
         let state = stored
             .map(|bytes| StoredState::decode(config.me, bytes))
@@ -132,6 +137,8 @@ impl Node {
     pub fn handle_input(&mut self, now: Duration, input: Input<'_>) -> Result<(), InputError> {
         if now < self.now {
             return Err(InputError::TimeWentBack);
+        } else if now > TIME_MAX {
+            return Err(InputError::TimeTooLarge);
         }
         self.now = now;
         match input {

@@ -229,7 +229,7 @@ fn the_worker_moves_within_about_one_lease_after_a_cut_or_a_kill() {
     let why = cluster.processes[&old].node.why("worker").unwrap();
     assert_eq!(
         why.summary,
-        "worker runs nowhere: this node's partition has no quorum"
+        "worker runs on no node in sight: this node's partition has no quorum"
     );
     assert!(!cluster.processes[&old].is_started);
     cluster.cut.clear();
@@ -385,4 +385,18 @@ fn an_invalid_declaration_is_refused_by_name() {
             .to_string();
         assert!(error.starts_with(start), "{error}");
     }
+}
+
+#[test]
+fn a_clock_may_jump_by_centuries_but_not_overflow() {
+    let mut cluster = Cluster::of_three();
+    let node = &mut cluster.processes.get_mut(&1).unwrap().node;
+    assert_eq!(
+        node.handle_input(Duration::MAX, Input::Timeout),
+        Err(InputError::TimeTooLarge)
+    );
+    assert_eq!(
+        node.handle_input(Duration::from_hours(499 * 365 * 24), Input::Timeout),
+        Ok(())
+    );
 }

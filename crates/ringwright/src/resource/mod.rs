@@ -25,6 +25,9 @@
 //! | three nodes, a resource that isn't leased | 16 s, and the time that fencing takes |
 //!
 //! [`Builder::token_timeout`] shortens the long times. [`Node::leave`] and [`Node::set_standby`] wait for no timer.
+//!
+//! If a cluster starts while a node is missing, the first resources start after about 15 s. The missing node may hold leases of which the
+//! others know nothing, so they wait for the longest possible lease.
 
 mod address;
 mod agent;
@@ -33,6 +36,7 @@ mod runner;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -121,8 +125,19 @@ impl Prepared {
         thread: NodeThread,
         config: Config,
         transport: BoundKnet,
-        store: impl Store,
+        mut store: impl Store,
     ) -> Result<Node, StartError> {
+        // The file has corosync's format, without a checksum. All peers would adopt its number, of which fencing tokens only hold 32 bits.
+        if store.load().map_err(StartError::Store)?.ring_seq > u64::from(u32::MAX / 2) {
+            let why = format!(
+                "ringid_{} has an implausible number: move that file away, and start while the other nodes run",
+                config.me()
+            );
+            return Err(StartError::Store(io::Error::new(
+                io::ErrorKind::InvalidData,
+                why,
+            )));
+        }
         // The settings have no secret for revocations. A kernel that confirms a revocation has only silenced its addresses, but the other
         // nodes would then stop waiting for the guards of this process too.
         let settings = Settings::default()
@@ -177,6 +192,9 @@ impl Builder {
     ///
     /// [`Builder::start`] fails unless the process runs on Linux, with `CAP_NET_ADMIN` and `CAP_NET_RAW`. It creates `nf_tables` tables
     /// called `ringwright`, so only one such node or daemon may run in a network namespace. Without `nf_tables`, all leases last seconds.
+    ///
+    /// A host without a carrier takes nothing over, even if it has quorum. A start fails while another host answers for the address, and is
+    /// retried after growing pauses. Errors may name parameters of Pacemaker's `IPaddr2`, which only the daemon can set.
     ///
     /// Under `ringwright-turmoil`, on any system, the address is placed like any other resource, but no packets are routed to it.
     #[cfg(feature = "floating-address")]

@@ -11,7 +11,7 @@ use core::time::Duration;
 
 use ringwright_placement::cib::options::LEASE;
 use ringwright_placement::cib::{self, Cib, Colocation, Location, Operation, Order, Primitive};
-use ringwright_stack::api::quorum::{self, Quorum, Rule};
+use ringwright_stack::api::quorum::Rule;
 use ringwright_stack::manager::{CIB_MAX, StoredCib, configuration_errors};
 
 /// The score of a mandatory constraint. `INFINITY` means "must", and `-INFINITY` means "must not", which wins over "must".
@@ -27,10 +27,12 @@ const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::fr
 /// Something that the cluster keeps running on exactly one node, such as a worker. Source: Pacemaker's primitive.
 ///
 /// Declare the same resources on every node, at each start. If declarations differ, as during an upgrade, the declaration of the node that
-/// has joined a quorum last since its start is in force, and a resource only runs on nodes that declare it.
+/// has joined a quorum last since its start is in force, and a resource only runs on nodes that declare it. So add a new resource on all
+/// nodes before a constraint makes an old resource depend on it.
 ///
 /// A resource whose monitor fails is restarted. It moves to another node after [several failures](Resource::migration_threshold), or after
-/// one failed start. A node's failures are forgotten a minute after the last of them.
+/// one failed start. A node's failures are forgotten a minute after the last of them. If a leased resource has failed on every node that
+/// may run it, it is tried again earlier, after pauses that grow.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct Resource {
@@ -69,7 +71,7 @@ impl Resource {
 
     /// Declares a resource that runs until it is stopped, such as another program or a mounted disk. If its node is lost, or can't stop
     /// it, it only starts elsewhere once that node has been fenced. So it is refused without fencing, except under
-    /// [`Quorum::two_node_accepting_two_holders`].
+    /// [`Quorum::two_node_accepting_two_holders`](crate::Quorum::two_node_accepting_two_holders).
     ///
     /// With such a resource, the whole ring waits for a silent node as long as corosync does, and all leases are as long.
     pub fn unleased(name: &str) -> Self {
@@ -370,16 +372,14 @@ impl Declaration {
     }
 
     /// Checks the declaration, and returns it as the resource manager's configuration. `peers` has each node's id, and its IP address if
-    /// that is known.
+    /// that is known. `nodes` has the same ids, ascending.
     pub(super) fn to_cib(
         &self,
         peers: &[(u32, Option<IpAddr>)],
-        quorum: Option<Quorum>,
+        nodes: &[u32],
+        rule: Rule,
     ) -> Result<StoredCib, String> {
-        let mut nodes: Vec<_> = peers.iter().map(|(id, _)| *id).collect();
-        nodes.sort_unstable();
-        let (_, rule) = quorum::resolve(quorum, &nodes, true)?;
-        self.check(&nodes, rule)?;
+        self.check(nodes, rule)?;
         // A program has no operator who would clean failures up, so they expire.
         let mut builder = Cib::builder()
             .option(MARK.0, MARK.1)

@@ -6,7 +6,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 
-use ringwright_placement::{Cause, Options, Reason, Verb, place};
+use ringwright_placement::{Cause, Change, Options, Reason, Verb, place};
 use ringwright_stack::NodeId;
 use ringwright_stack::manager::{Manager, NodeStatus, Presence, Work};
 use ringwright_stack::resource::ExitCode;
@@ -15,6 +15,24 @@ use super::declaration::FENCE_DEVICE;
 
 /// Pacemaker's node attribute for standby.
 pub(super) const STANDBY: &str = "standby";
+/// The node attribute in which each member describes its rule for quorum, and its peers.
+pub(super) const QUORUM_RULE: &str = "ringwright-quorum";
+
+/// Returns each member's rule for quorum if the members disagree, and nothing otherwise.
+pub(super) fn differing_rules(manager: &Manager) -> BTreeMap<NodeId, &String> {
+    let members = manager
+        .shared()
+        .nodes
+        .iter()
+        .filter(|(_, it)| it.presence == Presence::Member);
+    let mut rules: BTreeMap<_, _> = members
+        .filter_map(|(id, it)| Some((*id, it.attributes.get(QUORUM_RULE)?)))
+        .collect();
+    if rules.values().min() == rules.values().max() {
+        rules.clear();
+    }
+    rules
+}
 
 /// Where the resources run, as far as one node knows. The view may lag, so only a resource's lease says whether the resource may act.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -87,7 +105,8 @@ impl Placement {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Explanation {
-    /// Where the resource runs, or what it waits for, in one line.
+    /// Where the resource runs, or what it waits for, in one line. Only the node that is about to start it knows of a wait for leases or
+    /// for the network.
     pub summary: String,
     /// For each node's id, what speaks for and against that node: its state, the resource's last failure there, and scores.
     pub nodes: BTreeMap<u32, Vec<String>>,
@@ -120,12 +139,43 @@ pub fn explain(manager: &Manager, placement: &Placement, resource: &str) -> Opti
     let (changes, reasons) = place(&manager.cib_to_place(), &options)
         .map(|it| (it.changes, it.reasons))
         .unwrap_or_default();
+    let rules = differing_rules(manager);
+    let describe = |(id, status): (&NodeId, &NodeStatus)| {
+        let scores = reasons
+            .iter()
+            .filter(|it| &*it.resource == resource && *it.node == *status.name);
+        let unfenced = manager
+            .unfenced()
+            .filter(|(node, _)| node == id)
+            .map(|(_, why)| format!("not fenced: {why}"));
+        (
+            id.0,
+            state_of(status, resource)
+                .chain(
+                    rules
+                        .get(id)
+                        .map(|it| format!("DISAGREES on quorum, with {it}")),
+                )
+                .chain(unfenced)
+                .chain(scores.filter_map(score_text))
+                .collect(),
+        )
+    };
+    Some(Explanation {
+        summary: summary(manager, resource, node, &changes),
+        nodes: shared.nodes.iter().map(describe).collect(),
+    })
+}
+
+/// Says where a resource runs, which is on `node`, and what its next step among the scheduler's `changes` waits for.
+fn summary(manager: &Manager, resource: &str, node: Option<u32>, changes: &[Change]) -> String {
     let change = changes.iter().find(|it| &*it.resource == resource);
     let fenced = changes
         .iter()
         .find(|it| it.verb == Verb::Fence)
         .and_then(|it| it.source.as_ref());
-    let is_configured = shared
+    let is_configured = manager
+        .shared()
         .config
         .document()
         .resources
@@ -144,36 +194,29 @@ pub fn explain(manager: &Manager, placement: &Placement, resource: &str) -> Opti
             let why = change.reason.as_deref().unwrap_or("a failed stop");
             Some(format!("its {} is blocked by {why}", change.verb.name()))
         }
+        (Some(_), Some(_)) if manager.waits_for_network() => {
+            Some("this host has no carrier or receives nothing, so it takes nothing over".into())
+        }
+        (Some(_), Some(_)) if manager.waits_for_leases() => {
+            Some("the leases that other nodes may hold have to expire".into())
+        }
         (Some(_), Some(next)) => Some(format!("it is about to start on node {next}")),
         (Some(change), None) => Some(format!("it is about to {}", change.verb.name())),
         (None, _) => node.is_none().then(|| "no node may run it".into()),
     };
-    let place = node.map_or("nowhere".into(), |node| format!("on node {node}"));
-    let describe = |(id, status): (&NodeId, &NodeStatus)| {
-        let scores = reasons
-            .iter()
-            .filter(|it| &*it.resource == resource && *it.node == *status.name);
-        let unfenced = manager
-            .unfenced()
-            .filter(|(node, _)| node == id)
-            .map(|(_, why)| format!("not fenced: {why}"));
-        (
-            id.0,
-            state_of(status, resource)
-                .chain(unfenced)
-                .chain(scores.filter_map(score_text))
-                .collect(),
-        )
+    // Without quorum, this node can't know what another partition runs.
+    let nowhere = if manager.is_quorate() {
+        "nowhere"
+    } else {
+        "on no node in sight"
     };
-    Some(Explanation {
-        summary: format!(
-            "{resource} runs {place}{}",
-            detail
-                .map(|it: String| format!(": {it}"))
-                .unwrap_or_default()
-        ),
-        nodes: shared.nodes.iter().map(describe).collect(),
-    })
+    let place = node.map_or(nowhere.into(), |node| format!("on node {node}"));
+    format!(
+        "{resource} runs {place}{}",
+        detail
+            .map(|it: String| format!(": {it}"))
+            .unwrap_or_default()
+    )
 }
 
 /// Describes what keeps a node from running resources, and the resource's last failure on that node.

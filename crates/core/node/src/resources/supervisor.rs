@@ -3,22 +3,26 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::net::IpAddr;
 use core::time::Duration;
 
 use ringwright_stack::NodeId;
+use ringwright_stack::api::quorum;
 use ringwright_stack::manager::{self, Change, ChangeError, Manager, StoredCib};
-use ringwright_stack::resource::{Action, AttemptId, Fencing};
+use ringwright_stack::resource::{Action, AttemptId, Fencing, Operation};
 
 use super::declaration::{Declaration, MARK};
 use super::local::{Effects, LocalResource, exit_status, undeclared};
-use super::placement::{Placement, STANDBY};
+use super::placement::{Placement, QUORUM_RULE, STANDBY, differing_rules};
 use crate::{Event, InputError, Outcome, Output, Quorum, Task, TaskId};
 
 /// The id of the change that submits the declaration.
 const DECLARE: u64 = 1;
 /// The id of the change that begins or ends standby.
 const SET_STANDBY: u64 = 2;
+/// The id of the change that shows this node's rule for quorum to the other members.
+const SHOW_RULE: u64 = 3;
 /// The pause after a refused change. The manager may refuse at once, so a retry without a pause would never end.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
@@ -40,6 +44,10 @@ pub struct Supervisor {
     fencings: BTreeMap<u32, (TaskId, AttemptId)>,
     /// True if the program wants this node on standby.
     wants_standby: bool,
+    /// This node's value of the attribute [`QUORUM_RULE`].
+    rule: String,
+    /// True while the members disagree on that rule, once the error has been reported.
+    rules_differ: bool,
     /// The ids of the changes that the manager hasn't answered.
     changes: BTreeSet<u64>,
     /// No change is submitted before this time.
@@ -64,9 +72,12 @@ impl Supervisor {
         declaration: &Declaration,
     ) -> Result<Self, String> {
         let declared = || declaration.resources.iter();
+        let mut ids: Vec<_> = peers.iter().map(|(id, _)| *id).collect();
+        ids.sort_unstable();
+        let (_, rule) = quorum::resolve(quorum, &ids, true)?;
         Ok(Self {
             me: NodeId(me),
-            undeclared: Some(declaration.to_cib(peers, quorum)?),
+            undeclared: Some(declaration.to_cib(peers, &ids, rule)?),
             resources: declared()
                 .map(|it| (it.name.clone(), LocalResource::new(it.clone())))
                 .collect(),
@@ -74,6 +85,8 @@ impl Supervisor {
             can_fence: declaration.can_fence,
             fencings: BTreeMap::new(),
             wants_standby: false,
+            rule: format!("{rule} among nodes {ids:?}"),
+            rules_differ: false,
             changes: BTreeSet::new(),
             retry_at: Duration::ZERO,
             placement: Placement {
@@ -149,6 +162,12 @@ impl Supervisor {
         if let Some(local) = self.resources.get_mut(&action.resource) {
             // Each quorate ring has a higher term than the rings before it, and within a ring, a resource only moves by a new transition.
             let shared = manager.shared();
+            if action.operation == Operation::Start && shared.config.term() > u32::MAX.into() {
+                let why = "the ring's sequence number is too high for a fencing token";
+                return self
+                    .effects
+                    .answer(action.attempt, exit_status(&Outcome::Failed(why.into())));
+            }
             local.request(
                 action,
                 shared.config.term() << 32 | u64::from(shared.transition),
@@ -271,18 +290,19 @@ impl Supervisor {
         }
         let (shared, config) = (manager.shared(), &manager.shared().config);
         let own = shared.nodes.get(&self.me)?;
-        if own.attributes.contains_key(STANDBY) != self.wants_standby
-            && self.changes.insert(SET_STANDBY)
-        {
-            let change = Change::Attribute {
-                node: own.name.clone(),
-                name: STANDBY.into(),
-                value: self.wants_standby.then(|| "on".into()),
-            };
-            return Some(manager::Input::Change {
-                id: SET_STANDBY,
-                change,
-            });
+        let attributes = [
+            (SET_STANDBY, STANDBY, self.wants_standby.then_some("on")),
+            (SHOW_RULE, QUORUM_RULE, Some(&*self.rule)),
+        ];
+        for (id, name, value) in attributes {
+            if own.attributes.get(name).map(String::as_str) != value && self.changes.insert(id) {
+                let change = Change::Attribute {
+                    node: own.name.clone(),
+                    name: name.into(),
+                    value: value.map(String::from),
+                };
+                return Some(manager::Input::Change { id, change });
+            }
         }
         let declared = self.undeclared.as_ref().filter(|_| manager.is_quorate())?;
         let version = config.version();
@@ -305,11 +325,30 @@ impl Supervisor {
         None
     }
 
+    /// Reports members that count quorum differently. Refusing such a member would itself split the cluster into two quorate parts.
+    fn check_rules(&mut self, manager: &Manager) {
+        let rules = differing_rules(manager);
+        let other = rules.iter().find(|(_, rule)| ***rule != self.rule);
+        let is_reported = core::mem::replace(&mut self.rules_differ, other.is_some());
+        if let Some((node, rule)) = other
+            && !is_reported
+        {
+            let line = format!(
+                "a cut may start resources twice: node {node} has {rule}, but this node has {}",
+                self.rule
+            );
+            self.effects
+                .outputs
+                .push_back(Output::Event(Event::Log(line)));
+        }
+    }
+
     fn report_placement(&mut self, manager: &Manager) {
         let version = Some(manager.shared().config.version());
         if core::mem::replace(&mut self.reported, version) == version {
             return;
         }
+        self.check_rules(manager);
         let mut placement = Placement::new(manager, self.resources.keys().chain(&self.addresses));
         // While the ring is broken, the shared state can't learn that this node has lost a lease.
         for (name, node) in &mut placement.resources {

@@ -2,11 +2,15 @@
 
 use alloc::format;
 use alloc::string::{String, ToString};
+use core::fmt;
 
 use ringwright_totem::quorum::Options;
 
-/// The rule that decides which part of a split cluster has *quorum*, and so may run resources. It must be the same on all nodes. Each node
-/// has one vote. Source: corosync's votequorum(5).
+/// The rule that decides which part of a split cluster has *quorum*, and so may run resources. Each node has one vote. Source: corosync's
+/// votequorum(5).
+///
+/// The rule and the peers must be the same on all nodes, or both sides of a cut may have quorum. Nodes with resources report a difference
+/// as an error in their logs and in the answers of `why`, but keep running.
 ///
 /// # Two nodes
 ///
@@ -41,6 +45,18 @@ pub enum Rule {
     TwoNodeAcceptingTwoHolders,
 }
 
+/// Nodes compare these texts, so they must stay the same from release to release.
+impl fmt::Display for Rule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Majority => f.write_str("majority"),
+            Self::TieBreaker(node) => write!(f, "tie_breaker({node})"),
+            Self::TwoNodeWithFencing => f.write_str("two_node_with_fencing"),
+            Self::TwoNodeAcceptingTwoHolders => f.write_str("two_node_accepting_two_holders"),
+        }
+    }
+}
+
 impl Quorum {
     fn new(rule: Rule) -> Self {
         Self {
@@ -56,6 +72,8 @@ impl Quorum {
 
     /// A majority has quorum, and so does exactly half of an even number of nodes if that half includes `node`. Source: `auto_tie_breaker`
     /// and `auto_tie_breaker_node`.
+    ///
+    /// In a cluster of two, nothing runs while `node` is away, even during its orderly restart.
     pub fn tie_breaker(node: u32) -> Self {
         Self::new(Rule::TieBreaker(node))
     }

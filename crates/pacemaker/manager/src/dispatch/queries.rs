@@ -216,6 +216,20 @@ impl Manager {
         refusals::unrunnable(&self.shared.config)
     }
 
+    /// Returns true if a start on this node waits for the leases of other nodes to expire.
+    #[must_use]
+    pub fn waits_for_leases(&self) -> bool {
+        !self.planning.reported_waits.is_empty()
+    }
+
+    /// Returns true if a start on this node waits because the host has no carrier or receives nothing.
+    #[must_use]
+    pub fn waits_for_network(&self) -> bool {
+        self.network_checks
+            .warning(&self.own, &self.local)
+            .is_some()
+    }
+
     /// Returns true if this node is asking fence devices.
     #[must_use]
     pub fn is_fencing(&self) -> bool {
