@@ -46,6 +46,7 @@ pub(crate) fn open_directory(path: &Path) -> io::Result<File> {
         .open(path)
 }
 
+/// Returns the default options, because a file on Windows inherits the access rights of its directory.
 pub fn private_options() -> OpenOptions {
     OpenOptions::new()
 }
