@@ -317,8 +317,7 @@ impl Builder {
     /// Setting it also makes failure detection patient: the ring waits for this timeout, and then 1.2 times as long again, before it
     /// excludes a silent node. Leases last for both times together.
     pub fn token_timeout(mut self, timeout: Duration) -> Self {
-        // Zero would stand for the default, instead of being refused as too short.
-        self.timing.token = Some(u32::try_from(timeout.as_millis().max(1)).unwrap_or(u32::MAX));
+        self.timing.token = Some(ringwright_stack::api::token_millis(timeout));
         self
     }
 
@@ -479,7 +478,7 @@ impl Builder {
         #[cfg(feature = "resources")]
         let is_needed = is_needed || !self.resources.is_empty();
         let ids: Vec<_> = self.peers.iter().map(|(id, _)| *id).collect();
-        let (options, _) = quorum::resolve(self.quorum, &ids, false)?;
+        let (options, _) = quorum::resolve(self.quorum, &ids)?;
         Ok(is_needed.then_some(options))
     }
 

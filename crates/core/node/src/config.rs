@@ -112,8 +112,7 @@ impl Config {
     /// the loop may stall for longer. A ring with a `two_node` rule, a resource that isn't leased, or a corosync node always waits as
     /// corosync does, with a default of 3 s.
     pub fn token_timeout(mut self, timeout: Duration) -> Self {
-        // Zero would stand for the default, instead of being refused as too short.
-        self.timing.token = Some(u32::try_from(timeout.as_millis().max(1)).unwrap_or(u32::MAX));
+        self.timing.token = Some(ringwright_stack::api::token_millis(timeout));
         self
     }
 

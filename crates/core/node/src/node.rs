@@ -90,8 +90,7 @@ impl Node {
             .unwrap_or_default();
         let timing = Timing::resolve(&config.timing, ids.len()).map_err(StartError::invalid)?;
         let links = Links::new(config, timing.token(), &seed, since_1970)?;
-        let (votes, _) =
-            quorum::resolve(config.quorum, &ids, false).map_err(StartError::Invalid)?;
+        let (votes, _) = quorum::resolve(config.quorum, &ids).map_err(StartError::Invalid)?;
         let ring = stack::Config::new(config.me, ids)
             .with_timing(timing)
             .with_quorum(Some(votes))

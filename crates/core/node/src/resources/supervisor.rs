@@ -64,17 +64,22 @@ impl Supervisor {
     /// Creates the supervisor of node `me`. `peers` has each node's id, and its IP address if that is known.
     ///
     /// # Errors
-    /// Names the resource or the constraint that is invalid, and says why.
+    /// Names the resource or the constraint that is invalid, and says why. Also fails if two nodes have no rule for quorum.
     pub fn new(
         me: u32,
         peers: &[(u32, Option<IpAddr>)],
         quorum: Option<Quorum>,
         declaration: &Declaration,
     ) -> Result<Self, String> {
+        if quorum.is_none() && peers.len() == 2 {
+            return Err("two nodes can't tell a dead peer from a cut: set `quorum` to `Quorum::two_node_with_fencing`, \
+                        `Quorum::tie_breaker` or `Quorum::two_node_accepting_two_holders`"
+                .into());
+        }
         let declared = || declaration.resources.iter();
         let mut ids: Vec<_> = peers.iter().map(|(id, _)| *id).collect();
         ids.sort_unstable();
-        let (_, rule) = quorum::resolve(quorum, &ids, true)?;
+        let (_, rule) = quorum::resolve(quorum, &ids)?;
         Ok(Self {
             me: NodeId(me),
             undeclared: Some(declaration.to_cib(peers, &ids, rule)?),

@@ -102,18 +102,9 @@ impl Quorum {
 /// Returns votequorum's options for a cluster of these nodes, and the rule that they stand for. The default is a majority.
 ///
 /// # Errors
-/// Says why the rule doesn't fit the nodes, or that two nodes with resources have to choose a rule.
-pub fn resolve(
-    quorum: Option<Quorum>,
-    nodes: &[u32],
-    has_resources: bool,
-) -> Result<(Options, Rule), String> {
+/// Says why the rule doesn't fit the nodes.
+pub fn resolve(quorum: Option<Quorum>, nodes: &[u32]) -> Result<(Options, Rule), String> {
     let (count, mut options) = (nodes.len(), Options::new(nodes.iter().copied()));
-    if quorum.is_none() && count == 2 && has_resources {
-        return Err("two nodes can't tell a dead peer from a cut: set `quorum` to `Quorum::two_node_with_fencing`, \
-                    `Quorum::tie_breaker` or `Quorum::two_node_accepting_two_holders`"
-            .into());
-    }
     let Quorum { rule, wait_for_all } = quorum.unwrap_or(Quorum::majority());
     options.wait_for_all = wait_for_all.map(u8::from);
     match rule {
