@@ -12,6 +12,7 @@
 
 #define PAYLOAD_MAX (1 << 20)
 #define TIMES_MAX (1 << 22)
+#define DRAIN_SECONDS_MAX 120
 
 static volatile unsigned long delivered;
 static volatile size_t ring;
@@ -73,14 +74,16 @@ static cs_error_t connect_and_join(cpg_handle_t *handle, const struct cpg_name *
 	return result;
 }
 
-/* Sends for a while: as fast as possible, or RATE messages per second in bursts a millisecond apart. */
+/* Sends for a while: as fast as possible, or RATE messages per second in bursts a millisecond apart.
+ * Then waits for the last delivery, which would otherwise be taken for a message of the next measurement. */
 static int send_for(cpg_handle_t handle, struct iovec *iov, double seconds, double rate)
 {
-	/* wait for messages of the previous size */
+	/* wait for the other senders' messages of the previous size */
 	sleep(1);
 	delivered = 0;
 	double start = now(), burst = start;
-	for (unsigned long sent = 0; now() < start + seconds;) {
+	unsigned long sent = 0;
+	while (now() < start + seconds || sent == 0) {
 		if (rate > 0 && (sent >= (now() - start) * rate || sent >= TIMES_MAX)) {
 			usleep(1000);
 			burst = now();
@@ -95,7 +98,9 @@ static int send_for(cpg_handle_t handle, struct iovec *iov, double seconds, doub
 		else if (result != CS_ERR_TRY_AGAIN)
 			return 0;
 	}
-	return 1;
+	while (delivered < sent && now() < start + seconds + DRAIN_SECONDS_MAX)
+		usleep(1000);
+	return delivered == sent;
 }
 
 static int ascending(const void *a, const void *b)
