@@ -40,7 +40,7 @@ impl File {
     pub fn sync_data(&self) -> io::Result<()> {
         match self {
             Self::Real(file) => file.sync_data(),
-            Self::Simulated(disk, _) => disk.sync(),
+            Self::Simulated(disk, path) => disk.sync(path),
         }
     }
 
@@ -56,7 +56,7 @@ impl File {
     pub fn set_modified(&self, since_1970: std::time::Duration) -> io::Result<()> {
         match self {
             Self::Real(file) => file.set_modified(std::time::UNIX_EPOCH + since_1970),
-            Self::Simulated(..) => Ok(()),
+            Self::Simulated(disk, path) => disk.set_modified(path, since_1970),
         }
     }
 
@@ -72,11 +72,7 @@ impl File {
                         .and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok()),
                 }
             }
-            Self::Simulated(disk, path) => FileMetadata {
-                len: disk.len(path).unwrap_or(0),
-                identity: disk.origin() + 1,
-                modified: None,
-            },
+            Self::Simulated(disk, path) => disk.metadata(path).ok_or(io::ErrorKind::NotFound)?,
         })
     }
 
@@ -84,7 +80,7 @@ impl File {
     pub fn still_exists(&self) -> bool {
         match self {
             Self::Real(file) => platform::link_count(file).is_ok_and(|count| count > 0),
-            Self::Simulated(disk, path) => disk.len(path).is_some(),
+            Self::Simulated(disk, path) => disk.metadata(path).is_some(),
         }
     }
 }
@@ -116,22 +112,37 @@ pub fn lock(path: &Path) -> io::Result<Option<Lock>> {
     }
 }
 
-/// Removes a file, if it exists. On a simulated disk, the file is truncated instead.
+/// Removes a file, if it exists.
 pub fn remove(path: &Path) -> io::Result<()> {
-    match disk() {
-        Some(disk) => disk.len(path).map_or(Ok(()), |_| disk.set_len(path, 0)),
-        None => ignore_missing(fs::remove_file(path)).map_err(|error| with_path(path, &error)),
-    }
+    let removed = disk().map_or_else(|| fs::remove_file(path), |disk| disk.remove(path));
+    ignore_missing(removed).map_err(|error| with_path(path, &error))
+}
+
+/// Returns true if anything has this name.
+pub fn exists(path: &Path) -> bool {
+    disk().map_or_else(
+        || fs::symlink_metadata(path).is_ok(),
+        |disk| disk.metadata(path).is_some(),
+    )
+}
+
+fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    disk().map_or_else(|| fs::rename(from, to), |disk| disk.rename(from, to))
+}
+
+fn link(from: &Path, to: &Path) -> io::Result<()> {
+    disk().map_or_else(|| fs::hard_link(from, to), |disk| disk.link(from, to))
+}
+
+/// Makes the names in the directory of this file durable.
+pub fn sync_name(path: &Path) -> io::Result<()> {
+    let real = || platform::open_directory(private_files::directory_of(path))?.sync_all();
+    disk().map_or_else(real, |disk| disk.sync_directories())
 }
 
 /// Renames a synced file to its final name in the same directory, and makes the rename durable.
 pub fn publish(from: &Path, to: &Path) -> io::Result<()> {
-    let published = if let Some(disk) = disk() {
-        disk.rename(from, to).and_then(|()| disk.sync())
-    } else {
-        fs::rename(from, to)
-            .and_then(|()| platform::open_directory(private_files::directory_of(to))?.sync_all())
-    };
+    let published = rename(from, to).and_then(|()| sync_name(to));
     published.map_err(|error| with_path(to, &error))
 }
 
@@ -164,7 +175,9 @@ pub fn open_or_create(path: &Path) -> io::Result<File> {
     let Some(disk) = disk() else {
         return private_files::open_or_create(path).map(File::Real);
     };
-    disk.write(path, 0, &[])?;
+    if disk.metadata(path).is_none() {
+        disk.set_len(path, 0)?;
+    }
     Ok(File::Simulated(disk, path.to_owned()))
 }
 
@@ -175,11 +188,11 @@ pub fn replace(directory: &Path, path: &Path, content: &[u8]) -> io::Result<File
     };
     let new = path.with_extension("new");
     let write = || {
-        disk.set_len(&new, 0)?;
+        remove(&new)?;
         disk.write(&new, 0, content)?;
-        disk.sync()?;
+        disk.sync(&new)?;
         disk.rename(&new, path)?;
-        disk.sync()
+        disk.sync_directories()
     };
     write().map_err(|error| with_path(path, &error))?;
     Ok(File::Simulated(disk, path.to_owned()))
@@ -187,36 +200,23 @@ pub fn replace(directory: &Path, path: &Path, content: &[u8]) -> io::Result<File
 
 /// Atomically makes `copy` a second name for the current content of `path`, if `path` exists.
 pub fn keep_copy(path: &Path, copy: &Path) -> io::Result<()> {
-    if let Some(disk) = disk() {
-        let keep = |content: Vec<u8>| replace(Path::new(""), copy, &content).map(drop);
-        return disk.read(path).map_or(Ok(()), keep);
-    }
     let linked = copy.with_extension("new");
     let keep = || {
-        ignore_missing(fs::remove_file(&linked))?;
-        ignore_missing(fs::hard_link(path, &linked))?;
-        ignore_missing(fs::rename(&linked, copy))
+        remove(&linked)?;
+        ignore_missing(link(path, &linked))?;
+        ignore_missing(rename(&linked, copy))
     };
     keep().map_err(|error| with_path(copy, &error))
 }
 
 /// Renames a damaged file to an unused name: `a.xml` to `a.damaged-1.xml`.
 pub fn set_aside(path: &Path) -> io::Result<PathBuf> {
-    let disk = disk();
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let extension = path.extension().map(|end| end.to_string_lossy());
     let extension = extension.map_or(String::new(), |end| format!(".{end}"));
     let name = |number| path.with_file_name(format!("{stem}.damaged-{number}{extension}"));
-    let is_free = |path: &PathBuf| match &disk {
-        Some(disk) => disk.len(path).is_none(),
-        None => fs::symlink_metadata(path).is_err(),
-    };
-    let free = (1..u32::MAX).map(name).find(is_free);
+    let free = (1..u32::MAX).map(name).find(|it| !exists(it));
     let aside = free.unwrap_or_else(|| name(u32::MAX));
-    let renamed = match &disk {
-        Some(disk) => disk.rename(path, &aside),
-        None => fs::rename(path, &aside),
-    };
-    renamed.map_err(|error| with_path(&aside, &error))?;
+    rename(path, &aside).map_err(|error| with_path(&aside, &error))?;
     Ok(aside)
 }

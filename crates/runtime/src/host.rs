@@ -21,6 +21,7 @@ use tokio::task::JoinHandle;
 use tracing::Instrument;
 
 use crate::BoxFuture;
+use crate::files::FileMetadata;
 
 /// How many bytes are kept of the original datagram that an ICMP error quotes.
 pub const QUOTED_LEN: usize = 16;
@@ -96,11 +97,8 @@ pub trait Disk: Debug + Send + Sync {
     /// Fails if the file is missing or too short.
     fn read_at(&self, path: &Path, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
 
-    /// Returns a file's length in bytes; `None` if it doesn't exist.
-    fn len(&self, path: &Path) -> Option<u64>;
-
-    /// Returns a number that changes whenever an operator replaces the files by copies, as in a restore from a backup.
-    fn origin(&self) -> u64;
+    /// Returns a file's length, identity and modification time; `None` if it doesn't exist.
+    fn metadata(&self, path: &Path) -> Option<FileMetadata>;
 
     /// Locks a file until the result is dropped; `None` if it is locked already.
     fn lock(&self, path: &Path) -> Option<Arc<()>>;
@@ -126,12 +124,40 @@ pub trait Disk: Debug + Send + Sync {
     /// Fails if the file doesn't exist.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
-    /// Begins to make all changes so far durable.
+    /// Gives a file a second name.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file doesn't exist.
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()>;
+
+    /// Removes a file's name.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file doesn't exist.
+    fn remove(&self, path: &Path) -> io::Result<()>;
+
+    /// Sets a file's modification time.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file doesn't exist.
+    fn set_modified(&self, path: &Path, since_1970: Duration) -> io::Result<()>;
+
+    /// Begins to make one file's content durable, but not its name.
     ///
     /// # Errors
     ///
     /// Fails while the simulated disk is failing.
-    fn sync(&self) -> io::Result<()>;
+    fn sync(&self, path: &Path) -> io::Result<()>;
+
+    /// Begins to make the names of all files durable.
+    ///
+    /// # Errors
+    ///
+    /// Fails while the simulated disk is failing.
+    fn sync_directories(&self) -> io::Result<()>;
 
     /// Waits until the syncs so far have ended.
     fn finish(self: Arc<Self>) -> Pin<Box<dyn Future<Output = ()> + Send>>;

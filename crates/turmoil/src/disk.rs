@@ -3,7 +3,7 @@
 //! A node's files go to this disk through `ringwright_runtime::host::Disk`. A test gets it from [`SimHosts::disk`](crate::SimHosts::disk)
 //! to cause disk faults.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -11,40 +11,113 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use ringwright_faults::Rng;
+use ringwright_runtime::files::FileMetadata;
 use ringwright_runtime::host;
 
 /// The files on a disk, as [`Disk::backup`] returns them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Files(BTreeMap<PathBuf, Vec<u8>>);
+pub struct Files {
+    /// The inode number of each path. A file may have several paths.
+    names: BTreeMap<PathBuf, u64>,
+    /// The files by their inode numbers.
+    inodes: BTreeMap<u64, Inode>,
+}
+
+/// One file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Inode {
+    /// The content.
+    bytes: Vec<u8>,
+    /// The modification time, since 1970.
+    modified: Duration,
+}
 
 /// A change of the files that may not be durable yet.
 #[derive(Clone, Debug)]
 enum Change {
-    /// Writes these bytes to a file at this offset.
-    Write(PathBuf, usize, Vec<u8>),
-    /// Sets the length of a file.
-    SetLen(PathBuf, usize),
+    /// Writes these bytes to an inode at this offset.
+    Write(u64, usize, Vec<u8>),
+    /// Sets the length of an inode.
+    SetLen(u64, usize),
+    /// Sets the modification time of an inode.
+    Touch(u64, Duration),
+    /// Gives an inode this path.
+    Link(PathBuf, u64),
+    /// Removes a path.
+    Unlink(PathBuf),
     /// Renames a file from the first path to the second.
     Rename(PathBuf, PathBuf),
+}
+
+impl Change {
+    /// Returns the inode whose sync makes this change durable; `None` if the directory has to be synced.
+    fn inode(&self) -> Option<u64> {
+        match self {
+            Self::Write(inode, ..) | Self::SetLen(inode, _) | Self::Touch(inode, _) => Some(*inode),
+            Self::Link(..) | Self::Unlink(_) | Self::Rename(..) => None,
+        }
+    }
+}
+
+/// A system call of the process.
+#[derive(Clone, Debug)]
+enum Call {
+    /// Changes the page cache.
+    Change(Change),
+    /// Syncs an inode, or with `None` the directories.
+    Sync(Option<u64>),
+    /// Fails to sync an inode. As on Linux, its pages stay in the cache but count as clean, so that no later sync writes them.
+    FailedSync(u64),
 }
 
 impl Files {
     fn apply(&mut self, change: &Change) {
         match change {
-            Change::Write(path, offset, bytes) => {
-                let (file, end) = (
-                    self.0.entry(path.clone()).or_default(),
-                    offset + bytes.len(),
-                );
+            Change::Write(inode, offset, bytes) => {
+                let (file, end) = (&mut self.inode(*inode).bytes, offset + bytes.len());
                 file.resize(file.len().max(end), 0);
                 file[*offset..end].copy_from_slice(bytes);
             }
-            Change::SetLen(path, len) => self.0.entry(path.clone()).or_default().resize(*len, 0),
+            Change::SetLen(inode, len) => self.inode(*inode).bytes.resize(*len, 0),
+            Change::Touch(inode, time) => self.inode(*inode).modified = *time,
+            Change::Link(path, inode) => {
+                self.inode(*inode);
+                self.set_name(path, Some(*inode));
+            }
+            Change::Unlink(path) => self.set_name(path, None),
             Change::Rename(from, to) => {
-                let file = self.0.remove(from);
-                self.0.extend(file.map(|file| (to.clone(), file)));
+                let inode = self.names.remove(from);
+                self.set_name(to, inode);
             }
         }
+    }
+
+    fn inode(&mut self, number: u64) -> &mut Inode {
+        self.inodes.entry(number).or_default()
+    }
+
+    /// Points a path at an inode, or removes the path. A file is freed with its last path.
+    fn set_name(&mut self, path: &Path, inode: Option<u64>) {
+        let old = self.names.remove(path);
+        self.names.extend(inode.map(|it| (path.to_owned(), it)));
+        if let Some(old) = old.filter(|old| self.names.values().all(|it| it != old)) {
+            self.inodes.remove(&old);
+        }
+    }
+
+    fn number(&self, path: &Path) -> io::Result<u64> {
+        Ok(*self.names.get(path).ok_or(io::ErrorKind::NotFound)?)
+    }
+
+    fn get(&self, path: &Path) -> Option<&Inode> {
+        self.inodes.get(self.names.get(path)?)
+    }
+
+    /// Returns the path and the content of each file, in the order of the paths.
+    pub fn iter(&self) -> impl Iterator<Item = (&Path, &[u8])> {
+        self.names
+            .iter()
+            .map(|(path, number)| (&**path, &*self.inodes[number].bytes))
     }
 }
 
@@ -53,18 +126,23 @@ impl Files {
 pub struct Disk(Mutex<State>);
 
 /// The state of a [`Disk`].
+///
+/// A job of the process makes all its calls at once, and waits for its syncs afterwards. Until then, the calls are *unfinished*: if the
+/// process ends, the calls after one of the syncs have never been made.
 #[derive(Debug, Default)]
 struct State {
-    /// The files as the process sees them.
+    /// The files as the process sees them, which is `cached` after the unfinished calls.
+    visible: Files,
+    /// The files in the page cache, which outlives the process.
     cached: Files,
     /// The files as they would certainly survive a power failure.
     durable: Files,
-    /// The changes that are in `cached` but not in `durable`, oldest first.
-    changes: VecDeque<Change>,
-    /// How many changes have become durable so far.
-    completed: usize,
-    /// How many changes have been covered by a sync so far, whether or not that sync has finished.
-    synced: usize,
+    /// The unfinished calls, oldest first.
+    unfinished: VecDeque<Call>,
+    /// The changes in `cached` that the kernel still has to write, oldest first.
+    dirty: Vec<Change>,
+    /// How many calls have finished so far.
+    finished: usize,
     /// The number of syncs that were begun, but whose time hasn't been waited for yet.
     syncs: u32,
     /// How long each sync takes.
@@ -73,29 +151,88 @@ struct State {
     is_full: bool,
     /// True while syncs fail.
     is_failing: bool,
-    /// How often the files were replaced by copies.
-    origin: u64,
+    /// The highest inode number so far. No number is used twice, because a real file's identity includes its time of creation.
+    last_inode: u64,
     /// The file locks. A lock is free when its reference is dead.
     locks: BTreeMap<PathBuf, Weak<()>>,
 }
 
 impl State {
-    /// Makes changes durable until `count` have become durable in total.
-    fn complete(&mut self, count: usize) {
-        while self.completed < count
-            && let Some(change) = self.changes.pop_front()
-        {
-            self.durable.apply(&change);
-            self.completed += 1;
+    fn change(&mut self, change: Change) {
+        self.visible.apply(&change);
+        self.unfinished.push_back(Call::Change(change));
+    }
+
+    /// Prepares a change that leaves a file at least `len` bytes long, and creates the file if necessary. Returns its inode.
+    fn reserve(&mut self, path: &Path, len: usize) -> io::Result<u64> {
+        if self.visible.get(path).is_none() && !self.is_full {
+            self.last_inode += 1;
+            self.change(Change::Link(path.to_owned(), self.last_inode));
         }
+        let inode = self
+            .visible
+            .number(path)
+            .map_err(|_| io::ErrorKind::StorageFull)?;
+        // Linux sets the modification time before it finds out that a write fails.
+        self.change(Change::Touch(inode, host::since_1970()));
+        if self.is_full && self.visible.inode(inode).bytes.len() < len {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        Ok(inode)
+    }
+
+    fn sync(&mut self, inode: Option<u64>) -> io::Result<()> {
+        if self.is_failing {
+            self.unfinished.extend(inode.map(Call::FailedSync));
+            return Err(io::Error::other("input/output error"));
+        }
+        self.unfinished.push_back(Call::Sync(inode));
+        self.syncs += 1;
+        Ok(())
+    }
+
+    /// Finishes calls until `count` have finished in total.
+    fn finish(&mut self, count: usize) {
+        while self.finished < count
+            && let Some(call) = self.unfinished.pop_front()
+        {
+            self.finished += 1;
+            match call {
+                Call::Change(change) => {
+                    self.cached.apply(&change);
+                    self.dirty.push(change);
+                }
+                Call::Sync(inode) => {
+                    for change in self.dirty.extract_if(.., |it| it.inode() == inode) {
+                        self.durable.apply(&change);
+                    }
+                }
+                Call::FailedSync(inode) => self
+                    .dirty
+                    .retain(|it| !matches!(it, Change::Write(of, ..) if *of == inode)),
+            }
+        }
+    }
+
+    /// Ends the process in front of one of its unfinished syncs, or after all of them.
+    fn end_process(&mut self, rng: &mut Rng) {
+        let is_end = |at: &usize| matches!(self.unfinished.get(*at), None | Some(Call::Sync(_)));
+        let ends: Vec<usize> = (0..=self.unfinished.len()).filter(is_end).collect();
+        self.finish(self.finished + rng.pick(&ends));
+        self.forget_process();
+    }
+
+    fn forget_process(&mut self) {
+        self.unfinished.clear();
+        self.locks.clear();
+        (self.visible, self.syncs) = (self.cached.clone(), 0);
     }
 
     /// Forgets all changes that aren't durable.
     fn restart(&mut self) {
-        self.changes.clear();
-        self.locks.clear();
-        (self.synced, self.syncs) = (self.completed, 0);
+        self.dirty.clear();
         self.cached = self.durable.clone();
+        self.forget_process();
     }
 }
 
@@ -114,7 +251,7 @@ impl Disk {
         self.state().is_full = is_full;
     }
 
-    /// Sets whether syncs fail. The changes that a failed sync should have covered stay in the cache, and are lost in a crash.
+    /// Sets whether syncs fail. The writes that a failed sync should have covered stay in the cache, but no later sync stores them.
     pub fn set_failing(&self, is_failing: bool) {
         self.state().is_failing = is_failing;
     }
@@ -125,22 +262,52 @@ impl Disk {
         self.state().durable.clone()
     }
 
-    /// Replaces all files; `Files::default()` wipes the disk. Do this while the machine is off.
+    /// Replaces all files by new files, as `tar` does; `Files::default()` wipes the disk. Do this while the machine is off.
     pub fn restore(&self, files: Files) {
         let mut state = self.state();
+        // The copies must share no inode number with their originals, which may be on another machine.
+        let highest = files.inodes.keys().last().copied().unwrap_or(0);
+        let offset = state.last_inode.max(highest);
+        state.last_inode = offset + highest;
+        state.durable = Files {
+            names: files
+                .names
+                .into_iter()
+                .map(|(path, number)| (path, number + offset))
+                .collect(),
+            inodes: files
+                .inodes
+                .into_iter()
+                .map(|(number, file)| (number + offset, file))
+                .collect(),
+        };
+        state.restart();
+    }
+
+    /// Writes a backup of this same disk over its files, as `cp` does: the files keep their inodes, and get a later modification time. Do
+    /// this while the machine is off.
+    pub fn overwrite(&self, mut files: Files) {
+        let mut state = self.state();
+        let times = state
+            .durable
+            .inodes
+            .values()
+            .chain(files.inodes.values())
+            .map(|it| it.modified);
+        let now = times.max().unwrap_or_default() + Duration::from_secs(1);
+        files.inodes.values_mut().for_each(|it| it.modified = now);
         state.durable = files;
-        state.origin += 1;
         state.restart();
     }
 
     /// Replaces this disk by an empty disk. Returns a function that puts the original disk back, which then doesn't count as a copy. Call
     /// both while the machine is off.
     pub(crate) fn take_out(self: Arc<Self>) -> impl FnOnce() {
-        let (files, origin) = (self.backup(), self.state().origin);
+        let files = self.backup();
         self.restore(Files::default());
         move || {
             let mut state = self.state();
-            (state.durable, state.origin) = (files, origin);
+            state.durable = files;
             state.restart();
         }
     }
@@ -165,25 +332,27 @@ impl Disk {
     /// Panics if there is no such file.
     pub fn corrupt(&self, path: impl AsRef<Path>, change: impl FnOnce(&mut Vec<u8>)) {
         let mut state = self.state();
-        change(
-            state
-                .durable
-                .0
-                .get_mut(path.as_ref())
-                .expect("the file exists"),
-        );
+        let inode = state
+            .durable
+            .number(path.as_ref())
+            .expect("the file exists");
+        change(&mut state.durable.inode(inode).bytes);
         state.restart();
     }
 
     /// Calls `damage` with one of the largest files and a random position in it.
     fn damage(&self, rng: &mut Rng, damage: impl FnOnce(&mut Vec<u8>, usize)) {
         let mut files = self.backup();
-        let largest = files.0.values().map(Vec::len).max().unwrap_or(0);
-        let mut large: Vec<_> = files
-            .0
-            .values_mut()
-            .filter(|file| file.len() > largest / 2)
-            .collect();
+        let largest = files
+            .iter()
+            .map(|(_, bytes)| bytes.len())
+            .max()
+            .unwrap_or(0);
+        files
+            .inodes
+            .retain(|number, _| files.names.values().any(|it| it == number));
+        let contents = files.inodes.values_mut().map(|it| &mut it.bytes);
+        let mut large: Vec<_> = contents.filter(|file| file.len() > largest / 2).collect();
         let chosen = index(rng.below(large.len().max(1) as u64));
         if let Some(file) = large.get_mut(chosen)
             && let Some(last) = file.iter().rposition(|byte| *byte != 0)
@@ -200,38 +369,55 @@ impl Disk {
     /// Returns true while a sync is in progress.
     #[doc(hidden)]
     pub fn is_syncing(&self) -> bool {
-        let state = self.state();
-        state.completed < state.synced
+        self.state()
+            .unfinished
+            .iter()
+            .any(|it| matches!(it, Call::Sync(_)))
     }
 
     /// Makes all changes durable, as if only the process had ended.
     #[doc(hidden)]
     pub fn flush(&self) {
-        self.state().complete(usize::MAX);
+        let state = &mut *self.state();
+        state.finish(usize::MAX);
+        for change in state.dirty.drain(..) {
+            state.durable.apply(&change);
+        }
     }
 
-    /// Simulates a power failure: a random number of the oldest changes that aren't durable survive, and the next write is torn.
+    /// Simulates the end of the process. The next process sees the writes that weren't synced, but a power failure still loses them.
+    pub(crate) fn end_process(&self, rng: &mut Rng) {
+        self.state().end_process(rng);
+    }
+
+    /// Simulates a power failure. Of the unsynced changes of each file, and of the directories, a random number of the oldest changes
+    /// survive, and the next write is torn.
     pub(crate) fn lose_power(&self, rng: &mut Rng) {
-        let mut state = self.state();
-        let kept = state.completed + index(rng.range(0, state.changes.len() as u64));
-        state.complete(kept);
-        if let Some(Change::Write(path, offset, mut bytes)) = state.changes.pop_front() {
-            bytes.truncate(index(rng.below(bytes.len() as u64)));
-            state.durable.apply(&Change::Write(path, offset, bytes));
+        let state = &mut *self.state();
+        state.end_process(rng);
+        for inode in state
+            .dirty
+            .iter()
+            .map(Change::inode)
+            .collect::<BTreeSet<_>>()
+        {
+            let changes: Vec<_> = state
+                .dirty
+                .iter()
+                .filter(|it| it.inode() == inode)
+                .collect();
+            let (kept, lost) = changes.split_at(index(rng.range(0, changes.len() as u64)));
+            for change in kept {
+                state.durable.apply(change);
+            }
+            if let Some(Change::Write(inode, offset, bytes)) = lost.first() {
+                let torn = &bytes[..index(rng.below(bytes.len() as u64))];
+                state
+                    .durable
+                    .apply(&Change::Write(*inode, *offset, torn.into()));
+            }
         }
         state.restart();
-    }
-
-    /// Makes a change that leaves a file at least `len` bytes long.
-    fn change(&self, path: &Path, len: usize, change: Change) -> io::Result<()> {
-        let mut state = self.state();
-        let before = state.cached.0.get(path).map(Vec::len);
-        if state.is_full && before < Some(len) {
-            return Err(io::ErrorKind::StorageFull.into());
-        }
-        state.cached.apply(&change);
-        state.changes.push_back(change);
-        Ok(())
     }
 }
 
@@ -242,23 +428,28 @@ fn index(number: u64) -> usize {
 #[doc(hidden)]
 impl host::Disk for Disk {
     fn read(&self, path: &Path) -> Option<Vec<u8>> {
-        self.state().cached.0.get(path).cloned()
+        Some(self.state().visible.get(path)?.bytes.clone())
     }
 
     fn read_at(&self, path: &Path, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         let state = self.state();
-        let file = state.cached.0.get(path).ok_or(io::ErrorKind::NotFound)?;
+        let file = &state
+            .visible
+            .get(path)
+            .ok_or(io::ErrorKind::NotFound)?
+            .bytes;
         let part = file.get(index(offset)..index(offset) + buffer.len());
         buffer.copy_from_slice(part.ok_or(io::ErrorKind::UnexpectedEof)?);
         Ok(())
     }
 
-    fn len(&self, path: &Path) -> Option<u64> {
-        Some(self.state().cached.0.get(path)?.len() as u64)
-    }
-
-    fn origin(&self) -> u64 {
-        self.state().origin
+    fn metadata(&self, path: &Path) -> Option<FileMetadata> {
+        let files = &self.state().visible;
+        files.get(path).map(|file| FileMetadata {
+            len: file.bytes.len() as u64,
+            identity: files.names[path],
+            modified: Some(file.modified),
+        })
     }
 
     fn lock(&self, path: &Path) -> Option<Arc<()>> {
@@ -269,53 +460,80 @@ impl host::Disk for Disk {
     }
 
     fn write(&self, path: &Path, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        let write = Change::Write(path.to_owned(), index(offset), bytes.to_vec());
-        self.change(path, index(offset) + bytes.len(), write)
-    }
-
-    fn set_len(&self, path: &Path, len: u64) -> io::Result<()> {
-        self.change(
-            path,
-            index(len),
-            Change::SetLen(path.to_owned(), index(len)),
-        )
-    }
-
-    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.change(from, 0, Change::Rename(from.to_owned(), to.to_owned()))
-    }
-
-    fn sync(&self) -> io::Result<()> {
         let mut state = self.state();
-        if state.is_failing {
-            return Err(io::Error::other("input/output error"));
-        }
-        state.synced = state.completed + state.changes.len();
-        state.syncs += 1;
+        let inode = state.reserve(path, index(offset) + bytes.len())?;
+        state.change(Change::Write(inode, index(offset), bytes.to_vec()));
         Ok(())
     }
 
+    fn set_len(&self, path: &Path, len: u64) -> io::Result<()> {
+        let mut state = self.state();
+        let inode = state.reserve(path, index(len))?;
+        state.change(Change::SetLen(inode, index(len)));
+        Ok(())
+    }
+
+    fn set_modified(&self, path: &Path, since_1970: Duration) -> io::Result<()> {
+        let mut state = self.state();
+        let inode = state.visible.number(path)?;
+        state.change(Change::Touch(inode, since_1970));
+        Ok(())
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let mut state = self.state();
+        state.visible.number(from)?;
+        state.change(Change::Rename(from.to_owned(), to.to_owned()));
+        Ok(())
+    }
+
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let mut state = self.state();
+        let inode = state.visible.number(from)?;
+        state.change(Change::Link(to.to_owned(), inode));
+        Ok(())
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        let mut state = self.state();
+        state.visible.number(path)?;
+        state.change(Change::Unlink(path.to_owned()));
+        Ok(())
+    }
+
+    fn sync(&self, path: &Path) -> io::Result<()> {
+        let mut state = self.state();
+        let inode = state.visible.number(path)?;
+        state.sync(Some(inode))
+    }
+
+    fn sync_directories(&self) -> io::Result<()> {
+        self.state().sync(None)
+    }
+
     fn finish(self: Arc<Self>) -> Pin<Box<dyn Future<Output = ()> + Send>> {
-        let (time, count) = {
+        let (syncs, sync_time, count) = {
             let mut state = self.state();
             (
-                state.sync_time * std::mem::take(&mut state.syncs),
-                state.synced,
+                std::mem::take(&mut state.syncs),
+                state.sync_time,
+                state.finished + state.unfinished.len(),
             )
         };
         Box::pin(async move {
-            if !time.is_zero() {
-                tokio::time::sleep(time).await;
+            // A job without a sync must not finish the syncs of other jobs early.
+            if syncs > 0 {
+                if !sync_time.is_zero() {
+                    tokio::time::sleep(sync_time * syncs).await;
+                }
+                self.state().finish(count);
             }
-            self.state().complete(count);
         })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use host::Disk as _;
 
     use super::*;
@@ -323,18 +541,39 @@ mod tests {
     #[tokio::test]
     async fn a_power_failure_keeps_what_was_synced_and_any_beginning_of_the_rest() {
         let (path, mut seen) = (Path::new("log"), BTreeSet::new());
-        for seed in 0..40 {
+        for seed in 0..100 {
             let disk = Arc::new(Disk::default());
             disk.write(path, 0, b"a").unwrap();
-            disk.sync().unwrap();
+            disk.sync(path).unwrap();
+            disk.sync_directories().unwrap();
             Arc::clone(&disk).finish().await;
             disk.write(path, 1, b"bc").unwrap();
-            disk.sync().unwrap();
+            disk.sync(path).unwrap();
             assert!(disk.is_syncing());
             disk.lose_power(&mut Rng::new(seed));
             seen.insert(String::from_utf8(disk.read(path).unwrap()).unwrap());
         }
         assert_eq!(Vec::from_iter(seen), ["a", "ab", "abc"]);
+    }
+
+    #[tokio::test]
+    async fn a_write_whose_sync_has_failed_outlives_its_process_but_no_power_failure() {
+        let (disk, path, rng) = (
+            Arc::new(Disk::default()),
+            Path::new("log"),
+            &mut Rng::new(1),
+        );
+        disk.write(path, 0, b"a").unwrap();
+        disk.set_failing(true);
+        disk.sync(path).unwrap_err();
+        disk.set_failing(false);
+        disk.end_process(rng);
+        assert_eq!(disk.read(path).unwrap(), b"a");
+        disk.sync(path).unwrap();
+        disk.sync_directories().unwrap();
+        Arc::clone(&disk).finish().await;
+        disk.lose_power(rng);
+        assert_eq!(disk.read(path).unwrap(), b"");
     }
 
     #[test]

@@ -162,6 +162,18 @@ impl SimHosts {
         self.system(name).set_paused(false);
     }
 
+    /// Kills a host's process, and starts it again at once. Unlike [`Sim::bounce`], this keeps the page cache: the new process reads what
+    /// the old process hasn't synced, and a later power failure may still lose those writes.
+    ///
+    /// # Panics
+    /// Panics if there is no such host.
+    pub fn restart_process(&self, sim: &mut Sim<'_>, name: &str) {
+        let system = self.system(name);
+        system.set_keeps_power(true);
+        sim.bounce(name);
+        system.set_keeps_power(false);
+    }
+
     /// Returns a host's disk.
     ///
     /// # Panics

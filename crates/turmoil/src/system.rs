@@ -89,6 +89,8 @@ struct State {
     paused: Option<Vec<Waker>>,
     /// True if a task of the process has panicked.
     has_panicked: bool,
+    /// True while the process is being killed, which leaves the page cache as it is.
+    keeps_power: bool,
     /// Host names that resolve to another address than the turmoil host of that name.
     aliases: BTreeMap<String, IpAddr>,
     /// The machine's source of randomness.
@@ -152,6 +154,7 @@ impl System {
             network: None,
             paused: None,
             has_panicked: false,
+            keeps_power: false,
             aliases: BTreeMap::new(),
             rng,
         };
@@ -244,12 +247,21 @@ impl System {
         self.state().has_panicked
     }
 
-    /// Simulates a power failure, after the process has ended.
+    /// Sets whether the machine keeps its power, and so its page cache, when its process ends.
+    pub(crate) fn set_keeps_power(&self, keeps_power: bool) {
+        self.state().keeps_power = keeps_power;
+    }
+
+    /// Simulates a power failure after the process has ended, unless the process was only killed.
     pub fn switch_off(&self) {
         let mut state = self.state();
         state.paused = None;
         state.outgoing.clear();
-        self.disk.lose_power(&mut state.rng);
+        if state.keeps_power {
+            self.disk.end_process(&mut state.rng);
+        } else {
+            self.disk.lose_power(&mut state.rng);
+        }
     }
 }
 

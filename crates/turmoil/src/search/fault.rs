@@ -24,6 +24,9 @@ pub(super) const SUPPORTED: [&[FaultKind]; 5] = [
 /// The kinds that need a spare machine for each host.
 pub(super) const SPARE: &[FaultKind] = &[FaultKind::Twin, FaultKind::Neighbour];
 
+/// The kinds that need the disks of another cluster.
+pub(super) const FOREIGN: &[FaultKind] = &[FaultKind::ForeignDisk, FaultKind::Neighbour];
+
 /// The kinds that exchange a machine or a disk, and later put it back. A run has at most one such fault.
 pub(super) const EXCHANGES: &[FaultKind] = &[
     FaultKind::OldDiskReturns,

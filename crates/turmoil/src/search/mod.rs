@@ -136,20 +136,28 @@ impl Search {
     /// Panics if `RINGWRIGHT_SEED` or `RINGWRIGHT_FAULTS` holds anything but decimal numbers.
     pub fn find(&self, test: impl Fn(&mut Trial) -> turmoil::Result + Sync) -> Option<Failure> {
         let command = seeds::test_command();
-        let mut foreign = BTreeMap::new();
-        if [FaultKind::ForeignDisk, FaultKind::Neighbour]
-            .iter()
-            .any(|it| self.kinds.contains(it))
-        {
-            let mut earlier = Trial::new(u64::MAX, &[]);
+        let disks_of_other_cluster = |seed| {
+            let mut earlier = Trial::of_other_cluster(seed);
             // This run only produces the disks of another cluster. If the test fails without faults, it fails again below.
             let _ = catch_unwind(AssertUnwindSafe(|| test(&mut earlier)));
-            foreign = earlier.disks();
+            earlier.disks()
+        };
+        let mut foreign = BTreeMap::new();
+        if fault::FOREIGN.iter().any(|it| self.kinds.contains(it)) {
+            foreign = disks_of_other_cluster(u64::MAX);
         }
-        let attempt = |seed, only| {
-            let mut trial = Trial::new(seed, &self.kinds);
-            (trial.only, trial.foreign) = (only, foreign.clone());
-            let error = match catch_unwind(AssertUnwindSafe(|| test(&mut trial))) {
+        let attempt = |seed, only: Option<Vec<usize>>| {
+            let run = |foreign| {
+                let mut trial = Trial::new(seed, &self.kinds);
+                (trial.only, trial.foreign) = (only.clone(), foreign);
+                (catch_unwind(AssertUnwindSafe(|| test(&mut trial))), trial)
+            };
+            let (mut result, mut trial) = run(foreign.clone());
+            // A test may choose its hosts by the seed.
+            if trial.lacks_foreign_disk() {
+                (result, trial) = run(disks_of_other_cluster(seed));
+            }
+            let error = match result {
                 Ok(Ok(())) if !trial.has_run => {
                     "the test hasn't called `Trial::run`, so it had no faults".into()
                 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use ringwright_faults::{FaultGenerator, FaultKind, NARROW_KBIT, Rng, SLOW_SYNC, minority, swarm};
 use turmoil::{Builder, Sim};
 
-use super::fault::{EXCHANGES, Fault, OFF, SPARE};
+use super::fault::{EXCHANGES, FOREIGN, Fault, OFF, SPARE};
 use crate::disk::Files;
 use crate::hosts::SimHosts;
 
@@ -109,6 +109,14 @@ impl Trial {
             roster: Roster::default(),
             may_boot_spare: Rc::default(),
             rng,
+        }
+    }
+
+    /// Creates a run without faults that shows this seed to the test, but whose cluster has another identity than the seed's own cluster.
+    pub(super) fn of_other_cluster(seed: u64) -> Self {
+        Self {
+            seed,
+            ..Self::new(u64::MAX, &[])
         }
     }
 
@@ -211,6 +219,9 @@ impl Trial {
         let only = self.only.as_ref();
         self.faults
             .retain(|it| only.is_none_or(|only| only.contains(&it.number)));
+        if self.lacks_foreign_disk() {
+            return Err("the run that makes another cluster's disks has had other hosts".into());
+        }
         run_until(sim, start)?;
         let backups = self.disks();
         let edges = self
@@ -232,6 +243,12 @@ impl Trial {
         sim.run()
     }
 
+    /// Returns true if a fault needs the disk of a host that the other cluster doesn't have. An empty disk would be a different fault.
+    pub(super) fn lacks_foreign_disk(&self) -> bool {
+        let mut faults = self.faults.iter();
+        faults.any(|it| FOREIGN.contains(&it.kind) && !self.foreign.contains_key(&it.hosts[0]))
+    }
+
     /// Returns what is on the hosts' disks now.
     pub(super) fn disks(&self) -> BTreeMap<String, Files> {
         let files = |name: &String| (name.clone(), self.hosts.disk(name).backup());
@@ -248,9 +265,14 @@ impl Trial {
         }
         let hosts = u32::try_from(names.len()).expect("few hosts");
         let name = |host: u32| names[host as usize - 1].clone();
+        let fewest_voters = if kinds.contains(&FaultKind::Resize) {
+            Fault::kept_hosts(names.len())
+        } else {
+            names.len()
+        };
         let mut generator = FaultGenerator {
-            // No protocol can keep its data if a majority loses its disks.
-            damaged_max: (names.len().max(3) - 1) / 2,
+            // No protocol can keep its data if a majority loses its disks, even if only the shrunken cluster's majority does.
+            damaged_max: (fewest_voters.max(3) - 1) / 2,
             exclusive: &[&[FaultKind::Resize], EXCHANGES],
             ..FaultGenerator::new(
                 hosts,
@@ -404,9 +426,12 @@ impl Trial {
                     K::FlippedBit => disk.flip_bit(fault.drawn.seed),
                     K::Wiped => disk.restore(Files::default()),
                     K::LostEnd => disk.lose_end(fault.drawn.seed),
+                    K::OldBackup if fault.drawn.seed % 2 == 0 => {
+                        disk.overwrite(backups[name].clone())
+                    }
                     K::OldBackup => disk.restore(backups[name].clone()),
                     K::ForeignDisk => {
-                        disk.restore(self.foreign.get(name).cloned().unwrap_or_default());
+                        disk.restore(self.foreign[name].clone());
                     }
                     _ => {}
                 }
