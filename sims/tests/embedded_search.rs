@@ -143,8 +143,8 @@ impl Program {
                         .insert(self.name.clone(), status.voters.len());
                 }
                 if std::mem::take(&mut needs_backup) {
-                    // The backup goes on without its future.
-                    let _ = timeout(Duration::ZERO, ledger.backup("/backup")).await;
+                    let ledger = ledger.clone();
+                    ringwright::spawn(async move { ledger.backup("/backup").await });
                 }
             }
             sleep(Duration::from_millis(300)).await;
@@ -279,13 +279,9 @@ impl Observations {
     }
 }
 
-fn trial(trial: &mut Trial) -> turmoil::Result {
-    let (mut sim, notes) = (
-        trial.builder().build(),
-        Rc::<RefCell<Observations>>::default(),
-    );
-    // With a seed, `RUST_LOG=info` shows the nodes' logs.
-    let _log = EnvFilter::try_from_default_env().ok().map(|filter| {
+/// Prints the nodes' logs with the simulated time until the result is dropped, if `RUST_LOG` is set.
+pub(crate) fn show_logs() -> Option<impl Sized> {
+    EnvFilter::try_from_default_env().ok().map(|filter| {
         let time: fn(&mut Writer<'_>) -> fmt::Result = |out| {
             write!(
                 out,
@@ -297,7 +293,15 @@ fn trial(trial: &mut Trial) -> turmoil::Result {
             .with_timer(time)
             .with_target(false);
         log.with_env_filter(filter).set_default()
-    });
+    })
+}
+
+fn trial(trial: &mut Trial) -> turmoil::Result {
+    let (mut sim, notes) = (
+        trial.builder().build(),
+        Rc::<RefCell<Observations>>::default(),
+    );
+    let _log = show_logs();
     let hosts = if trial.seed() % 4 == 1 { 5 } else { 3 };
     let names: Vec<String> = (1..=hosts).map(|id| format!("n{id}")).collect();
     let is_large = trial.seed() % 16 == 2 && trial.latency() < Duration::from_millis(10);
@@ -407,7 +411,7 @@ fn until_all_serve(
     Ok(())
 }
 
-fn seeds(usually: u64) -> Range<u64> {
+pub(crate) fn seeds(usually: u64) -> Range<u64> {
     let count = std::env::var("RINGWRIGHT_SCHEDULES").ok();
     0..count.map_or(usually, |count| count.parse().unwrap())
 }

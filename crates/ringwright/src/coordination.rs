@@ -8,6 +8,7 @@ use std::ops::ControlFlow::{self, Break};
 use std::task::{Context, Poll};
 
 use ringwright_map::VecMap;
+use ringwright_replica::format::FORMAT;
 use ringwright_runtime::host;
 use ringwright_runtime::{BoxFuture, CoordinationRunner};
 use ringwright_stack::coordination::{
@@ -234,9 +235,12 @@ impl CoordinationRunner for Coordination {
                     hosted.save_registry(registry);
                 }
             }
-            Output::Undecodable(count) => warn!(
-                "{count} datagram(s) about leases or replicas couldn't be decoded so far: does a node run another version?"
+            Output::Undecodable(count, Some(format)) => warn!(
+                "{count} datagram(s) were dropped so far: a node writes format {format}, and this release of ringwright reads format {FORMAT}"
             ),
+            Output::Undecodable(count, None) => {
+                warn!("{count} datagram(s) about leases or replicas couldn't be decoded so far")
+            }
             output => {
                 if let Some(publisher) = &mut self.publisher {
                     publisher.on_output(output);

@@ -19,6 +19,7 @@ use bytes::Bytes;
 use ringwright_knet::{self as knet, Credentials, LinkStatus, NODES_MAX};
 use ringwright_map::VecMap;
 use ringwright_replica::Identity;
+use ringwright_replica::format::FORMAT;
 use ringwright_runtime::{BoundKnet, Contact, Knet, files, host};
 use ringwright_stack::coordination::{ClusterInput, Topic, View};
 use ringwright_stack::ring::timing::{Timing, TimingKeys};
@@ -247,6 +248,17 @@ impl PeerDirectory {
                 .flatten();
             let text = String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned();
             let lines = text.lines().filter_map(|line| line.split_once(' '));
+            let format = lines.clone().find(|(word, _)| *word == "format");
+            if let Some(format) = format
+                .and_then(|it| it.1.parse::<u8>().ok())
+                .filter(|it| *it != FORMAT)
+            {
+                warn!(
+                    "the file `{FILE}` has format {format} and not format {FORMAT}, so it is neither used nor changed"
+                );
+                this.path = None;
+                return this;
+            }
             if let Some((_, key)) = lines.clone().find(|(word, _)| *word == "key") {
                 this.keys.resume(key.parse().unwrap_or_default());
             }
@@ -472,7 +484,7 @@ impl PeerDirectory {
             (self.keys.present, self.is_changed) = (next, true);
         }
         let peers = || registry.peers().iter().map(|(id, it)| (*id, &*it.address));
-        let text = format!("key {}\n", self.keys.present.fingerprint());
+        let text = format!("format {FORMAT}\nkey {}\n", self.keys.present.fingerprint());
         let text = peers().fold(text, |mut text, (id, address)| {
             let _ = writeln!(text, "{id} {address}");
             text

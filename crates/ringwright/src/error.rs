@@ -13,7 +13,8 @@ use ringwright_replica::{CommandExcerpt, Status, Stop, UnavailabilityReason};
 pub enum Effect {
     /// The call has changed nothing, and never will. It is safe to repeat.
     None,
-    /// The call may have taken effect, or may take effect later, but at most once.
+    /// The call may have taken effect, or may take effect later, but at most once. Even a read that doesn't show the effect proves
+    /// nothing, so only repeat a command under its [request id](crate::Replica::apply_once).
     Unknown,
     /// The call has taken effect.
     Applied,
@@ -107,6 +108,14 @@ pub enum Refusal {
     /// These nodes were named as the new voters, but aren't running the replica on this ring.
     #[error("the new voters must run their replicas on this ring, but these don't: {}", list(.0))]
     Absent(BTreeSet<u32>),
+    /// The command with this index can't be skipped, because this node doesn't wait in front of it after a panic.
+    #[error(
+        "this node hasn't panicked at command {0}: `status().stall` names the command that it can't apply"
+    )]
+    NotPanicked(u64),
+    /// The command can't be skipped, because these nodes have applied it, and may have acknowledged it.
+    #[error("node {} has applied the command: go back to that node's release, or stop that node to skip the command anyway", list(.0))]
+    AppliedBy(BTreeSet<u32>),
     /// This hang timeout is less than 100 ms.
     #[error("the hang timeout is {0:?}, and must be at least 100ms")]
     HangTimeoutTooShort(Duration),
@@ -140,6 +149,17 @@ pub enum Ended {
     /// This version of the program can't decode a committed command. The replica keeps its log.
     #[error("{0} was written by another version of this program")]
     UnknownCommand(CommandExcerpt),
+    /// This [version](crate::State::VERSION) of the state is in force, and the program only knows earlier versions. The replica keeps its log.
+    #[error("{}: start the newer release", Stop::Outdated(*.0))]
+    Outdated(u32),
+    /// This node's [`Storage`](crate::replica::Storage) has commands that the other nodes have lost or skipped. It is left as it is.
+    #[error(
+        "its store has commands that the other nodes lack. To join them, move the store and the replica's files away, but keep them"
+    )]
+    Diverged,
+    /// A program has called [`Node::delete_replica`](crate::Node::delete_replica). Opening the name again creates a new replica.
+    #[error("it was deleted")]
+    Deleted,
     /// Any other reason, which the text gives. For example, a state can't be loaded or saved, or its runtime is gone. All files are kept.
     #[error("{0}")]
     Failed(String),
@@ -160,11 +180,13 @@ impl Ended {
         Self::Failed("its node has ended".into())
     }
 
-    /// Converts the reason why the voters have excluded a replica.
+    /// Converts the reason why a replica can't go on.
     pub(crate) fn of_stop(stop: Stop) -> Self {
         match stop {
             Stop::Retired => Self::Retired,
             Stop::ShutOut => Self::ShutOut,
+            Stop::Outdated(version) => Self::Outdated(version),
+            Stop::Deleted(_) => Self::Deleted,
         }
     }
 }
@@ -181,6 +203,10 @@ pub struct Waiting {
     pub unavailability: Option<UnavailabilityReason>,
     /// Why this node can't write the replica's log, if it can't.
     pub disk_error: Option<io::ErrorKind>,
+    /// The index of the command that this node can't apply, as in [`Status::stall`].
+    pub stall: Option<u64>,
+    /// The replicas that hold up a change of the peers, as in [`Members::awaited_replicas`](crate::Members::awaited_replicas).
+    pub replicas: BTreeSet<String>,
 }
 
 impl From<Status> for Waiting {
@@ -189,7 +215,8 @@ impl From<Status> for Waiting {
             reachable: &(&status.awaited & &status.members) - &status.silent,
             nodes: status.awaited,
             unavailability: status.unavailability,
-            disk_error: None,
+            stall: status.stall.map(|(command, _)| command.index),
+            ..Self::default()
         }
     }
 }
@@ -209,6 +236,16 @@ impl fmt::Display for Waiting {
         }
         if let Some(error) = self.disk_error {
             write!(f, "; this node can't write its log: {error}")?;
+        }
+        if let Some(index) = self.stall {
+            write!(f, "; this node can't apply command {index}")?;
+        }
+        if !self.replicas.is_empty() {
+            write!(
+                f,
+                "; the replicas {:?} must be open on their old and new voters until these have caught up",
+                self.replicas
+            )?;
         }
         let absent = &self.nodes - &self.reachable;
         match (self.reachable.is_empty(), self.unavailability) {

@@ -146,12 +146,12 @@ async fn commands_fail_without_a_majority() {
     for error in [
         replica.apply(1).await.unwrap_err(),
         replica.read(|_| 0).await.unwrap_err(),
+        replica.peek(|_| 0).await.unwrap_err(),
     ] {
         let is_named =
             matches!(&error, ApplyError::Unavailable(it) if it.nodes.is_superset(&[2, 3].into()));
         assert!(is_named && error.to_string().ends_with("2, 3"), "{error}");
     }
-    assert_eq!(replica.peek(|list| list.0.len()).await, Ok(0));
     let again = open().in_memory().await;
     assert!(again.unwrap_err().to_string().contains("already"));
 }

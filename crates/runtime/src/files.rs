@@ -44,12 +44,27 @@ impl File {
         }
     }
 
+    /// Makes the content and the modification time durable.
+    pub fn sync_all(&self) -> io::Result<()> {
+        match self {
+            Self::Real(file) => file.sync_all(),
+            Self::Simulated(disk, path) => disk.sync(path),
+        }
+    }
+
     /// Fills the buffer from an offset in bytes.
     pub fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         match self {
             Self::Real(file) => platform::read_exact_at(file, buffer, offset),
             Self::Simulated(disk, path) => disk.read_at(path, offset, buffer),
         }
+    }
+
+    /// Returns the file's first `len` bytes, or all bytes of a shorter file.
+    pub fn read_start(&self, len: usize) -> io::Result<Vec<u8>> {
+        let mut bytes =
+            vec![0; usize::try_from(self.metadata()?.len).map_or(len, |all| all.min(len))];
+        self.read_exact_at(&mut bytes, 0).map(|()| bytes)
     }
 
     /// Sets the file's modification time.
@@ -68,7 +83,9 @@ impl File {
                 FileMetadata {
                     len: found.len(),
                     identity: platform::file_identity(file)?,
-                    modified: platform::last_write(&found)
+                    modified: found
+                        .modified()
+                        .ok()
                         .and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok()),
                 }
             }
@@ -126,7 +143,8 @@ pub fn exists(path: &Path) -> bool {
     )
 }
 
-fn rename(from: &Path, to: &Path) -> io::Result<()> {
+/// Renames a file, without making the new name durable.
+pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     disk().map_or_else(|| fs::rename(from, to), |disk| disk.rename(from, to))
 }
 
@@ -209,14 +227,32 @@ pub fn keep_copy(path: &Path, copy: &Path) -> io::Result<()> {
     keep().map_err(|error| with_path(copy, &error))
 }
 
-/// Renames a damaged file to an unused name: `a.xml` to `a.damaged-1.xml`.
-pub fn set_aside(path: &Path) -> io::Result<PathBuf> {
+/// Returns a name for keeping a file that no earlier file has: for `a.xml` and the reason `damaged`, that is `a.damaged-1.xml`.
+pub fn unused_name(path: &Path, reason: &str) -> PathBuf {
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let extension = path.extension().map(|end| end.to_string_lossy());
     let extension = extension.map_or(String::new(), |end| format!(".{end}"));
-    let name = |number| path.with_file_name(format!("{stem}.damaged-{number}{extension}"));
+    let name = |number| path.with_file_name(format!("{stem}.{reason}-{number}{extension}"));
     let free = (1..u32::MAX).map(name).find(|it| !exists(it));
-    let aside = free.unwrap_or_else(|| name(u32::MAX));
+    free.unwrap_or_else(|| name(u32::MAX))
+}
+
+/// Renames a damaged file to an [unused name](unused_name).
+pub fn set_aside(path: &Path) -> io::Result<PathBuf> {
+    let aside = unused_name(path, "damaged");
     rename(path, &aside).map_err(|error| with_path(&aside, &error))?;
+    Ok(aside)
+}
+
+/// Keeps a file under a second, [unused name](unused_name), before the caller replaces the file. The new name is durable with the next
+/// [`publish`] in that directory.
+pub fn rescue(path: &Path, reason: &str) -> io::Result<PathBuf> {
+    let aside = unused_name(path, reason);
+    // A link needs no space, but some file systems have none.
+    if link(path, &aside).is_err()
+        && let Some(content) = read(path)?
+    {
+        replace(private_files::directory_of(path), &aside, &content)?;
+    }
     Ok(aside)
 }

@@ -17,13 +17,29 @@ use crate::platform;
 pub(crate) fn open_data_directory(directory: &Path) -> io::Result<()> {
     // Each replica opens the directory again.
     static WARNING: Once = Once::new();
-    let found = platform::create_directory(directory).and_then(|()| fs::metadata(directory));
+    let found = create_durably(directory).and_then(|()| fs::metadata(directory));
     let access = platform::access(&found.map_err(|error| with_path(directory, &error))?);
     if access.is_world_writable && !access.is_sticky {
         let shown = directory.display();
         WARNING.call_once(|| {
             warn!("every user can write to {shown}, and so replace this node's files");
         });
+    }
+    Ok(())
+}
+
+/// Creates a directory and its parents, so that a power failure doesn't take the synced files in it away with its name.
+fn create_durably(directory: &Path) -> io::Result<()> {
+    let missing: Vec<_> = directory
+        .ancestors()
+        .take_while(|it| !it.as_os_str().is_empty() && !it.exists())
+        .collect();
+    platform::create_directory(directory)?;
+    for path in missing {
+        // A parent that this user may write to but not read can't be synced.
+        if let Ok(parent) = platform::open_directory(directory_of(path)) {
+            parent.sync_all()?;
+        }
     }
     Ok(())
 }
@@ -37,7 +53,7 @@ pub(crate) fn open_data_directory(directory: &Path) -> io::Result<()> {
 /// directories such as `/tmp` are accepted.
 pub fn open_directory(directory: &Path) -> io::Result<()> {
     let open = || {
-        platform::create_directory(directory)?;
+        create_durably(directory)?;
         // The path may be a symbolic link. Its owner is checked too, because that user could point it elsewhere.
         refuse_foreign_owner(&fs::symlink_metadata(directory)?)?;
         let found = fs::metadata(directory)?;

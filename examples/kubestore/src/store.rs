@@ -343,9 +343,35 @@ impl Checkpoint for Snapshot {
     fn write(&mut self, snapshot: &mut dyn Write) -> io::Result<()> {
         Ok(self.write_tables(snapshot)?)
     }
+
+    fn digest(&mut self) -> io::Result<Option<u64>> {
+        Ok(Some(self.hash_visible_data()?))
+    }
 }
 
 impl Snapshot {
+    /// Hashes all that a client can read. Compacted versions are left out, because a member that has fetched a snapshot frees them later.
+    fn hash_visible_data(&self) -> Result<u64> {
+        let Counters { revision, compacted, .. } = self.counters;
+        let (versions, records) = (self.data.open_table(VERSIONS)?, self.data.open_table(RECORDS)?);
+        let keys = Keys { versions, records, revision, compacted };
+        let mut hash = xxhash_rust::xxh3::Xxh3::new();
+        hash.update([revision, compacted].map(i64::to_le_bytes).as_flattened());
+        for lease in self.data.open_table(LEASES)?.iter()? {
+            let (id, (ttl, deadline)) = lease.map(|(id, times)| (id.value(), times.value()))?;
+            hash.update([id, ttl, deadline].map(i64::to_le_bytes).as_flattened());
+        }
+        for record in keys.records.iter()? {
+            let (position, bytes) = record.map(|(position, bytes)| (position.value(), bytes))?;
+            let is_visible = position.0 >= compacted
+                || keys.find(&PbKeyValue::decode(bytes.value())?.key, compacted)?.is_some_and(|it| it.0 == position);
+            if is_visible {
+                hash.update(bytes.value());
+            }
+        }
+        Ok(hash.digest())
+    }
+
     fn write_tables(&self, to: &mut dyn Write) -> Result<()> {
         let (leases, records) = (self.data.open_table(LEASES)?, self.data.open_table(RECORDS)?);
         let head = [

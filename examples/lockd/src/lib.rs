@@ -55,6 +55,11 @@ impl State for Locks {
         self.now = now;
     }
 
+    fn set_epoch(&mut self, epoch: u64) {
+        // A restore has undone commands whose tokens clients may still hold. The epoch is above all of those tokens.
+        self.last = self.last.max(epoch);
+    }
+
     fn timer(&self) -> Option<(Duration, Command)> {
         // A service with many thousands of sessions would keep them sorted by their deadlines.
         Some((self.sessions.values().map(|(_, deadline)| *deadline).min()?, Command::Expire))

@@ -23,6 +23,7 @@ fn a_panic_neither_repeats_nor_loses_a_change() {
     lab.add(&lists[2], "a").unwrap();
     assert_eq!(drain(&mut quick), Ok(vec![(1, "a".into())]));
     lab.add(&lists[1], "boom").unwrap_err();
+    lab.skip(&lists[0], 2).unwrap();
     lab.add(&lists[2], "b").unwrap();
     assert_eq!(drain(&mut quick), Ok(vec![(3, "b".into())]));
     assert_eq!(drain(&mut slow), Ok(vec![(1, "a".into()), (3, "b".into())]));
@@ -94,4 +95,27 @@ fn a_node_that_was_a_little_behind_gets_the_commands_that_snapshots_have_replace
     let third = lab.open(3, List::default());
     assert_eq!(lab.read(&third).unwrap().len(), 71);
     assert_eq!(drain(&mut third.1.changes(1)).unwrap().len(), 70);
+}
+
+#[test]
+fn a_reader_from_before_a_restore_is_told_of_each_new_epoch() {
+    let mut lab = Lab::single(1);
+    let [mut list] = lab.lists();
+    lab.call(&list, async |it| it.backup("/backup").await)
+        .unwrap();
+    for _ in 0..2 {
+        lab.add(&list, "undone").unwrap();
+        let undone = lab.status(&list).commands;
+        list = lab.restore_alone(List::default());
+        let mut old = list.1.changes(undone);
+        let (epoch, ()) = lab
+            .call(&list, async |it| it.read_indexed(|_| ()).await)
+            .unwrap();
+        assert_eq!(lab.add(&list, "new"), Ok(1));
+        assert_eq!(drain(&mut old), Err(ChangesError::NewEpoch(epoch)));
+        assert_eq!(
+            drain(&mut list.1.changes(epoch)),
+            Ok(vec![(epoch + 1, "new".into())])
+        );
+    }
 }

@@ -5,8 +5,11 @@
 mod changes;
 mod cluster;
 mod damage;
+mod divergence;
+mod formats;
 mod handles;
 mod identity;
+mod lifecycle;
 mod own_resources;
 mod own_store;
 mod retries;
@@ -14,13 +17,14 @@ mod service;
 mod sick;
 mod stateful_set;
 mod time;
+mod votes;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, Machine, OpenError, Replication, RequestId};
+use ringwright::replica::{ApplyError, Machine, OpenError, Replication, RequestId, Status};
 use ringwright::{Builder, Node, Replica, State};
 use ringwright_turmoil::Files;
 use ringwright_turmoil::SimHosts;
@@ -193,6 +197,39 @@ impl Lab {
     ) -> Result<usize, ApplyError> {
         let text = text.to_owned();
         self.call(on, async |it| it.apply(text).await)
+    }
+
+    fn status<S: Machine>(&mut self, on: &HostReplica<S>) -> Status {
+        self.call(on, async |it| it.status().await).unwrap()
+    }
+
+    fn skip<S: Machine>(&mut self, on: &HostReplica<S>, index: u64) -> Result<(), ApplyError> {
+        self.call(on, async move |it| it.skip(index).await)
+    }
+
+    /// Deletes the replica of a single node, and creates it again from `/backup`.
+    fn restore_alone<S: Machine>(&mut self, state: S) -> HostReplica<S> {
+        self.on(1, async |node| node.delete_replica("list").await)
+            .unwrap();
+        self.open_with(1, state, |it| it.restore("/backup"))
+            .unwrap()
+    }
+
+    /// Returns the names of the files that the replica `list` has on a host, without their common beginning.
+    fn files(&self, id: u32) -> Vec<String> {
+        let disk = self.hosts.disk(&name(id));
+        disk.flush();
+        disk.backup()
+            .iter()
+            .filter_map(|(path, _)| {
+                Some(
+                    path.file_name()?
+                        .to_str()?
+                        .strip_prefix("replica-list.")?
+                        .into(),
+                )
+            })
+            .collect()
     }
 
     fn request_id<S: Machine>(&mut self, on: &HostReplica<S>) -> RequestId {

@@ -10,7 +10,7 @@ use super::{HostReplica, Lab};
 
 /// A database that outlives its host's process.
 #[derive(Clone, Default)]
-struct Database(Arc<Mutex<Tables>>);
+pub(super) struct Database(Arc<Mutex<Tables>>);
 
 #[derive(Default)]
 struct Tables {
@@ -22,9 +22,18 @@ struct Tables {
     is_failing: bool,
     /// True if the database can tell its earlier replies.
     has_replies: bool,
+    /// The epoch of the last command.
+    epoch: u64,
 }
 
-struct View(Database, (u64, String));
+impl Database {
+    /// Changes the data behind the replica's back.
+    pub(super) fn damage(&self) {
+        self.0.lock().unwrap().current.1.make_ascii_uppercase();
+    }
+}
+
+pub(super) struct View(Database, (u64, String));
 
 impl Storage for Database {
     type Command = String;
@@ -36,9 +45,16 @@ impl Storage for Database {
         if tables.is_failing {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        assert_eq!(std::mem::replace(&mut tables.current.0, index) + 1, index);
+        assert_eq!(
+            std::mem::replace(&mut tables.current.0, index).max(tables.epoch) + 1,
+            index
+        );
         tables.current.1 += &text;
         Ok(tables.current.1.len())
+    }
+
+    fn set_epoch(&mut self, epoch: u64) {
+        self.0.lock().unwrap().epoch = epoch;
     }
 
     fn reply(&self, index: u64) -> io::Result<Option<usize>> {
@@ -72,7 +88,7 @@ impl Checkpoint for View {
     }
 }
 
-fn text(lab: &mut Lab, on: &HostReplica<WithStorage<Database>>) -> String {
+pub(super) fn text(lab: &mut Lab, on: &HostReplica<WithStorage<Database>>) -> String {
     lab.call(on, async |it| {
         it.read(|it| it.0.0.lock().unwrap().current.1.clone()).await
     })
@@ -159,4 +175,40 @@ fn a_retry_after_a_restart_is_not_applied_again_and_gets_the_reply_that_the_stor
     for replica in &after {
         assert_eq!(text(&mut lab, replica), "aaaaaab");
     }
+}
+
+#[test]
+fn a_backup_is_only_restored_into_an_empty_store_which_then_survives_restarts() {
+    let (mut lab, [used, empty]) = (Lab::single(1), [(); 2].map(|()| Database::default()));
+    let store = lab.open(1, WithStorage(used.clone()));
+    lab.add(&store, "a").unwrap();
+    lab.call(&store, async |it| it.backup("/backup").await)
+        .unwrap();
+    lab.add(&store, "b").unwrap();
+    let refused = lab.restore_alone(WithStorage(used.clone()));
+    lab.add(&refused, "c").unwrap_err();
+    assert_eq!(used.0.lock().unwrap().current.1, "ab");
+    drop(refused);
+    let restored = lab.restore_alone(WithStorage(empty.clone()));
+    // This snapshot is in the new epoch, of which the store has no command yet.
+    lab.call(&restored, async |it| it.backup("/backup").await)
+        .unwrap();
+    lab.reboot(1);
+    let again = lab.open(1, WithStorage(empty));
+    assert_eq!(lab.add(&again, "c"), Ok(2));
+}
+
+#[test]
+fn a_store_with_more_commands_than_the_cluster_is_kept_before_it_is_replaced() {
+    let (mut lab, full) = (Lab::new(3, 1), Database::default());
+    full.0.lock().unwrap().current = (8, "precious".into());
+    let [first, _second] = [1, 2].map(|id| lab.open(id, WithStorage(Database::default())));
+    lab.add(&first, "a").unwrap();
+    let third = lab.open(3, WithStorage(full));
+    assert_eq!(text(&mut lab, &third), "a");
+    let files = lab.hosts.disk("n3").backup();
+    assert!(files.iter().any(
+        |(path, bytes)| path.ends_with("replica-list.replaced-1.store")
+            && bytes.ends_with(b"precious")
+    ));
 }

@@ -43,6 +43,8 @@ fn an_id_belongs_to_its_first_command_even_if_that_has_panicked() {
     let mut lab = Lab::new(3, 1);
     let lists = lab.lists::<3>();
     let id = lab.request_id(&lists[0]);
+    lab.add_once(&lists[0], id, "boom").unwrap_err();
+    lab.skip(&lists[1], 1).unwrap();
     for list in &lists {
         assert_eq!(lab.add_once(list, id, "boom"), Err(ApplyError::Panicked));
         assert_eq!(lab.add_once(list, id, "a"), Err(ApplyError::RequestReused));
@@ -51,24 +53,22 @@ fn an_id_belongs_to_its_first_command_even_if_that_has_panicked() {
 }
 
 #[test]
-fn a_restored_replica_refuses_the_ids_from_before_its_backup() {
+fn a_restored_replica_refuses_the_ids_of_the_earlier_epoch() {
     let mut lab = Lab::single(1);
     let [list] = lab.lists();
     let id = lab.request_id(&list);
     assert_eq!(lab.add_once(&list, id, "a"), Ok(1));
     lab.call(&list, async |it| it.backup("/backup").await)
         .unwrap();
-    lab.reboot(1);
-    let restoring = lab.on(1, async |node| {
-        node.replica("copy", List::default())
-            .restore("/backup")
-            .await
-    });
-    let copy = super::HostReplica(1, restoring.unwrap());
-    assert_eq!(
-        lab.add_once(&copy, id, "a"),
-        Err(ApplyError::RequestExpired)
-    );
+    let undone = lab.request_id(&list);
+    assert_eq!(lab.add_once(&list, undone, "a"), Ok(2));
+    let copy = lab.restore_alone(List::default());
+    for id in [id, undone] {
+        assert_eq!(
+            lab.add_once(&copy, id, "a"),
+            Err(ApplyError::RequestExpired)
+        );
+    }
     let id = lab.request_id(&copy);
     assert_eq!(lab.add_once(&copy, id, "b"), Ok(2));
 }

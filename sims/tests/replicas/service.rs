@@ -5,19 +5,28 @@ use std::cell::Cell;
 use std::io;
 use std::time::Duration;
 
-use ringwright::State;
 use ringwright::replica::{ApplyError, Earlier, LogCondition, OpenError, UnavailabilityReason};
+use ringwright::{Ended, Refusal, State};
 use serde::{Deserialize, Serialize};
 
 use super::{Lab, List, builder, name};
 
 #[test]
-fn a_command_that_panics_is_undone_and_skipped_everywhere_also_after_restarts() {
+fn a_command_that_panics_waits_for_an_operator_and_stays_skipped_after_restarts() {
     let mut lab = Lab::new(3, 1);
     let lists = lab.lists::<3>();
     assert_eq!(lab.add(&lists[0], "a"), Ok(1));
-    assert_eq!(lab.add(&lists[1], "boom"), Err(ApplyError::Panicked));
-    assert_eq!(lab.add(&lists[2], "b"), Ok(2));
+    for text in ["boom", "b"] {
+        assert!(
+            matches!(lab.add(&lists[1], text), Err(ApplyError::Unknown(it)) if it.stall == Some(2))
+        );
+    }
+    assert_eq!(
+        lab.skip(&lists[2], 1),
+        Err(ApplyError::Refused(Refusal::NotPanicked(1)))
+    );
+    lab.skip(&lists[2], 2).unwrap();
+    assert_eq!(lab.read(&lists[0]).unwrap(), ["a", "b"]);
     for id in 1..=3 {
         lab.reboot(id);
     }
@@ -64,7 +73,7 @@ fn a_command_with_different_effects_is_named() {
             0
         );
         lab.add(&all[1], text).unwrap();
-        lab.pass(Duration::from_millis(300));
+        lab.pass(Duration::from_millis(1300));
     }
     let differences = lab
         .call(&all[0], async |it| it.status().await)
@@ -96,6 +105,11 @@ fn a_replica_that_panics_alone_waits_until_it_is_restarted() {
         lab.call(stalled[0], async |it| it.peek(|it| it.0.len()).await),
         Ok(0)
     );
+    let past = others.iter().map(|it| it.0).collect();
+    assert_eq!(
+        lab.skip(stalled[0], 1),
+        Err(ApplyError::Refused(Refusal::AppliedBy(past)))
+    );
     lab.reboot(stalled[0].0);
     let again = lab.open(stalled[0].0, Uneven::default());
     assert_eq!(lab.add(&again, "c"), Ok(3));
@@ -115,6 +129,8 @@ fn the_first_state_is_replicated() {
 struct Counted {
     texts: Vec<String>,
     bytes: usize,
+    /// The version in force at the last command.
+    version: u32,
 }
 
 impl State for Counted {
@@ -122,6 +138,10 @@ impl State for Counted {
     type Reply = usize;
 
     const VERSION: u32 = 1;
+
+    fn set_version(&mut self, version: u32) {
+        self.version = version;
+    }
 
     fn apply(&mut self, text: String) -> usize {
         self.bytes += text.len();
@@ -132,7 +152,11 @@ impl State for Counted {
     fn migrate(earlier: Earlier<'_>) -> io::Result<Self> {
         let List(texts) = earlier.read()?;
         let bytes = texts.iter().map(String::len).sum();
-        Ok(Self { texts, bytes })
+        Ok(Self {
+            texts,
+            bytes,
+            version: 0,
+        })
     }
 }
 
@@ -171,7 +195,13 @@ fn a_rolling_upgrade_needs_a_version_even_after_three_commands() {
     lab.wipe(3);
     let old = lab.open(3, List::default());
     assert_eq!(lab.read(&old).unwrap().len(), 23);
-    for id in [2, 3] {
+    let _upgraded = [2, 3].map(|id| {
+        lab.pass(Duration::from_secs(1));
+        assert_eq!(lab.status(&first).version, 0);
+        assert_eq!(
+            lab.call(&first, async |it| it.read(|it| it.version).await),
+            Ok(0)
+        );
         lab.reboot(id);
         let new = lab.open(id, Counted::default());
         assert_eq!(lab.add(&new, "e"), Ok(22 + id as usize));
@@ -179,10 +209,63 @@ fn a_rolling_upgrade_needs_a_version_even_after_three_commands() {
             lab.call(&new, async |it| it.read(|it| it.bytes).await),
             Ok(22 + id as usize)
         );
-    }
+        new
+    });
+    lab.pass(Duration::from_secs(1));
+    lab.add(&first, "f").unwrap();
+    assert_eq!(
+        lab.call(&first, async |it| it.read(|it| it.version).await),
+        Ok(1)
+    );
     lab.reboot(1);
     let error = lab.open_with(1, List::default(), |it| it).err().unwrap();
     assert!(error.to_string().contains("version 1"), "{error}");
+    lab.wipe(1);
+    let old = lab.open(1, List::default());
+    assert_eq!(lab.read(&old), Err(ApplyError::Ended(Ended::Outdated(1))));
+}
+
+#[test]
+fn a_node_that_is_ahead_for_long_takes_the_others_snapshots_and_can_still_go_back() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    lab.add(&lists[0], "a").unwrap();
+    lab.reboot(3);
+    let canary = lab.open(3, Counted::default());
+    for _ in 0..45 {
+        lab.add(&lists[0], &"x".repeat(400 << 10)).unwrap();
+    }
+    lab.until(|lab| lab.status(&canary).snapshot_bytes > 1 << 20);
+    assert_eq!(
+        lab.call(&canary, async |it| it.backup("/backup").await)
+            .unwrap(),
+        46
+    );
+    lab.reboot(3);
+    let back = lab.open(3, List::default());
+    assert_eq!(lab.add(&back, "b"), Ok(47));
+}
+
+#[test]
+fn a_node_without_a_vote_that_has_missed_an_upgrade_takes_the_voters_state() {
+    let mut lab = Lab::new(3, 1);
+    let lists = [1, 2, 3].map(|id| {
+        lab.open_with(id, List::default(), |it| it.among([1, 2]))
+            .unwrap()
+    });
+    lab.add(&lists[2], "a").unwrap();
+    lab.sim.crash("n3");
+    for _ in 0..30 {
+        lab.add(&lists[0], "a").unwrap();
+    }
+    let upgraded = [1, 2, 3].map(|id| {
+        lab.pass(Duration::from_secs(5));
+        lab.reboot(id);
+        lab.open_with(id, Counted::default(), |it| it.among([1, 2]))
+            .unwrap()
+    });
+    assert_eq!(lab.status(&upgraded[0]).version, 1);
+    assert_eq!(lab.add(&upgraded[2], "b"), Ok(32));
 }
 
 #[test]
@@ -236,8 +319,11 @@ fn a_survivor_goes_on_when_it_is_forced_and_shuts_the_others_out() {
         "{page}"
     );
 
+    lab.call(first, async |it| it.backup("/backup").await)
+        .unwrap_err();
     let forced = lab.call(first, async |it| it.force([1]).await).unwrap();
     assert_eq!((forced.commands, forced.shut_out), (1, [2, 3].into()));
+    assert!(lab.status(first).epoch > 1 << 40);
     assert_eq!(lab.add(first, "b"), Ok(2));
     lab.reboot(2);
     let old = lab.open(2, List::default());
@@ -262,7 +348,7 @@ fn running_donors_replace_their_damaged_snapshots() {
             lab.hosts.disk(&name(id)),
             format!("/data/replica-list.snapshot-{slot}"),
         );
-        ringwright_runtime::host::Disk::write(&*disk, path.as_ref(), 2, b"?").unwrap();
+        ringwright_runtime::host::Disk::write(&*disk, path.as_ref(), 18, b"?").unwrap();
     }
     lab.wipe(3);
     let third = lab

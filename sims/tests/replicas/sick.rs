@@ -190,10 +190,16 @@ fn the_tenth_sequencer_that_dies_is_replaced_as_fast_as_the_first() {
         let (at, begun) = (id as usize - 1, lab.sim.elapsed());
         lab.sim.crash(name(id));
         lab.add(&lists[(at + 1) % 3], "after").unwrap();
-        assert!(lab.sim.elapsed() < begun + ms(500));
+        assert!(
+            lab.sim.elapsed() < begun + ms(500),
+            "{begun:?} to {:?}",
+            lab.sim.elapsed()
+        );
         lab.reboot(id);
         lists[at] = lab.open(id, List::default());
         lab.add(&lists[at], "back").unwrap();
+        // The limit only holds once the ring has lost the sequencer, which a ring that is still forming takes longer to do.
+        lab.until(|lab| lists.iter().all(|it| lab.status(it).members.len() == 3));
     }
 }
 

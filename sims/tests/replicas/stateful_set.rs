@@ -5,6 +5,7 @@ use std::time::Duration;
 use ringwright::Builder;
 use ringwright::replica::{ApplyError, UnavailabilityReason};
 use ringwright_runtime::host::Disk;
+use ringwright_stack::coordination::replica::format::backup::Manifest;
 
 use super::{HostReplica, Lab, List, builder, name};
 
@@ -94,15 +95,14 @@ fn restore_with_a_setting_that_stays() {
         .unwrap();
     // The backup is from a cluster whose clocks were ten years ahead.
     let mut backup = lab.hosts.disk("n1").read("/backup".as_ref()).unwrap();
-    let token = u64::from_le_bytes(backup[40..48].try_into().unwrap()) + 10 * 365 * 86_400_000_000;
-    backup[40..48].copy_from_slice(&token.to_le_bytes());
-    let sum = xxhash_rust::xxh3::xxh3_64(&backup[..56]);
-    backup[56..64].copy_from_slice(&sum.to_le_bytes());
+    let mut manifest = Manifest::decode(&backup).unwrap();
+    manifest.token += 10 * 365 * 86_400_000_000;
+    backup[16..512].copy_from_slice(&manifest.encode());
     let open = |lab: &mut Lab, id| {
         lab.open_with(id, List::default(), |it| it.restore("/backup"))
             .unwrap()
     };
-    let mut last_token = token;
+    let mut last_token = manifest.token;
     for _ in 0..2 {
         for id in 1..=3 {
             lab.wipe(id);

@@ -100,13 +100,7 @@ fn a_restored_replica_continues_the_time_and_the_timer_of_its_backup() {
     let before = set(&mut lab, &key, 3 * SECOND);
     lab.call(&key, async |it| it.backup("/backup").await)
         .unwrap();
-    lab.reboot(1);
-    let restoring = lab.on(1, async |node| {
-        node.replica("copy", Key::default())
-            .restore("/backup")
-            .await
-    });
-    let copy = HostReplica(1, restoring.unwrap());
+    let copy = lab.restore_alone(Key::default());
     assert_eq!(look(&mut lab, &copy), (true, 0));
     lab.pass(4 * SECOND);
     assert_eq!(look(&mut lab, &copy), (false, 1));
@@ -123,7 +117,7 @@ fn a_replica_outlasts_a_panic_of_its_timer() {
     assert_eq!(look(&mut lab, &keys[2]), (false, 1));
 }
 
-/// A state whose timer's command always panics. Its other commands change nothing.
+/// A state whose timer is always due, because no command changes it.
 #[derive(Serialize, Deserialize)]
 struct Faulty;
 
@@ -136,13 +130,11 @@ impl State for Faulty {
         Some((Duration::ZERO, true))
     }
 
-    fn apply(&mut self, is_timer: bool) {
-        assert!(!is_timer, "a bug");
-    }
+    fn apply(&mut self, _: bool) {}
 }
 
 #[test]
-fn a_timer_whose_command_panics_is_repeated_slowly() {
+fn a_timer_that_stays_due_is_repeated_slowly() {
     let mut lab = Lab::new(3, 1);
     let all = [1, 2, 3].map(|id| lab.open(id, Faulty));
     lab.pass(5 * SECOND);

@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Candidacy, Command, Profile, Registry};
+use ringwright_cluster::{Candidacy, Command, Profile, Registry, ReplicaChange};
 use ringwright_map::VecMap;
 use ringwright_runtime::{BoxFuture, host};
 use ringwright_stack::coordination::{Input, ReplicaId, Start};
@@ -63,7 +63,7 @@ pub(crate) async fn prepare(
     directory: Option<PathBuf>,
 ) -> Result<PreparedReplica, OpenError> {
     let state = RegistryState(Arc::new(Registry::new(voters)));
-    replica::prepare(Box::new(state), NAME, directory, None).await
+    replica::prepare(Box::new(state), NAME, directory, None, Vec::new()).await
 }
 
 /// Starts the registry's replica and the peer directory on a node. The caller has to start the heartbeats, on the program's runtime.
@@ -100,6 +100,9 @@ pub(crate) fn start(
     };
     let input = Input::Start(Box::new(start));
     node.coordinate(CoordinationRequest::Start(Box::new(senders), hosted, input));
+    if let Some(path) = node.runtime.directory() {
+        host::spawn(replica::sweep(path.into(), published.view.clone()));
+    }
     let key_changes = directory.map(|directory| {
         let (sender, changes) = mpsc::channel(1);
         host::spawn(directory.run(node.without_cluster(), published.view.clone(), changes, key));
@@ -150,13 +153,8 @@ impl Handle {
         candidacy: &'a CandidacyHandle,
     ) -> BoxFuture<'a, Result<(), ClusterError>> {
         Box::pin(async move {
-            let (sender, flushed) = oneshot::channel();
             candidacy.resign();
-            candidacy
-                .node
-                .coordinate(CoordinationRequest::Flush(sender));
-            // The event loop answers by dropping the sender.
-            let _ = flushed.await;
+            candidacy.node.flush().await;
             self.check()
         })
     }
@@ -182,6 +180,50 @@ impl Handle {
 }
 
 impl Node {
+    /// **Deletes a replica with all its data, on all nodes.** Call it on one node. Nothing happens if the cluster has no such replica.
+    ///
+    /// Open handles end with [`Ended::Deleted`](crate::Ended::Deleted), and each node removes its files as soon as it learns of the
+    /// deletion. Files outside the node's directory stay until the name is opened again. The program has to remove the database of a
+    /// [`Storage`](crate::replica::Storage) itself. Opening the name again creates a new replica, in a new epoch.
+    ///
+    /// If the future is dropped, the replica is deleted everywhere or nowhere.
+    ///
+    /// # Errors
+    ///
+    /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if the voters don't confirm the deletion within 5 s.
+    pub async fn delete_replica(&self, name: &str) -> Result<(), ClusterError> {
+        self.cluster()
+            .await?
+            .apply(Command::Replica(name.into(), ReplicaChange::Delete))
+            .await?;
+        // The program may open the name again at once, so this node's replica must have ended.
+        self.flush().await;
+        Ok(())
+    }
+
+    /// Returns the histories of the deleted replicas with this name, as far as this node knows.
+    pub(crate) fn deleted_histories(&self, name: &str) -> Vec<u64> {
+        let Some(cluster) = self.cluster.get() else {
+            return Vec::new();
+        };
+        let view = cluster.published.view.borrow();
+        view.registry
+            .replicas()
+            .deleted()
+            .iter()
+            .filter(|it| it.0 == name)
+            .map(|it| it.1)
+            .collect()
+    }
+
+    /// Waits until the program can see the effects of all earlier requests.
+    async fn flush(&self) {
+        let (sender, flushed) = oneshot::channel();
+        self.coordinate(CoordinationRequest::Flush(sender));
+        // The event loop answers by dropping the sender.
+        let _ = flushed.await;
+    }
+
     /// Returns the handle to the cluster. A node from a corosync.conf joins the cluster at the first call, with its nodelist as the first
     /// voters.
     pub(crate) async fn cluster(&self) -> Result<&Handle, ClusterError> {

@@ -118,6 +118,9 @@ impl Node {
     /// wrong address can't cost the cluster its majority. If the node is already among [`Members::present`], this call waits until it
     /// votes. Otherwise the call returns at once, and [`Members::voters`] shows when the node votes. Don't rely on its disk before that.
     ///
+    /// The new node has to catch up with **every stored replica of the cluster**, so it and a majority of the voters must open each of them.
+    /// [`Members::awaited_replicas`] names the replicas that are missing.
+    ///
     /// If the future is dropped, the peer is added completely or not at all. The call may be repeated.
     ///
     /// # Errors
@@ -163,6 +166,9 @@ impl Node {
     /// Removes a peer, which may be running or gone for good. Nothing happens if `id` isn't a peer. When this call returns, the removed
     /// node may be stopped.
     ///
+    /// The call waits until every stored replica has given up that node's vote, for which the replica must be open. A replica with voters of
+    /// its own needs [`Replica::remove`](crate::Replica::remove). [`Members::awaited_replicas`] names the replicas that are missing.
+    ///
     /// If the node keeps running, it has no vote and owns nothing, but it still receives all replicated state. [Change the
     /// key](Node::change_key) to lock it out.
     ///
@@ -179,7 +185,9 @@ impl Node {
         .await
     }
 
-    /// Adds the peer `new`, and then removes the peer `old`. A new machine that takes over the old id and address needs no call at all.
+    /// Adds the peer `new`, waits until it has all data and votes, and then removes the peer `old`.
+    ///
+    /// A new machine that takes over the old id and address needs no call at all.
     ///
     /// If the future is dropped, the cluster may have both peers. The call may be repeated.
     ///
@@ -194,10 +202,11 @@ impl Node {
     ) -> Result<(), ClusterError> {
         self.add_peer(new, address).await?;
         if old == new {
-            Ok(())
-        } else {
-            self.remove_peer(old).await
+            return Ok(());
         }
+        self.await_change(new, true, |it| it.voters.contains(&new))
+            .await?;
+        self.remove_peer(old).await
     }
 
     /// Waits until the members satisfy `is_done`, and this node's replicas have added (`votes`) or removed the voter `id`.
@@ -227,8 +236,19 @@ impl Node {
             applied.await.map_err(ClusterError::of_node)
         };
         let waiting = || {
+            let replicas = cluster
+                .published
+                .members
+                .borrow()
+                .awaited_replicas
+                .get(&id)
+                .cloned();
             ClusterError::Unknown(Waiting {
-                nodes: [id].into(),
+                nodes: (votes || replicas.is_none())
+                    .then_some(id)
+                    .into_iter()
+                    .collect(),
+                replicas: replicas.unwrap_or_default(),
                 ..Waiting::default()
             })
         };

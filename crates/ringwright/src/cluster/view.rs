@@ -19,8 +19,12 @@ pub struct Members {
     pub present: BTreeMap<u32, Vec<u8>>,
     /// The agreed peers, with their addresses. It is empty until this node has been quorate once.
     pub peers: BTreeMap<u32, String>,
-    /// The peers that vote. A new peer only votes once it has caught up.
+    /// The peers that vote. A peer is only listed while it has the data of every stored replica that uses the cluster's voters, whether
+    /// that replica is open or not.
     pub voters: BTreeSet<u32>,
+    /// The peers that wait for replicas, with the names of those replicas. A new peer or disk waits until it has opened each replica and has
+    /// caught up. A peer that is being removed waits until each replica has moved to the remaining voters.
+    pub awaited_replicas: BTreeMap<u32, BTreeSet<String>>,
     /// The present nodes whose newest key differs from this node's. A [change of the key](crate::Node::change_key) waits for them.
     pub other_keys: BTreeSet<u32>,
 }
@@ -41,6 +45,10 @@ impl Members {
                     .unwrap_or_default(),
             )
         };
+        let awaited = |node: &u32| {
+            let names = registry.awaited_replicas(*node);
+            (!names.is_empty()).then(|| (*node, names.into_iter().map(Into::into).collect()))
+        };
         let has_other_key = |node: &&u32| profiles.get(node).is_some_and(|it| it.key != key);
         Self {
             is_quorate,
@@ -51,7 +59,8 @@ impl Members {
                 .iter()
                 .map(|(node, it)| (*node, it.address.clone()))
                 .collect(),
-            voters: registry.voters(),
+            voters: registry.voters_with_data(),
+            awaited_replicas: registry.peers().keys().filter_map(awaited).collect(),
             other_keys: present.iter().filter(has_other_key).copied().collect(),
         }
     }

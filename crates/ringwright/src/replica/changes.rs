@@ -19,7 +19,8 @@ const OVERHEAD_BYTES: usize = 80;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Change<Command, Reply> {
-    /// The command's place among all commands, from 1. Indices are consecutive, except that a command that has panicked is left out.
+    /// The command's place among all commands, from 1. Indices are consecutive, except that a skipped command is left out, and that
+    /// they jump with each [epoch](super::Status::epoch).
     pub index: u64,
     /// The command's [agreed time](super::State::set_time).
     pub time: Duration,
@@ -60,6 +61,8 @@ pub(super) struct History {
     after: u64,
     /// The index of the state's last command.
     last: u64,
+    /// The epoch after the last batch.
+    epoch: u64,
     /// The total size of the changes, in bytes.
     bytes: usize,
     /// The limit for that size.
@@ -75,6 +78,7 @@ impl History {
             changes: VecDeque::new(),
             after: index,
             last: index,
+            epoch: 0,
             bytes: 0,
             bytes_max,
             generation: 0,
@@ -86,9 +90,11 @@ impl History {
         self.last
     }
 
-    /// Appends the changes of a batch that ends with the index `last`. Returns true if there were any.
-    pub(super) fn extend(&mut self, changes: Vec<EncodedChange>, last: u64) -> bool {
-        let has_changes = !changes.is_empty();
+    /// Appends the changes of a batch that ends with the index `last`, in this epoch. Returns true if readers have news.
+    pub(super) fn extend(&mut self, changes: Vec<EncodedChange>, last: u64, epoch: u64) -> bool {
+        let has_news = !changes.is_empty() || epoch > self.epoch;
+        // A state that has gone back to its snapshot passes through earlier epochs again.
+        self.epoch = self.epoch.max(epoch);
         for change in changes {
             assert!(change.index > self.last, "a change is repeated");
             (self.last, self.bytes) = (change.index, self.bytes + change.size());
@@ -100,7 +106,7 @@ impl History {
         }
         // After a restart, a state's own store is ahead of the batches.
         self.last = self.last.max(last);
-        has_changes
+        has_news
     }
 
     /// Follows the replacement of the state by a snapshot whose last command has this index.
@@ -121,11 +127,14 @@ impl History {
         // No index is available until the next snapshot is loaded.
         (self.after, self.bytes) = (u64::MAX, 0);
         self.changes.clear();
-        self.generation += 1;
+        (self.generation, self.epoch) = (self.generation + 1, 0);
     }
 
     /// Returns the first change after an index, for a reader of this generation; `None` if there is no such change yet.
     fn next(&self, after: u64, generation: u64) -> Result<Option<EncodedChange>, ChangesError> {
+        if after < self.epoch {
+            return Err(ChangesError::NewEpoch(self.epoch));
+        }
         if after < self.after || generation != self.generation {
             let available_after = self.after.min(self.last);
             return Err(ChangesError::Behind { available_after });
@@ -171,7 +180,7 @@ impl<S: Machine> Changes<S> {
     /// # Errors
     ///
     /// [`ChangesError::Behind`] if this node doesn't have the next change: the reader was too slow, or the node has restarted or caught up
-    /// from a snapshot. [`ChangesError::Ended`] once the replica has ended.
+    /// from a snapshot. [`ChangesError::NewEpoch`] after a restore or `force`. [`ChangesError::Ended`] once the replica has ended.
     pub async fn next(&mut self) -> Result<Change<S::Command, S::Reply>, ChangesError> {
         // A reader that always finds a change must still let the other tasks of its thread run.
         tokio::task::coop::consume_budget().await;
@@ -188,7 +197,7 @@ impl<S: Machine> Changes<S> {
     ///
     /// # Errors
     ///
-    /// [`ChangesError::Behind`], as for [`Changes::next`].
+    /// [`ChangesError::Behind`] and [`ChangesError::NewEpoch`], as for [`Changes::next`].
     #[expect(
         clippy::type_complexity,
         reason = "an alias would hide the types from readers"

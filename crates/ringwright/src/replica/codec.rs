@@ -1,7 +1,6 @@
 //! Encodes and decodes a program's commands and states with postcard.
 //!
-//! States are written and read as streams, so that a large state never has to be in memory a second time as bytes. This module also
-//! computes the digests by which replicas detect an `apply` that isn't deterministic.
+//! States are written and read as streams, so that a large state never has to be in memory a second time as bytes.
 
 use std::cell::OnceCell;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
@@ -9,12 +8,8 @@ use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
 use postcard::{Error, de_flavors, ser_flavors};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::snapshots::BUFFER;
-
-/// The largest state that gets a digest, in bytes.
-const DIGESTED_MAX: usize = 256 << 10;
 
 /// Encodes a value. Returns `None` unless the result can also be decoded, which some of serde's attributes prevent.
 pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Option<Vec<u8>> {
@@ -142,41 +137,6 @@ pub(super) fn read<T: DeserializeOwned>(from: &mut dyn Read) -> io::Result<T> {
     }
 }
 
-/// A postcard output that adds up the hashes of a value's numbers and strings. A sum is used so that the iteration order of a `HashMap`
-/// doesn't matter.
-struct HashSum {
-    /// The wrapping sum of the hashes so far.
-    sum: u64,
-    /// The work done so far, in bytes, to compare with `DIGESTED_MAX`.
-    len: usize,
-}
-
-impl ser_flavors::Flavor for HashSum {
-    type Output = u64;
-
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        self.len += bytes.len() + size_of::<u64>();
-        if self.len > DIGESTED_MAX {
-            return Err(Error::SerializeBufferFull);
-        }
-        self.sum = self.sum.wrapping_add(xxh3_64(bytes));
-        Ok(())
-    }
-
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        self.try_extend(&[byte])
-    }
-
-    fn finalize(self) -> postcard::Result<u64> {
-        Ok(self.sum)
-    }
-}
-
-/// Returns a digest that is the same for equal values, or `None` if the value is too large.
-pub(super) fn digest(value: &impl Serialize) -> Option<u64> {
-    postcard::serialize_with_flavor(value, HashSum { sum: 0, len: 0 }).ok()
-}
-
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
@@ -206,12 +166,5 @@ mod tests {
         assert!(read::<(String, Borrowing, Bytes, u64)>(&mut &bytes[..]).unwrap() == value);
         assert!(read::<(String, String, Bytes)>(&mut &bytes[..]).is_err());
         assert!(read::<(String, String, Bytes, u64, Option<u8>)>(&mut &bytes[..]).is_err());
-    }
-
-    #[test]
-    fn a_digest_ignores_the_order_but_no_value() {
-        let of = |pairs: [(&str, u64); 2]| digest(&pairs).unwrap();
-        assert_eq!(of([("a", 1), ("b", 2)]), of([("b", 2), ("a", 1)]));
-        assert_ne!(of([("a", 1), ("b", 2)]), of([("a", 1), ("b", 3)]));
     }
 }

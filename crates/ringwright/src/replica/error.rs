@@ -1,10 +1,21 @@
 //! The errors of opening a replica ([`OpenError`]), of calling it ([`ApplyError`]), and of following its changes ([`ChangesError`]).
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+use ringwright_replica::format::Unreadable;
 
 use crate::ClusterError;
 use crate::error::{Effect, Ended, Refusal, Waiting};
+
+/// Returns the error for a file that another release of ringwright has written.
+pub(super) fn unreadable(path: &Path, why: Unreadable) -> io::Error {
+    let name = path.file_name().unwrap_or_default().display();
+    io::Error::new(
+        io::ErrorKind::Unsupported,
+        format!("cannot read {name}: {why}"),
+    )
+}
 
 /// Why a replica can't start.
 #[derive(Debug, thiserror::Error)]
@@ -21,7 +32,8 @@ pub enum OpenError {
     /// Another process, or another replica in this process, has locked this file.
     #[error("{} is locked: the replica already runs, probably in another process", .0.display())]
     Locked(PathBuf),
-    /// This directory or file can't be read or written.
+    /// This directory or file can't be read or written. The kind is [`io::ErrorKind::Unsupported`] if another release of ringwright has
+    /// written the replica's files, which are then left as they are.
     #[error("{shown}: {1}", shown = .0.display())]
     Store(PathBuf, io::Error),
     /// The stored state can't be loaded as this type.
@@ -58,7 +70,7 @@ pub enum ApplyError {
     /// The reply timed out. The command may have been applied, or may be later.
     #[error("timeout: the command may have been applied, or may be later{0}")]
     Unknown(Waiting),
-    /// `apply` has panicked, and all replicas have skipped the command.
+    /// `apply` has panicked, and an operator has had the command [skipped](super::Replica::skip).
     #[error("the command has panicked, and was skipped")]
     Panicked,
     /// The lease guard that the command was sent with is no longer valid. The command was not applied, and never will be.
@@ -118,6 +130,12 @@ pub enum ChangesError {
         /// This node has all changes after this index.
         available_after: u64,
     },
+    /// The replica was restored or forced to go on since the reader's index, so changes that the reader has had may be undone. Discard what
+    /// was derived from them, and read the state again. The number is the new [epoch](super::Status::epoch).
+    #[error(
+        "the replica was restored or forced, and may have undone changes: read the state again (its epoch is now {0})"
+    )]
+    NewEpoch(u64),
     /// The reply to the command with this index can't be encoded and decoded again. The next call returns the next change.
     #[error("the reply to command {0} cannot be encoded and decoded again")]
     UnencodableReply(u64),

@@ -18,9 +18,9 @@ use tokio::time::timeout;
 use super::callers::{Caller, Callers};
 use super::changes::History;
 use super::error::{ApplyError, OpenError};
-use super::hosted::{HandleChannels, HostedReplica};
+use super::hosted::{Description, HandleChannels, HostedReplica};
 use super::jobs::Files;
-use super::message::{ForcedVoters, Mailbox, Message, Query};
+use super::message::{BackupRequest, ForcedVoters, Mailbox, Message, Query};
 use super::open;
 use super::state::{Applier, DynMachine, RegistryState};
 use super::worker::Worker;
@@ -45,15 +45,16 @@ pub(crate) struct PreparedReplica {
     pub(super) uses_read_leases: bool,
 }
 
-/// Checks the name, and opens the replica's files.
+/// Checks the name, and opens the replica's files. `deleted` has the histories of deleted replicas of that name.
 pub(crate) async fn prepare(
     state: Box<dyn DynMachine>,
     name: &str,
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
+    deleted: Vec<u64>,
 ) -> Result<PreparedReplica, OpenError> {
     group_name(name).ok_or(OpenError::Refused(Refusal::NameTooLong))?;
-    let (opened, claim) = open::open(state, name, directory, backup).await?;
+    let (opened, claim) = open::open(state, name, directory, backup, deleted).await?;
     Ok(PreparedReplica {
         name: name.into(),
         opened,
@@ -100,7 +101,7 @@ impl PreparedReplica {
             Some(voters) => voters,
             None => node.runtime.nodelist().await.map_err(OpenError::of_node)?,
         };
-        let uses_read_leases = self.uses_read_leases;
+        let (uses_read_leases, pause) = (self.uses_read_leases, self.opened.comparison_pause());
         let id = ReplicaId(LAST_ID.fetch_add(1, Ordering::Relaxed) + 1);
         let Parts {
             mut handle,
@@ -115,6 +116,7 @@ impl PreparedReplica {
                 config: open
                     .config
                     .with_recorded_creation(is_recorded)
+                    .with_comparisons(Some(pause))
                     .with_read_leases(uses_read_leases),
                 ..open
             }),
@@ -158,6 +160,12 @@ impl PreparedReplica {
             in_flight: Arc::new(Semaphore::new(IN_FLIGHT_KIB_MAX as usize)),
             timeout,
         };
+        let description = Description {
+            name: name.clone(),
+            path: opened.file.as_ref().map(|it| it.path().into()),
+            has_own_store: opened.state.has_own_store(),
+            version: opened.state.format(),
+        };
         let (mut registry, mut worker) = (None, None);
         if id == ReplicaId::REGISTRY {
             registry = Some(Registry::clone(&opened.state.as_type::<RegistryState>().0));
@@ -176,10 +184,7 @@ impl PreparedReplica {
             end: handle.end.clone(),
             claim: Arc::downgrade(&handle.claim),
         };
-        let (shown, path) = (
-            format!("replica {name}"),
-            opened.file.as_ref().map(|it| it.path().into()),
-        );
+        let shown = format!("replica {name}");
         let whole = opened.needs_whole_log.then(|| opened.log.to_record());
         let files = Files::new(
             shown.clone(),
@@ -191,7 +196,7 @@ impl PreparedReplica {
         Parts {
             handle,
             hosted: Box::new(HostedReplica::new(
-                (shown, path),
+                (shown, description),
                 mailbox,
                 files,
                 (worker, callers),
@@ -216,7 +221,7 @@ pub(crate) struct Handle {
     pub(super) name: String,
     /// Sends requests to the replica on the node's thread.
     mailbox: Mailbox,
-    /// The index of the last entry that this node's copy has applied.
+    /// The index of the last command that this node's copy has applied.
     pub(super) changes: watch::Receiver<u64>,
     /// The latest changes of this node's copy.
     pub(super) history: watch::Receiver<History>,
@@ -314,10 +319,19 @@ impl Handle {
         Box::pin(async move { self.ask(|reply| Message::Force(voters, reply)).await? })
     }
 
-    /// Writes a backup, and returns the number of commands in it.
-    pub(super) fn backup(&self, path: PathBuf) -> BoxFuture<'_, io::Result<u64>> {
+    /// Has the command with this index skipped.
+    pub(super) async fn skip(&self, index: u64) -> Result<(), ApplyError> {
+        self.ask(|reply| Message::Skip(index, reply)).await?
+    }
+
+    pub(super) fn trust(&self) {
+        self.mailbox.send(Message::Trust);
+    }
+
+    /// Writes a backup that reaches at least the index `least`, and returns the index of its last command.
+    pub(super) fn backup(&self, path: PathBuf, least: u64) -> BoxFuture<'_, io::Result<u64>> {
         Box::pin(async move {
-            self.ask(|reply| Message::Backup(path, reply))
+            self.ask(|reply| Message::Backup(BackupRequest { path, least, reply }))
                 .await
                 .map_err(io::Error::other)?
         })

@@ -11,14 +11,17 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use ringwright_cluster::Registry;
 use ringwright_map::VecMap;
-use ringwright_replica::{Condition, Failure, Output, Voters};
+use ringwright_replica::format::backup::Manifest;
+use ringwright_replica::{Backup, Condition, Failure, Output, Stop, Voters};
 use ringwright_runtime::host;
-use ringwright_stack::coordination::{self, Coordinator, Input, Outcome, ReplicaInput, Report};
+use ringwright_stack::coordination::{
+    self, Coordinator, Input, Outcome, ReplicaId, ReplicaInput, Report,
+};
 use tokio::sync::{mpsc, watch};
 use tracing::{error, info, warn};
 
-use super::backup;
 use super::callers::{Caller, Callers, Reply};
+use super::deletion;
 use super::error::ApplyError;
 use super::jobs::{Files, SnapshotThread};
 use super::message::{ForcedVoters, JobResult, Mailbox, Message, Query};
@@ -31,8 +34,8 @@ use crate::error::{Ended, Refusal, Waiting, list};
 enum Call {
     /// Queries that arrived in the same turn of the event loop, and whether they are linearizable.
     Queries(Vec<Query>, bool),
-    /// A call that adds or removes a voter.
-    ChangeVoter(Reply<()>),
+    /// A call that adds or removes a voter, or skips a command.
+    Change(Reply<()>),
     /// A call of `force`.
     Force(Reply<ForcedVoters>),
 }
@@ -52,12 +55,24 @@ struct GatheredRequests {
 
 /// What a replica's handle shares with the node's thread.
 pub(super) struct HandleChannels {
-    /// Publishes the index of the last entry that the state has applied.
+    /// Publishes the index of the state's last command.
     pub(super) changes: watch::Sender<u64>,
     /// Publishes the reason why the replica has ended.
     pub(super) end: Arc<OnceLock<Ended>>,
     /// The lock on the replica's files, which is released when the replica ends.
     pub(super) claim: Weak<InUseLock>,
+}
+
+/// The facts about a replica that never change while it runs.
+pub(super) struct Description {
+    /// The name that the program has given.
+    pub(super) name: String,
+    /// The path of the log; `None` for a replica in memory.
+    pub(super) path: Option<PathBuf>,
+    /// True for a [`Storage`](super::Storage).
+    pub(super) has_own_store: bool,
+    /// The program's version of the state.
+    pub(super) version: u32,
 }
 
 /// The state of one replica in the node's event loop.
@@ -68,8 +83,12 @@ pub(crate) struct HostedReplica {
     mailbox: Mailbox,
     /// The log file and the snapshots.
     files: Files,
-    /// The path of the log; `None` for a replica in memory.
-    path: Option<PathBuf>,
+    /// The replica's name, path and kind.
+    description: Description,
+    /// The replica's history, once a program has deleted the replica.
+    deleted: Option<u64>,
+    /// The version of the state that was in force when that was last logged.
+    version: Option<u32>,
     /// The queue of the task that owns the program's state; `None` for the registry, whose state the sans-IO node keeps.
     worker: Option<mpsc::UnboundedSender<Work>>,
     /// Makes and loads the registry's snapshots.
@@ -107,7 +126,7 @@ impl Drop for HostedReplica {
 
 impl HostedReplica {
     pub(super) fn new(
-        (name, path): (String, Option<PathBuf>),
+        (name, description): (String, Description),
         mailbox: Mailbox,
         files: Files,
         (worker, callers): (Option<mpsc::UnboundedSender<Work>>, Callers),
@@ -117,7 +136,9 @@ impl HostedReplica {
             name,
             mailbox,
             files,
-            path,
+            description,
+            deleted: None,
+            version: None,
             worker,
             thread: SnapshotThread::default(),
             callers,
@@ -156,15 +177,20 @@ impl HostedReplica {
             Message::Read(query) => self.gathered.reads.push(query),
             Message::Peek(query) => self.gathered.peeks.push(query),
             Message::ChangeVoter(node, votes, reply) => {
-                let call = self.add_call(Call::ChangeVoter(reply));
+                let call = self.add_call(Call::Change(reply));
                 tell(ReplicaInput::ChangeVoter { call, node, votes });
             }
             Message::Force(voters, reply) => {
                 let call = self.add_call(Call::Force(reply));
                 tell(ReplicaInput::Force { call, voters });
             }
-            Message::Backup(path, reply) => {
-                self.files.backups.push((path, reply));
+            Message::Skip(index, reply) => {
+                let call = self.add_call(Call::Change(reply));
+                tell(ReplicaInput::Skip { call, index });
+            }
+            Message::Trust => tell(ReplicaInput::Trust),
+            Message::Backup(request) => {
+                self.files.backups.push(request);
                 tell(ReplicaInput::Backup);
             }
             Message::Status(reply) => {
@@ -231,6 +257,9 @@ impl HostedReplica {
                 let snapshot = self.files.snapshot(Some(*compaction));
                 self.send_work(Work::Snapshot(Box::new(snapshot)));
             }
+            Output::Digest(compaction) => {
+                self.send_work(Work::Digest(Box::new(self.files.comparison(*compaction))))
+            }
             Output::Load { file, commands } if self.worker.is_some() => {
                 self.send_work(Work::Load(self.files.load(file, commands)));
             }
@@ -252,16 +281,28 @@ impl HostedReplica {
             Output::Failed(command, _) if self.has_unknown_command || self.worker.is_none() => {
                 return Break(Some(Ended::UnknownCommand(command)));
             }
+            // Another node's snapshot would overwrite the store, which may be the only place that has the lost commands.
+            Output::Diverged if self.description.has_own_store => {
+                return Break(Some(Ended::Diverged));
+            }
             Output::Diverged => {
                 error!(
-                    "{} has commands that the other nodes have lost. It takes their state, and keeps its own files as *.diverged",
+                    "{} has commands that the other nodes have lost. It takes their state, and keeps its own files as *.diverged-N.*",
                     self.name
                 );
-                self.files.keep_diverged();
+                self.files.rescue("diverged");
                 self.send_work(Work::Diverged);
             }
-            Output::Stop(why) => return Break(Some(Ended::of_stop(why))),
-            Output::Failed(..) | Output::Differs { .. } | Output::Unrelated(_) => {
+            Output::Stop(why) => {
+                if let Stop::Deleted(history) = why {
+                    self.deleted = Some(history);
+                }
+                return Break(Some(Ended::of_stop(why)));
+            }
+            Output::Failed(..)
+            | Output::Differs { .. }
+            | Output::NoDonor(_)
+            | Output::Unrelated(_) => {
                 self.log_problem(&output);
             }
             Output::Send { .. } => unreachable!("the node sends datagrams itself"),
@@ -276,7 +317,7 @@ impl HostedReplica {
             Output::Failed(command, failure) => {
                 let then = match failure {
                     Failure::Panicked => {
-                        "It is skipped once a majority has panicked too; until then, this replica applies no later command"
+                        "This replica applies no later command. Go back to a release that can apply it, or give it up with `Replica::skip`"
                     }
                     _ => "It is tried again every second",
                 };
@@ -293,9 +334,12 @@ impl HostedReplica {
                     format!(", or one before it and after command {equal},")
                 };
                 error!(
-                    "{name}: {command}{range} has had another effect on node {node}: `apply` isn't deterministic"
+                    "{name}: {command}{range} has had another effect on node {node}: `apply` isn't deterministic, or a state is damaged"
                 );
             }
+            Output::NoDonor(node) => error!(
+                "{name} gives node {node} no snapshot, because its state differs from another node's. If this copy is the right one, call `Replica::trust` here"
+            ),
             Output::Unrelated(node) => {
                 warn!(
                     "{name} ignores node {node}, whose log is from another cluster; check that node's state directory"
@@ -376,20 +420,47 @@ impl HostedReplica {
                 self.callers.expire(number, is_withdrawn, waiting);
             }
             Report::Call(call, outcome) => self.end_call(call, outcome, core),
-            Report::Backup(file, commands, time) => {
-                // Fencing tokens normally follow the time of day, but an earlier restore may have raised them beyond it.
-                let now = u64::try_from(host::since_1970().as_micros()).unwrap_or(0);
-                let token = core.view().map_or(0, |view| view.registry.last_token());
-                let token = token.max(now);
-                self.files.write_backups(
-                    file,
-                    backup::Content {
-                        commands,
-                        token,
-                        time,
-                    },
-                );
-            }
+            Report::Backup(backup) => self.write_backups(backup, core),
+        }
+    }
+
+    fn write_backups(
+        &mut self,
+        Backup {
+            file,
+            commands,
+            time,
+        }: Backup,
+        core: &Coordinator,
+    ) {
+        self.fail_impossible_backups(core);
+        // Fencing tokens normally follow the time of day, but an earlier restore may have raised them beyond it.
+        let now = u64::try_from(host::since_1970().as_micros()).unwrap_or(0);
+        let token = core.view().map_or(0, |view| view.registry.last_token());
+        let history = |id| core.replica(id)?.history();
+        self.files.write_backups(&Manifest {
+            replica: self.description.name.clone(),
+            cluster: history(ReplicaId::REGISTRY)
+                .or(history(self.mailbox.id))
+                .unwrap_or(0),
+            state: file,
+            commands,
+            time,
+            token: token.max(now),
+        });
+        self.files
+            .fail_backups("the state was replaced meanwhile; try again");
+    }
+
+    /// Ends the waiting backups if this node's state is stuck, or may be wrong.
+    fn fail_impossible_backups(&mut self, core: &Coordinator) {
+        let status = core.status(self.mailbox.id).unwrap_or_default();
+        if status.is_in_doubt {
+            self.files
+                .fail_backups("this node's state differs from another node's state");
+        } else if let Some((command, _)) = status.stall {
+            self.files
+                .fail_backups(&format!("this node can't apply {command}"));
         }
     }
 
@@ -398,10 +469,7 @@ impl HostedReplica {
         let result = match outcome {
             Outcome::Changed => Ok(ForcedVoters::default()),
             Outcome::Forced { commands, shut_out } => {
-                warn!(
-                    "{} was forced to go on from its first {commands} commands",
-                    self.name
-                );
+                warn!("{} was forced to go on from command {commands}", self.name);
                 Ok((commands, shut_out))
             }
             Outcome::Unavailable => Err(ApplyError::Unavailable(self.waiting_reason(core))),
@@ -415,12 +483,14 @@ impl HostedReplica {
                 coordination::Refusal::NoVoter => Refusal::NoVoter,
                 coordination::Refusal::HasMajority => Refusal::HasMajority,
                 coordination::Refusal::Absent(nodes) => Refusal::Absent(nodes),
+                coordination::Refusal::NotPanicked(index) => Refusal::NotPanicked(index),
+                coordination::Refusal::AppliedBy(nodes) => Refusal::AppliedBy(nodes),
             })),
         };
         // The caller may be gone.
         match (self.calls.remove(&call), result) {
             (Some(Call::Force(reply)), result) => drop(reply.send(result)),
-            (Some(Call::ChangeVoter(reply)), result) => drop(reply.send(result.map(drop))),
+            (Some(Call::Change(reply)), result) => drop(reply.send(result.map(drop))),
             (Some(Call::Queries(queries, _)), Err(error)) => {
                 for query in queries {
                     query(Err(error.clone()));
@@ -444,14 +514,38 @@ impl HostedReplica {
                 .flush(replica)
                 .map(|input| Input::Replica(id, input)),
         );
-        let applied = replica.applied();
+        if !self.files.backups.is_empty() {
+            self.fail_impossible_backups(core);
+        }
+        if replica.serves() {
+            self.log_version(replica.version());
+        }
+        let applied = replica.commands();
         let changes = &self.ends.changes;
-        changes.send_if_modified(|known| std::mem::replace(known, applied) != applied);
+        changes.send_if_modified(|known| std::mem::replace(known, applied.max(*known)) < applied);
+    }
+
+    /// Logs the beginning and the end of an upgrade.
+    fn log_version(&mut self, in_force: u32) {
+        let (name, own) = (&self.name, self.description.version);
+        match self.version.replace(in_force) {
+            None if in_force < own => info!(
+                "{name} keeps version {in_force} until all voters and members run version {own}"
+            ),
+            Some(before) if before < in_force => info!(
+                "{name} has changed to version {in_force}; earlier releases can't run it any more"
+            ),
+            _ => {}
+        }
     }
 
     /// Logs why the replica ends, and makes that reason available to its callers.
     pub(crate) fn announce_end(&self, why: &Ended) {
-        error!("{} stops, and keeps its log: {why}", self.name);
+        if self.deleted.is_some() {
+            info!("{} is deleted", self.name);
+        } else {
+            error!("{} stops, and keeps its log: {why}", self.name);
+        }
         self.ends.end.get_or_init(|| why.clone());
     }
 
@@ -461,8 +555,16 @@ impl HostedReplica {
     }
 
     /// Ends the replica. If it was excluded permanently, this first writes a marker file, which keeps the log from being opened again.
+    /// If it was deleted, this removes its files.
     pub(crate) async fn record_end(self: Box<Self>, why: Ended) {
-        if let Some(path) = self.path.clone() {
+        let Some(path) = self.description.path.clone() else {
+            return;
+        };
+        if let Some(history) = self.deleted {
+            // This releases the lock on the files.
+            drop(self);
+            deletion::remove_when_closed(path, history).await;
+        } else {
             // A failure is harmless: the other nodes then refuse the log again after a restart.
             let _ = host::on_disk(move || open::mark_stopped(&path, &why)).await;
         }

@@ -5,20 +5,22 @@
 
 use std::io::{self, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::time::Duration;
 
 use bytes::Bytes;
+use ringwright_replica::format::FileKind;
+use ringwright_replica::format::backup::Manifest;
 use ringwright_replica::{Compaction, Part, Record, Replica, SnapshotFile as Id};
 use ringwright_runtime::{files, host};
 use ringwright_stack::coordination::ReplicaInput;
 use tokio::sync::oneshot;
-use tracing::{error, info};
+use tracing::{error, info, warn};
 
 use super::backup;
 use super::log::LogFile;
-use super::message::{JobResult, Mailbox, Message};
+use super::message::{BackupRequest, JobResult, Mailbox, Message, Unsaved};
 use super::snapshots::{Slot, Snapshots, Writer};
 use super::state::{DynMachine, Job};
 use crate::error::Ended;
@@ -191,6 +193,84 @@ impl Snapshot {
     }
 }
 
+/// A digest that is about to be computed.
+pub(super) struct Comparison {
+    /// The commands since the last snapshot.
+    compaction: Compaction,
+    /// The last snapshot, if the state is so large that the digest is computed from a copy.
+    last: Option<(Id, Arc<Slot>)>,
+}
+
+impl Comparison {
+    /// Like [`Snapshot::begin`].
+    pub(super) fn begin(self, state: &mut dyn DynMachine, stored: u64) -> FileJob {
+        if stored > self.compaction.commands {
+            return Box::new(|| Some(JobResult::Digested(Ok(None))));
+        }
+        let last = self.last.filter(|_| !state.has_own_store());
+        let digest = state.begin_digest(last.is_some());
+        Box::new(move || {
+            if let Some((id, _)) = last.as_ref().filter(|(id, slot)| !slot.holds(*id, 0)) {
+                return Some(JobResult::NotDigested(*id));
+            }
+            let mut reader = last
+                .as_ref()
+                .map(|(id, slot)| (slot.reader(0, id.len), id.version));
+            let last = reader
+                .as_mut()
+                .map(|(reader, version)| (reader as &mut dyn io::Read, *version, self.compaction));
+            Some(JobResult::Digested(digest.and_then(|digest| {
+                digest(Job {
+                    needs_file: false,
+                    last,
+                })
+            })))
+        })
+    }
+}
+
+/// Keeps a log and its snapshots under unused names with this reason, before they are replaced. Returns the log's new name.
+pub(super) fn rescue(log: &Path, snapshots: &[Arc<Slot>], reason: &str) -> io::Result<PathBuf> {
+    for path in snapshots.iter().filter_map(|slot| slot.path()) {
+        files::rescue(path, reason)?;
+    }
+    files::rescue(log, reason)
+}
+
+/// Replaces a state by a verified snapshot whose last command has the index `commands`.
+///
+/// A store that has later commands may be the only place that has them, so its content is first written to a file beside the snapshot.
+pub(super) fn replace_state(
+    state: &mut dyn DynMachine,
+    slot: &Slot,
+    id: Id,
+    commands: u64,
+) -> io::Result<()> {
+    let stored = state.stored_index()?;
+    if let Some(path) = slot.path().filter(|_| stored > commands) {
+        let aside = files::unused_name(&path.with_extension("store"), "replaced");
+        let mut writer = Writer::to_file(aside.clone(), FileKind::Snapshot);
+        let mut write = || {
+            state.begin_snapshot(false)?(
+                Job {
+                    needs_file: true,
+                    last: None,
+                },
+                &mut writer,
+            )?;
+            writer
+                .finish(state.format())
+                .and_then(|_| files::sync_name(&aside))
+        };
+        write().inspect_err(|_| drop(files::remove(&aside)))?;
+        warn!(
+            "a store goes back from command {stored} to command {commands}; its content is kept as {}",
+            aside.display()
+        );
+    }
+    state.load_snapshot(id.version, commands, &mut slot.reader(0, id.len))
+}
+
 /// A snapshot that is about to replace a state.
 pub(super) struct SnapshotLoad {
     /// The id of the snapshot.
@@ -206,7 +286,7 @@ impl SnapshotLoad {
     pub(super) fn run(self, state: &mut dyn DynMachine) -> Result<Option<u64>, Ended> {
         let Self { id, commands, slot } = self;
         let loaded = slot.filter(|slot| slot.holds(id, 0)).map(|slot| {
-            state.load_snapshot(id.version, commands, &mut slot.reader(0, id.len))?;
+            replace_state(state, &slot, id, commands)?;
             state.stored_index()
         });
         let failed = |error| Ended::Failed(format!("it can't load a snapshot: {error}"));
@@ -224,17 +304,14 @@ pub(super) struct Files {
     in_memory: bool,
     /// The log's file; `None` while a job is writing to it.
     file: Option<LogFile>,
-    /// Records to be written.
-    records: Vec<Record>,
+    /// The work for the next write of the log.
+    unsaved: Unsaved,
     /// The number of the last queued record, which the replica is told once that record is durable.
     last: Option<u64>,
     /// Why the last write of the log has failed, if it has.
     pub(super) error: Option<io::ErrorKind>,
     /// True during the pause after a failed write.
     is_paused: bool,
-    /// The snapshots to copy for an operator, together with the log, before the next write replaces them. It is set when the log has
-    /// diverged.
-    kept: Option<Vec<Arc<Slot>>>,
     /// All snapshots.
     snapshots: Snapshots,
     /// The snapshot that is being fetched from another node, while no job is writing to it.
@@ -243,8 +320,8 @@ pub(super) struct Files {
     must_encode_state: bool,
     /// The last error of making a snapshot. The same error isn't logged again.
     failure: String,
-    /// The backups that wait for a snapshot, each with its path and its caller.
-    pub(super) backups: Vec<(PathBuf, oneshot::Sender<io::Result<u64>>)>,
+    /// The backups that wait for a snapshot.
+    pub(super) backups: Vec<BackupRequest>,
 }
 
 impl Files {
@@ -261,11 +338,13 @@ impl Files {
             mailbox,
             in_memory: file.is_none(),
             file,
-            records: first.into_iter().collect(),
+            unsaved: Unsaved {
+                records: first.into_iter().collect(),
+                rescue: None,
+            },
             last: None,
             error: None,
             is_paused: false,
-            kept: None,
             snapshots,
             download: None,
             must_encode_state: false,
@@ -283,24 +362,45 @@ impl Files {
         self.last = Some(id);
         // A record with the whole log replaces all earlier records.
         if record.is_whole_log() {
-            self.records.clear();
+            self.unsaved.records.clear();
         }
-        self.records.extend((!self.in_memory).then_some(record));
+        self.unsaved
+            .records
+            .extend((!self.in_memory).then_some(record));
     }
 
-    /// Arranges for the present log and snapshots to be copied for an operator before the next write.
-    pub(super) fn keep_diverged(&mut self) {
-        self.kept = Some(self.snapshots.all());
+    /// Keeps the present log and snapshots under other names before the next write.
+    pub(super) fn rescue(&mut self, reason: &'static str) {
+        if !self.in_memory {
+            self.unsaved
+                .rescue
+                .get_or_insert((reason, self.snapshots.all()));
+        }
+    }
+
+    /// Returns the last snapshot, if the state is so large that work on it should use a copy that is built from that snapshot.
+    fn source_of_copy(&self, compaction: &Compaction) -> Option<(Id, Arc<Slot>)> {
+        let id = compaction
+            .from
+            .filter(|id| id.len > SMALL_STATE_BYTES && !self.must_encode_state)?;
+        Some((id, self.snapshots.get(id)?))
+    }
+
+    /// Prepares a digest.
+    pub(super) fn comparison(&self, compaction: Compaction) -> Comparison {
+        Comparison {
+            last: self.source_of_copy(&compaction),
+            compaction,
+        }
     }
 
     /// Prepares a new snapshot.
     pub(super) fn snapshot(&mut self, compaction: Option<Compaction>) -> Snapshot {
-        let last = compaction.as_ref().and_then(|it| it.from);
-        let last = last.filter(|id| id.len > SMALL_STATE_BYTES && !self.must_encode_state);
+        let last = compaction.as_ref().and_then(|it| self.source_of_copy(it));
         let needs_file = compaction.as_ref().is_none_or(|it| it.needs_file);
         Snapshot {
             compaction,
-            last: last.and_then(|id| Some((id, self.snapshots.get(id)?))),
+            last,
             writer: needs_file.then(|| self.snapshots.writer()).transpose(),
         }
     }
@@ -347,17 +447,36 @@ impl Files {
         });
     }
 
-    /// Writes the backups that were waiting for this snapshot.
-    pub(super) fn write_backups(&mut self, id: Id, content: backup::Content) {
-        for (path, reply) in std::mem::take(&mut self.backups) {
-            let slot = self.snapshots.get(id).expect("the snapshot was just made");
+    /// Writes the waiting backups for which a snapshot is complete.
+    pub(super) fn write_backups(&mut self, manifest: &Manifest) {
+        let complete = self
+            .backups
+            .extract_if(.., |it| it.least <= manifest.commands);
+        for BackupRequest { path, reply, .. } in complete {
+            let (slot, manifest) = (
+                self.snapshots
+                    .get(manifest.state)
+                    .expect("the snapshot was just made"),
+                manifest.clone(),
+            );
             let write = move || {
-                // The caller may be gone.
-                let _ =
-                    reply.send(backup::write(&path, &slot, id, content).map(|()| content.commands));
-                None
+                let written = backup::write(&path, &slot, &manifest);
+                Some(JobResult::BackedUp(
+                    reply,
+                    written.map(|()| manifest.commands),
+                ))
             };
             spawn(&self.mailbox, Box::new(write));
+        }
+    }
+
+    /// Ends the backups that wait for a snapshot with an error.
+    pub(super) fn fail_backups(&mut self, why: &str) {
+        for request in self.backups.drain(..) {
+            // The caller may be gone.
+            let _ = request.reply.send(Err(io::Error::other(format!(
+                "no backup was written: {why}"
+            ))));
         }
     }
 
@@ -379,25 +498,18 @@ impl Files {
         }
         let mut file = self
             .file
-            .take_if(|_| !self.records.is_empty() && !self.is_paused)?;
-        let (records, last, kept) = (
-            std::mem::take(&mut self.records),
-            self.last.unwrap_or(0),
-            self.kept.take(),
-        );
+            .take_if(|_| !self.unsaved.records.is_empty() && !self.is_paused)?;
+        let (mut unsaved, last) = (std::mem::take(&mut self.unsaved), self.last.unwrap_or(0));
         self.spawn(move || {
-            let snapshots = kept.iter().flatten().filter_map(|slot| slot.path());
-            for path in kept
-                .as_ref()
-                .map(|_| file.path())
-                .into_iter()
-                .chain(snapshots)
-            {
-                // Errors are ignored, because a full disk must not prevent the repair.
-                let _ = files::keep_copy(path, &path.with_added_extension("diverged"));
-            }
-            let written = file.write(&records).map(|()| last);
-            JobResult::Saved(file, written.map_err(|error| (error, records)))
+            let mut write = || {
+                if let Some((reason, snapshots)) = &unsaved.rescue {
+                    rescue(file.path(), snapshots, reason)?;
+                    unsaved.rescue = None;
+                }
+                file.write(&unsaved.records).map(|()| last)
+            };
+            let written = write().map_err(|error| (error, unsaved));
+            JobResult::Saved(file, written)
         });
         None
     }
@@ -410,17 +522,21 @@ impl Files {
                 (self.file, self.error) = (Some(file), None);
                 tell(ReplicaInput::Saved(last));
             }
-            JobResult::Saved(file, Err((error, mut records))) => {
-                error!("{name} can't store its log, and tries again: {error}");
-                records.append(&mut self.records);
-                let whole = records.iter().rposition(Record::is_whole_log);
-                self.records = records.split_off(whole.unwrap_or(0));
-                (self.file, self.error, self.is_paused) = (Some(file), Some(error.kind()), true);
-                let mailbox = self.mailbox.clone();
-                host::spawn(async move {
-                    tokio::time::sleep(RETRY_INTERVAL).await;
-                    mailbox.done(JobResult::Retry);
+            JobResult::Saved(file, Err((error, unsaved))) => {
+                self.file = Some(file);
+                self.retry_later(&error, unsaved);
+            }
+            JobResult::Digested(digest) => {
+                let digest = digest.inspect_err(|error| {
+                    error!("{name} can't compare its state with the other nodes' states: {error}")
                 });
+                tell(ReplicaInput::Digested(digest.unwrap_or(None)));
+            }
+            // The caller may be gone.
+            JobResult::BackedUp(reply, result) => drop(reply.send(result)),
+            JobResult::NotDigested(id) => {
+                tell(self.on_damaged(id));
+                tell(ReplicaInput::Digested(None));
             }
             JobResult::Retry => self.is_paused = false,
             JobResult::Compacted(made, damaged) => {
@@ -433,6 +549,7 @@ impl Files {
                 error!(
                     "{name}: its snapshot is damaged, so it fetches the state from the other nodes"
                 );
+                self.rescue("damaged");
                 self.snapshots.forget(id);
                 tell(ReplicaInput::LoadFailed);
             }
@@ -462,6 +579,33 @@ impl Files {
             JobResult::Checked(id, false) => tell(self.on_damaged(id)),
             JobResult::Checked(_, true) => {}
         }
+    }
+
+    /// Queues the work of a failed write again, in front of the work that has come since.
+    fn retry_later(
+        &mut self,
+        error: &io::Error,
+        Unsaved {
+            mut records,
+            rescue,
+        }: Unsaved,
+    ) {
+        error!(
+            "{} can't store its log, and tries again: {error}",
+            self.name
+        );
+        records.append(&mut self.unsaved.records);
+        let whole = records.iter().rposition(Record::is_whole_log);
+        self.unsaved = Unsaved {
+            records: records.split_off(whole.unwrap_or(0)),
+            rescue: rescue.or(self.unsaved.rescue.take()),
+        };
+        (self.error, self.is_paused) = (Some(error.kind()), true);
+        let mailbox = self.mailbox.clone();
+        host::spawn(async move {
+            tokio::time::sleep(RETRY_INTERVAL).await;
+            mailbox.done(JobResult::Retry);
+        });
     }
 
     /// Forgets a damaged snapshot, and returns the input that makes the replica create a new one.
@@ -497,10 +641,7 @@ impl Files {
                 self.name
             );
         }
-        for (_, reply) in self.backups.drain(..) {
-            // The caller may be gone.
-            let _ = reply.send(Err(io::Error::other(self.failure.clone())));
-        }
+        self.fail_backups(&error.to_string());
         ReplicaInput::CompactionFailed
     }
 }

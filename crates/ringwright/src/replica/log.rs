@@ -1,54 +1,27 @@
-//! The file format of a replica's log: batches of records, each synced before the next is written. The numbers are offsets and sizes in
-//! bytes:
+//! Writes a replica's log to its file, and reads it back. [`log_file`] describes the bytes.
 //!
-//! ```text
-//! batch           0  "rwreplic"   8  length (8)   16  XXH3 of the content (8)   24  content: the records, a stamp   then  "end."
-//! commit marker   0  "rwsealed"   8  length (8)   16  XXH3 of the content (8)   24  content: a stamp                then  "end."
-//! ```
-//!
-//! Zeros follow the last batch. Overwriting them doesn't change the file's size, so a sync needn't wait for the file system's journal.
-//!
-//! A write that was torn by a power failure was never acknowledged, so losing it is harmless. Any other damage may have lost acknowledged
-//! records, and then the log must not vote. The reader tells the two cases apart by these signs:
-//!
-//! * After a batch is synced, a *commit marker* is written behind it, which the next batch overwrites. A broken batch that is followed by a
-//!   marker or by another batch is damaged.
-//! * A torn batch still has zeros at its end, or in a whole sector. A broken batch without such zeros is damaged.
-//! * The file's length is always [`LENGTH_REMAINDER`] bytes more than a multiple of [`PAGE`]. Any other length means that its end was lost.
-//! * A *stamp* holds the file's identity and the time of the write. If the file has another identity, or was modified later, it is a copy,
-//!   and may be out of date.
+//! A log that was restored from an older copy may have forgotten what it has acknowledged, so it must not vote. A copy in a new file shows
+//! by the file's identity, which each batch records. A copy over the old files shows by the *tripwire*: a file beside the log that has a
+//! modification time far in the past, and that the replica never writes again. The log's own modification time proves nothing, because
+//! failed writes and stepped clocks move it too.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use ringwright_replica::format::FileKind;
+use ringwright_replica::format::log_file::{self, COMMIT_MARKER_LEN, batch, padded_len};
 use ringwright_replica::{Log, LogCondition, Record};
-use ringwright_runtime::files::{self, File, FileMetadata, Lock};
-use ringwright_runtime::host;
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use ringwright_runtime::files::{self, File, Lock};
 
-/// The first bytes of a batch.
-const BATCH: [u8; 8] = *b"rwreplic";
-/// The first bytes of a commit marker.
-const COMMIT_MARKER: [u8; 8] = *b"rwsealed";
-/// The last bytes of a batch or a commit marker.
-const END: &[u8; 4] = b"end.";
-/// The length of the magic, the length field and the checksum, in bytes.
-const HEADER_LEN: usize = 24;
-/// The length of a stamp, in bytes.
-const STAMP_LEN: usize = 16;
-/// The length of a commit marker, in bytes.
-const COMMIT_MARKER_LEN: usize = HEADER_LEN + STAMP_LEN + END.len();
+use super::error::unreadable;
 
-/// The smallest unit that a disk writes as a whole.
-const SECTOR: usize = 512;
-/// The file grows in multiples of this many bytes.
-const PAGE: u64 = 4096;
-/// The file's length modulo [`PAGE`]. A file that was cut short is unlikely to have this remainder.
-const LENGTH_REMAINDER: u64 = 4093;
-
-/// How much later than its last stamp a file's modification time may be. Beyond that, the file counts as a copy.
-const STAMP_SLACK: Duration = Duration::from_millis(500);
+/// The modification time of a tripwire, in September 2001.
+const TRIPWIRE_TIME: Duration = Duration::from_secs(1_000_000_000);
+/// A tripwire whose time is later by this much was overwritten. Some file systems round times, or shift them with the time zone.
+const TRIPWIRE_SLACK: Duration = Duration::from_hours(48);
+/// The extension of a tripwire.
+pub(super) const TRIPWIRE: &str = "tripwire";
 
 /// Zeros that are appended whenever the file has to grow.
 static ZEROS: [u8; 256 << 10] = [0; 256 << 10];
@@ -66,163 +39,44 @@ pub(crate) struct LogFile {
     /// A batch whose write has failed, and the number of its records. The next attempt writes exactly the same bytes, because a mixture of
     /// two different batches after a power failure would look like damage.
     unsynced: Option<(Vec<u8>, usize)>,
+    /// True while the tripwire shows that the files were overwritten.
+    is_overwritten: bool,
+    /// The bytes of a torn batch, until they have a file of their own.
+    torn: Vec<u8>,
     /// Keeps a later replica from opening the file while this value can still write to it.
     _lock: Lock,
 }
 
-/// A batch or a commit marker that was read from the file.
-struct Frame<'a> {
-    /// The encoded records; empty in a commit marker.
-    records: &'a [u8],
-    /// The file's identity, and the time since 1970.
-    stamp: (u64, Duration),
-    /// The length of the whole frame, in bytes.
-    len: usize,
+/// Returns true if another program has written to a log's tripwire.
+fn is_overwritten(log: &Path) -> io::Result<bool> {
+    let Some(file) = files::open(&log.with_extension(TRIPWIRE))? else {
+        return Ok(false);
+    };
+    Ok(file.metadata()?.modified > Some(TRIPWIRE_TIME + TRIPWIRE_SLACK))
 }
 
-/// Returns the checksum of a frame's content. It includes the magic. Otherwise a batch that was torn just after its magic would turn the
-/// commit marker that it overwrites into a valid batch.
-fn checksum(magic: [u8; 8], content: &[u8]) -> u64 {
-    xxh3_64_with_seed(content, u64::from_le_bytes(magic))
-}
-
-/// Returns the frame with this magic at the start of `bytes`; `None` if it is incomplete or damaged.
-fn frame(magic: [u8; 8], bytes: &[u8]) -> Option<Frame<'_>> {
-    let numbers = |bytes: &[u8; 16]| [0, 1].map(|at| u64::from_le_bytes(bytes.as_chunks().0[at]));
-    let (head, rest) = bytes.strip_prefix(&magic)?.split_first_chunk()?;
-    let [len, sum] = numbers(head);
-    let (content, rest) = rest.split_at_checked(usize::try_from(len).ok()?)?;
-    let (records, stamp) = content.split_last_chunk::<STAMP_LEN>()?;
-    let [identity, millis] = numbers(stamp);
-    (rest.len() >= END.len() && checksum(magic, content) == sum).then_some(Frame {
-        records,
-        stamp: (identity, Duration::from_millis(millis)),
-        len: HEADER_LEN + content.len() + END.len(),
-    })
-}
-
-/// Completes a frame. `bytes` has space for the header, followed by the records.
-fn finish(magic: [u8; 8], mut bytes: Vec<u8>, identity: u64) -> Vec<u8> {
-    let millis = u64::try_from(host::since_1970().as_millis()).unwrap_or(u64::MAX);
-    bytes.extend([identity, millis].map(u64::to_le_bytes).as_flattened());
-    let (head, content) = bytes.split_at_mut(HEADER_LEN);
-    let len = content.len() as u64;
-    head.copy_from_slice(
-        [
-            magic,
-            len.to_le_bytes(),
-            checksum(magic, content).to_le_bytes(),
-        ]
-        .as_flattened(),
-    );
-    bytes.extend(END);
-    bytes
-}
-
-/// Encodes records as a batch.
-fn batch(records: &[Record], identity: u64) -> Vec<u8> {
-    let mut head = Vec::with_capacity(1024);
-    head.resize(HEADER_LEN, 0);
-    let encoded = postcard::to_extend(records, head);
-    finish(
-        BATCH,
-        encoded.expect("serialization to a vector never fails"),
-        identity,
-    )
-}
-
-/// Returns a valid file length with space for `len` bytes and a commit marker.
-fn padded_len(len: u64) -> u64 {
-    (len + COMMIT_MARKER_LEN as u64).next_multiple_of(PAGE) + LENGTH_REMAINDER
-}
-
-/// The intact part of a log's file, and how far that file can be trusted.
-#[derive(Debug, PartialEq, Eq)]
-struct Content {
-    /// The log that the intact batches describe.
-    log: Log,
-    /// Length of the complete batches, in bytes.
-    len: usize,
-    /// True if at most a commit marker follows the complete batches.
-    is_clean: bool,
-    /// Whether the file is sound, damaged or a copy.
-    trust: LogCondition,
-}
-
-/// Parses a log file, and judges whether it is sound, damaged or a copy.
-fn read(bytes: &[u8], facts: FileMetadata) -> Content {
-    let (mut log, mut len, mut stamp) = (Log::default(), 0, None);
-    while let Some(frame) = frame(BATCH, &bytes[len..])
-        && let Ok((records, [])) = postcard::take_from_bytes::<Vec<Record>>(frame.records)
+/// Creates a log's tripwire, unless the file system can't set a file's time.
+fn set_tripwire(log: &Path) -> io::Result<()> {
+    let draft = log.with_extension("new");
+    files::remove(&draft)?;
+    let file = files::open_or_create(&draft)?;
+    file.write_all_at(&FileKind::Tripwire.header(), 0)?;
+    if file.set_modified(TRIPWIRE_TIME).is_err()
+        || file.metadata()?.modified > Some(TRIPWIRE_TIME + TRIPWIRE_SLACK)
     {
-        for record in records {
-            log.replay(record);
-        }
-        (len, stamp) = (len + frame.len, Some(frame.stamp));
+        return Ok(());
     }
-    let written = bytes
-        .iter()
-        .rposition(|byte| *byte != 0)
-        .map_or(0, |at| at + 1);
-    let rest = bytes.get(len..written).unwrap_or_default();
-    let marker = frame(COMMIT_MARKER, &bytes[len..]);
-    let is_clean = rest.len() <= marker.as_ref().map_or(0, |it| it.len);
-    let stamp = marker.map(|it| it.stamp).or(stamp);
-    let is_cut = bytes.len() as u64 % PAGE != LENGTH_REMAINDER;
-    let trust = match stamp {
-        Some(_) if is_cut || !is_clean && !is_torn(rest, len) => LogCondition::Damaged,
-        // The first batch can't be torn, because the file only gets its name after that batch is synced.
-        None => LogCondition::Damaged,
-        Some((identity, _)) if identity != facts.identity => LogCondition::Copied,
-        Some((_, time)) if is_clean && facts.modified > Some(time + STAMP_SLACK) => {
-            LogCondition::Copied
-        }
-        Some(_) => LogCondition::Sound,
-    };
-    Content {
-        log,
-        len,
-        is_clean,
-        trust,
-    }
-}
-
-/// Returns true if `rest`, the bytes after the last complete batch, can be what a power failure has left of the next batch. `offset` is
-/// their position in the file.
-fn is_torn(rest: &[u8], offset: usize) -> bool {
-    let is_frame = |at: usize| {
-        [BATCH, COMMIT_MARKER]
-            .iter()
-            .any(|magic| frame(*magic, &rest[at..]).is_some())
-    };
-    // A later complete frame proves that this batch was synced. And a complete batch that can't be decoded may have been acknowledged too.
-    if frame(BATCH, rest).is_some() || (1..rest.len()).any(is_frame) {
-        return false;
-    }
-    let is_zero = |bytes: &[u8]| bytes.iter().all(|byte| *byte == 0);
-    let sectors = rest
-        .get(offset.next_multiple_of(SECTOR) - offset..)
-        .unwrap_or_default();
-    let lacks_start =
-        rest.starts_with(&COMMIT_MARKER) || rest.get(..BATCH.len()).is_none_or(is_zero);
-    // The batch may be complete but damaged, and be followed by a commit marker that is torn itself.
-    let ends_at = |at: usize| {
-        rest[..at].ends_with(END)
-            && rest[at..]
-                .iter()
-                .zip(COMMIT_MARKER)
-                .all(|(one, other)| *one == other)
-    };
-    rest.len() <= COMMIT_MARKER_LEN
-        || !(rest.len() - COMMIT_MARKER_LEN..=rest.len()).any(ends_at)
-        || lacks_start
-        || sectors.chunks_exact(SECTOR).any(is_zero)
+    // The time has to be durable before the name is. The name becomes durable with the log's name.
+    file.sync_all()?;
+    files::rename(&draft, &log.with_extension(TRIPWIRE))
 }
 
 impl LogFile {
     /// Reads the log, as far as it is intact. Also returns how far its file can be trusted.
     pub(super) fn open(path: PathBuf, lock: Lock) -> io::Result<(Self, Log, LogCondition)> {
         let mut this = Self {
+            is_overwritten: is_overwritten(&path)?,
+            torn: Vec::new(),
             path,
             file: None,
             len: 0,
@@ -234,10 +88,21 @@ impl LogFile {
             return Ok((this, Log::default(), LogCondition::Blank));
         };
         let facts = file.metadata()?;
-        let content = read(&files::read(&this.path)?.unwrap_or_default(), facts);
-        if content.is_clean && content.trust == LogCondition::Sound {
+        let bytes = files::read(&this.path)?.unwrap_or_default();
+        let mut content =
+            log_file::read(&bytes, facts.identity).map_err(|why| unreadable(&this.path, why))?;
+        if this.is_overwritten {
+            content.trust = content.trust.min(LogCondition::Copied);
+        }
+        // Without its commit marker, the last batch may only be in the page cache. After a failed sync, Linux doesn't even write it with
+        // the next sync. So such a log is written anew.
+        if content.is_synced && content.trust == LogCondition::Sound {
             this.file = Some((file, facts.identity));
             (this.len, this.end) = (content.len as u64, facts.len);
+        }
+        // A damaged log is kept as a whole.
+        if content.trust != LogCondition::Damaged {
+            this.torn = content.broken.into();
         }
         Ok((this, content.log, content.trust))
     }
@@ -253,31 +118,16 @@ impl LogFile {
 
     /// Writes records and syncs them. After an error, the next call must begin with the same records.
     pub(super) fn write(&mut self, records: &[Record]) -> io::Result<()> {
-        let began = host::since_1970();
         match records.iter().rposition(Record::is_whole_log) {
             Some(whole) => self.replace(&records[whole..])?,
             None => self.append(records)?,
         }
         self.unsynced = None;
-        self.write_commit_marker(began);
-        Ok(())
-    }
-
-    /// Writes the commit marker for the batch whose write began at the time `began` (since 1970). Errors are ignored, because a missing
-    /// marker only makes damage harder to recognise.
-    fn write_commit_marker(&self, began: Duration) {
-        let Some((file, identity)) = &self.file else {
-            return;
-        };
-        let _ = file.write_all_at(
-            &finish(COMMIT_MARKER, vec![0; HEADER_LEN], *identity),
-            self.len,
-        );
-        // A power failure may keep the file's new modification time and lose the marker. After a slow sync, the file would then look like a
-        // copy. So the time is set back.
-        if host::since_1970() > began + STAMP_SLACK / 2 {
-            let _ = file.set_modified(began);
+        if let Some((file, _)) = &self.file {
+            // Errors are ignored, because a missing marker only makes damage harder to recognise.
+            let _ = file.write_all_at(&log_file::commit_marker(), self.len);
         }
+        Ok(())
     }
 
     /// Atomically replaces the file by a new file with these records, the first of which has the whole log.
@@ -285,11 +135,20 @@ impl LogFile {
         // Some file systems, mostly on Windows, can't replace a file that is open. The old file isn't needed after an error either,
         // because the next attempt repeats the whole log.
         self.file = None;
+        if !self.torn.is_empty() {
+            // Rare kinds of damage look like a torn write.
+            let aside = files::unused_name(&self.path, "torn");
+            files::replace(aside.parent().unwrap_or(&aside), &aside, &self.torn)?;
+            self.torn = Vec::new();
+        }
+        let tripwire = self.path.with_extension(TRIPWIRE);
+        if !files::exists(&tripwire) {
+            set_tripwire(&self.path)?;
+        }
         let draft = self.path.with_extension("new");
         let write = || {
             files::remove(&draft)?;
             let file = files::open_or_create(&draft)?;
-            // A backup of the file may lack the commit marker, so the batch itself has to carry the identity.
             let identity = file.metadata()?.identity;
             let mut bytes = batch(records, identity);
             let len = bytes.len() as u64;
@@ -305,6 +164,13 @@ impl LogFile {
         // A draft that was left behind would use up the disk space that the next attempt needs.
         let (file, identity, len) =
             write().inspect_err(|_: &io::Error| drop(files::remove(&draft)))?;
+        // The evidence may only go now that the log itself says that it is a copy.
+        if self.is_overwritten {
+            files::remove(&tripwire)?;
+            set_tripwire(&self.path)?;
+            files::sync_name(&tripwire)?;
+            self.is_overwritten = false;
+        }
         (self.file, self.len, self.end) = (Some((file, identity)), len, padded_len(len));
         Ok(())
     }
@@ -343,6 +209,13 @@ mod tests {
     use ringwright_replica::{Config, Failure, Output, Replica};
 
     use super::*;
+
+    /// The smallest unit that a disk writes as a whole.
+    const SECTOR: usize = 512;
+
+    fn read(bytes: &[u8], identity: u64) -> log_file::Content<'_> {
+        log_file::read(bytes, identity).unwrap()
+    }
 
     struct Nothing;
 
@@ -392,8 +265,8 @@ mod tests {
     }
 
     /// Returns the file's contents before and after the last record was written, the byte range of the last record's batch, and the file's
-    /// metadata.
-    fn files(records: &[Record]) -> ([Vec<u8>; 2], std::ops::Range<usize>, FileMetadata) {
+    /// identity.
+    fn files(records: &[Record]) -> ([Vec<u8>; 2], std::ops::Range<usize>, u64) {
         let directory = tempfile::tempdir().unwrap();
         let (mut file, ..) = open(directory.path());
         let (last, first) = records.split_last().unwrap();
@@ -402,24 +275,27 @@ mod tests {
         }
         let (before, start) = (fs::read(file.path()).unwrap(), file.len);
         file.write(std::slice::from_ref(last)).unwrap();
-        let mut facts = file.file.as_ref().unwrap().0.metadata().unwrap();
-        facts.modified = None;
+        let identity = file.file.as_ref().unwrap().1;
         let [start, end] = [start, file.len].map(|it| usize::try_from(it).unwrap());
-        ([before, fs::read(file.path()).unwrap()], start..end, facts)
+        (
+            [before, fs::read(file.path()).unwrap()],
+            start..end,
+            identity,
+        )
     }
 
     #[test]
     fn a_torn_write_loses_only_its_own_batch() {
         let records = records();
-        let ([before, after], batch, facts) = files(&records);
-        let prefixes = (batch.start..batch.end - END.len() - STAMP_LEN).map(|cut| cut..after.len());
+        let ([before, after], batch, identity) = files(&records);
+        let prefixes = (batch.start..batch.end - b"end.".len()).map(|cut| cut..after.len());
         let sectors = (batch.start / SECTOR..batch.end.div_ceil(SECTOR) - 1)
             .map(|at| at * SECTOR..(at + 1) * SECTOR);
         for missing in prefixes.chain(sectors) {
             let mut torn = after.clone();
             torn[batch.end..].fill(0);
             torn[missing.clone()].copy_from_slice(&before[missing.clone()]);
-            let content = read(&torn, facts);
+            let content = read(&torn, identity);
             assert_eq!(content.trust, LogCondition::Sound, "{missing:?}");
             assert_eq!(content.log, replayed(&records[..records.len() - 1]));
         }
@@ -428,16 +304,16 @@ mod tests {
     #[test]
     fn any_flipped_bit_and_any_lost_end_is_noticed_or_harmless() {
         let records = records();
-        let ([_, sealed], batch, facts) = files(&records);
+        let ([_, sealed], batch, identity) = files(&records);
         for marker in [0, 3, 20, COMMIT_MARKER_LEN] {
             let mut whole = sealed.clone();
             whole[batch.end + marker..].fill(0);
-            assert_eq!(read(&whole, facts).trust, LogCondition::Sound);
+            assert_eq!(read(&whole, identity).trust, LogCondition::Sound);
             for at in 0..batch.end + COMMIT_MARKER_LEN {
                 let mut flipped = whole.clone();
                 flipped[at] ^= 1 << (at % 8);
                 for bytes in [&flipped, &whole[..at]] {
-                    let Content { log, trust, .. } = read(bytes, facts);
+                    let log_file::Content { log, trust, .. } = read(bytes, identity);
                     assert!(
                         trust == LogCondition::Damaged || log == replayed(&records),
                         "byte {at}"
@@ -448,28 +324,11 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_write_does_not_make_the_file_younger_than_its_batch() {
+    fn a_log_without_its_commit_marker_is_written_again() {
         let directory = tempfile::tempdir().unwrap();
-        let (mut file, ..) = open(directory.path());
-        file.write(&records()).unwrap();
-        let began = host::since_1970().saturating_sub(STAMP_SLACK * 4);
-        file.write_commit_marker(began);
-        let facts = file.file.as_ref().unwrap().0.metadata().unwrap();
-        assert!(facts.modified <= Some(began));
-        assert_eq!(open(directory.path()).2, LogCondition::Sound);
-    }
-
-    #[test]
-    fn a_copy_of_a_new_log_is_noticed_without_its_commit_marker() {
-        let directory = tempfile::tempdir().unwrap();
-        let (mut file, ..) = open(directory.path());
-        file.replace(&records()).unwrap();
-        let mut facts = file.file.as_ref().unwrap().0.metadata().unwrap();
-        (facts.identity, facts.modified) = (!facts.identity, None);
-        assert_eq!(
-            read(&fs::read(file.path()).unwrap(), facts).trust,
-            LogCondition::Copied
-        );
+        open(directory.path()).0.replace(&records()).unwrap();
+        let (file, _, trust) = open(directory.path());
+        assert!(trust == LogCondition::Sound && file.needs_whole_log());
     }
 
     #[test]
@@ -485,27 +344,23 @@ mod tests {
         );
 
         let (path, copy) = (&file.path().to_owned(), directory.path().join("copy"));
-        let opened = fs::File::options().write(true).open(path).unwrap();
-        let written = opened.metadata().unwrap().modified().unwrap();
-        opened.set_modified(written + STAMP_SLACK * 2).unwrap();
-        // Windows doesn't tell when a file was last written.
-        if cfg!(unix) {
-            assert_eq!(
-                open(directory.path()).2,
-                LogCondition::Copied,
-                "written over"
-            );
-        }
-
-        drop((file, reopened, opened));
-        fs::copy(path, &copy).unwrap();
-        fs::rename(&copy, path).unwrap();
-        let replaced = fs::File::options().write(true).open(path).unwrap();
-        replaced.set_modified(written).unwrap();
+        drop((file, reopened));
+        let overwrite = |path: &Path| fs::write(path, fs::read(path).unwrap()).unwrap();
+        overwrite(path);
         assert_eq!(
             open(directory.path()).2,
-            LogCondition::Copied,
-            "replaced, with its time"
+            LogCondition::Sound,
+            "a failed write moves the log's time too"
         );
+        overwrite(&path.with_extension(TRIPWIRE));
+        let (mut file, _, trust) = open(directory.path());
+        assert_eq!(trust, LogCondition::Copied, "written over");
+        file.write(&records).unwrap();
+        drop(file);
+        assert_eq!(open(directory.path()).2, LogCondition::Sound);
+
+        fs::copy(path, &copy).unwrap();
+        fs::rename(&copy, path).unwrap();
+        assert_eq!(open(directory.path()).2, LogCondition::Copied, "replaced");
     }
 }

@@ -21,8 +21,18 @@ use crate::error::Ended;
 /// Runs a caller's closure on the index of the state's last command and on the state, or tells the caller why there is none.
 pub(super) type Query = Box<dyn FnOnce(Result<(u64, &dyn DynMachine), ApplyError>) + Send>;
 
-/// The result of forcing: the number of commands that the new voters have, and the former voters that are shut out.
+/// The result of forcing: the index of the last command that the new voters have, and the former voters that are shut out.
 pub(super) type ForcedVoters = (u64, BTreeSet<u32>);
+
+/// A backup that waits for its snapshot.
+pub(crate) struct BackupRequest {
+    /// The file to write.
+    pub(super) path: PathBuf,
+    /// The index that the backup has to reach, to be complete.
+    pub(super) least: u64,
+    /// Receives the index of the backup's last command.
+    pub(super) reply: oneshot::Sender<io::Result<u64>>,
+}
 
 /// A message to a replica on the node's thread.
 pub(crate) enum Message {
@@ -36,8 +46,12 @@ pub(crate) enum Message {
     ChangeVoter(u32, bool, Reply<()>),
     /// Forces the replica to continue with these voters.
     Force(BTreeSet<u32>, Reply<ForcedVoters>),
-    /// Writes a backup. The reply has the number of commands in it.
-    Backup(PathBuf, oneshot::Sender<io::Result<u64>>),
+    /// Has the command with this index skipped.
+    Skip(u64, Reply<()>),
+    /// Declares that this node's state is right.
+    Trust,
+    /// Writes a backup.
+    Backup(BackupRequest),
     /// Returns the replica's status.
     Status(oneshot::Sender<Status>),
     /// The state has applied a batch of commands. If it stopped at a command that failed, the text says why.
@@ -52,15 +66,29 @@ pub(crate) enum Message {
     Close,
 }
 
+/// The work for the next write of the log.
+#[derive(Default)]
+pub(crate) struct Unsaved {
+    /// The records.
+    pub(super) records: Vec<Record>,
+    /// Set if the records drop the log. The log and these snapshots are then kept first, under names with this reason.
+    pub(super) rescue: Option<(&'static str, Vec<Arc<Slot>>)>,
+}
+
 /// The result of a job on a replica's files.
 pub(crate) enum JobResult {
-    /// The log was written. This returns the file, and either the number of the last record, or the error with the records that could not
-    /// be stored.
-    Saved(LogFile, Result<u64, (io::Error, Vec<Record>)>),
+    /// The log was written. This returns the file, and either the number of the last record, or the error with the work that is left.
+    Saved(LogFile, Result<u64, (io::Error, Unsaved)>),
     /// The time for another attempt to store the log has come.
     Retry,
     /// Making a snapshot has ended. This has the new snapshot, and the id of the previous snapshot if that turned out to be damaged.
     Compacted(io::Result<Option<(Id, Arc<Slot>)>>, Option<Id>),
+    /// The digest of the state was computed, if the state has one.
+    Digested(io::Result<Option<u64>>),
+    /// No digest was computed, because this snapshot is damaged.
+    NotDigested(Id),
+    /// A backup was written, and this caller is to get the result.
+    BackedUp(oneshot::Sender<io::Result<u64>>, io::Result<u64>),
     /// Loading this snapshot has ended. The flag is false if the snapshot is damaged. For the registry, the last field is the loaded state.
     Loaded(Id, bool, Option<Box<dyn Any + Send>>),
     /// A part of a snapshot was read for another node.

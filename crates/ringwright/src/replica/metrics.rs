@@ -47,7 +47,7 @@ pub(super) fn page(name: &str, status: &Status) -> String {
 }
 
 /// Returns the name, the description and the value of each gauge that isn't about one node.
-fn figures(status: &Status) -> [(&'static str, &'static str, u64); 11] {
+fn figures(status: &Status) -> [(&'static str, &'static str, u64); 14] {
     let fetched = status.fetching.map_or(0, |(have, len)| len - have);
     [
         (
@@ -85,7 +85,22 @@ fn figures(status: &Status) -> [(&'static str, &'static str, u64); 11] {
             "The last entry that is known to be committed.",
             status.committed,
         ),
-        ("commands", "Commands that the state has.", status.commands),
+        ("commands", "The state's last command.", status.commands),
+        (
+            "epoch",
+            "Rises when it is restored or forced.",
+            status.epoch,
+        ),
+        (
+            "version",
+            "The state's version in force.",
+            status.version.into(),
+        ),
+        (
+            "in_doubt",
+            "1 if its state may be wrong.",
+            status.is_in_doubt.into(),
+        ),
         (
             "log_bytes",
             "Size of the entries in memory.",

@@ -8,6 +8,8 @@ mod backup;
 mod callers;
 mod changes;
 mod codec;
+mod deletion;
+mod digest;
 mod error;
 mod handle;
 mod hosted;
@@ -44,6 +46,7 @@ pub use crate::error::Waiting;
 use crate::error::list;
 use crate::{LeaseGuard, Node};
 pub use changes::{Change, Changes};
+pub(crate) use deletion::sweep;
 pub use error::{ApplyError, ChangesError, OpenError};
 pub(crate) use handle::{Handle, Parts, PreparedReplica, prepare};
 pub(crate) use hosted::HostedReplica;
@@ -104,7 +107,9 @@ impl Settings {
             if self.directory.is_none() && !self.in_memory {
                 return Err(OpenError::NoDirectory);
             }
-            let mut prepared = prepare(state, &self.name, self.directory, self.backup).await?;
+            let deleted = self.node.deleted_histories(&self.name);
+            let mut prepared =
+                prepare(state, &self.name, self.directory, self.backup, deleted).await?;
             prepared.history_bytes = self.history_bytes;
             prepared.uses_read_leases = self.uses_read_leases;
             prepared.start(self.node, self.among, self.timeout).await
@@ -198,6 +203,8 @@ impl<S: Machine> Replication<S> {
     /// The setting may stay in place afterwards. A node that has a log ignores it, and a node that joins a running replica gets that
     /// replica's state. If the file is missing, this node still joins a running replica, but keeps the other nodes from creating a new one.
     /// After a restore, fencing tokens continue above the tokens of the backup's cluster, even if the clocks are behind.
+    ///
+    /// A restore begins a new [epoch](Status::epoch). The backup of a replica with another name is refused, and a [`Storage`] must be empty.
     pub fn restore(mut self, backup: impl AsRef<Path>) -> Self {
         self.settings.backup = Some(backup.as_ref().to_owned());
         self
@@ -259,7 +266,7 @@ impl<S: Machine> fmt::Debug for Replica<S> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Forced {
-    /// The number of commands that the state has. Any later command is lost, even if it was acknowledged.
+    /// The index of the last command that was kept. Any later command is lost, even if it was acknowledged.
     pub commands: u64,
     /// The former voters that were excluded. They stop if they return with their old logs.
     pub shut_out: BTreeSet<u32>,
@@ -269,7 +276,7 @@ impl fmt::Display for Forced {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "the state has the first {} commands; any later one is lost, even if it was acknowledged",
+            "the state has the commands up to index {}; any later one is lost, even if it was acknowledged",
             self.commands
         )?;
         if !self.shut_out.is_empty() {
@@ -347,8 +354,8 @@ impl<S: Machine> Replica<S> {
         id: RequestId,
         command: S::Command,
     ) -> Result<S::Reply, ApplyError> {
-        // Unlike a hash of the encoded command, this digest doesn't depend on the order of a `HashMap`. Large commands aren't compared.
-        let digest = codec::digest(&command).unwrap_or(0);
+        // Unlike a hash of the encoded command, this digest doesn't depend on the order of a `HashMap`.
+        let digest = digest::of_value(&command).unwrap_or(0);
         self.issue(command, Some(Condition::Once { id, digest }))
             .await
     }
@@ -370,7 +377,7 @@ impl<S: Machine> Replica<S> {
         if !guard.is_valid() {
             return Err(ApplyError::Deposed);
         }
-        let (fence, digest) = (guard.fence(), codec::digest(&command).unwrap_or(0));
+        let (fence, digest) = (guard.fence(), digest::of_value(&command).unwrap_or(0));
         self.issue(command, Some(Condition::FencedOnce { fence, id, digest }))
             .await
     }
@@ -427,13 +434,14 @@ impl<S: Machine> Replica<S> {
         Changes::new(self.0.history.clone(), after)
     }
 
-    /// Reads this node's copy of the state without asking other nodes. The copy may lag behind.
+    /// Reads this node's copy of the state without asking other nodes. The copy may lag behind, but never goes back within an
+    /// [epoch](Status::epoch). For that, a replica that has just been opened must catch up with a majority once.
     ///
     /// Cancel safe. If the future is dropped, the closure may still run.
     ///
     /// # Errors
     ///
-    /// [`ApplyError::Unavailable`] if the copy is damaged or being replaced, and isn't restored in time.
+    /// [`ApplyError::Unavailable`] if the copy hasn't caught up since it was opened or replaced.
     pub async fn peek<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
@@ -468,7 +476,7 @@ impl<S: Machine> Replica<S> {
 
     /// Forces the replica to continue with these voters, after a majority has been lost for good or too many logs are damaged. They adopt
     /// the most complete log on this ring. **Commands that only the missing logs had are lost.** If the missing nodes are still running
-    /// elsewhere, everything that they commit is lost too.
+    /// elsewhere, everything that they commit is lost too. A new [epoch](Status::epoch) begins.
     ///
     /// If the future is dropped, the replica may still be forced; [`Replica::status`] shows its voters.
     ///
@@ -481,17 +489,41 @@ impl<S: Machine> Replica<S> {
         Ok(Forced { commands, shut_out })
     }
 
-    /// Writes this node's copy of the state to a file for [`Replication::restore`], without stopping commands. Returns the number of
-    /// commands in the backup.
+    /// Gives up the command with this index, at which `apply` has panicked, so that all replicas go on with the next command.
+    /// [`Status::stall`] has the index. Call this on one of the nodes that have panicked.
     ///
-    /// To include all commands that were acknowledged on other nodes, call [`Replica::read`] first. The call waits while the replica has no
-    /// state. If the future is dropped, the file may still be written; it is either complete or absent.
+    /// **An earlier release of the program may have applied and acknowledged that command.** If so, go back to that release instead. A
+    /// stopped node that has applied the command loses its state when it returns, and keeps its files under other names.
+    ///
+    /// If the future is dropped, the command may still be skipped.
     ///
     /// # Errors
     ///
-    /// Fails if the snapshot or the file can't be written, or if the replica ends. An earlier file at this path is then left as it was.
+    /// [`ApplyError::Refused`] if this node hasn't panicked at that command, or knows of a running node that has applied it.
+    /// [`ApplyError::Unknown`] if no majority of the voters has panicked there in time. The request then stays until this replica is closed.
+    pub async fn skip(&self, index: u64) -> Result<(), ApplyError> {
+        self.0.skip(index).await
+    }
+
+    /// Declares that this node's state is right, although it is [in doubt](Status::is_in_doubt). The node then gives snapshots and makes
+    /// backups again, until it restarts or more nodes share another state. Afterwards, replace the files of the nodes that differ, one node at
+    /// a time.
+    pub fn trust(&self) {
+        self.0.trust();
+    }
+
+    /// Writes the state to a file for [`Replication::restore`], without stopping commands. The backup has every command that was
+    /// acknowledged before the call, on any node, and names its cluster and its replica. Returns the index of its last command.
+    ///
+    /// If the future is dropped, the file may still be written; it is either complete or absent.
+    ///
+    /// # Errors
+    ///
+    /// Fails without a majority, because this node can't know then that it has everything. Also fails if this node's state is stuck or
+    /// [in doubt](Status::is_in_doubt), if a file can't be written, or if the replica ends. An earlier file at this path is left as it was.
     pub async fn backup(&self, path: impl AsRef<Path>) -> io::Result<u64> {
-        self.0.backup(path.as_ref().to_owned()).await
+        let (least, ()) = self.read_indexed(|_| ()).await.map_err(io::Error::other)?;
+        self.0.backup(path.as_ref().to_owned(), least).await
     }
 
     /// Returns the replica's status: its voters, how far each has got, which nodes it is waiting for, and any problems. Cancel safe.
@@ -512,8 +544,8 @@ impl<S: Machine> Replica<S> {
         Ok(metrics::page(&self.0.name, &self.status().await?))
     }
 
-    /// Returns a receiver that is notified whenever this node's copy changes. Its value only rises; it counts log entries, and is not
-    /// an index for [`Replica::changes`], which tells what has changed.
+    /// Returns a receiver that is notified whenever this node's copy changes. Its value only rises, and is the index of the copy's
+    /// last command. [`Replica::changes`] tells what has changed.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.0.changes.clone()

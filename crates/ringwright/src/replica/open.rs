@@ -8,29 +8,41 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use ringwright_replica::format::backup::Manifest;
+use ringwright_replica::format::{FileKind, Unreadable};
 use ringwright_replica::{Config, Consent, Log, LogCondition};
 use ringwright_runtime::files::{self, Lock};
 use ringwright_runtime::host;
 use tokio::time::sleep;
 use tracing::{error, info, warn};
 
-use super::backup;
-use super::error::OpenError;
+use super::backup::Backup;
+use super::deletion::remove_if_deleted;
+use super::error::{OpenError, unreadable};
+use super::jobs::{replace_state, rescue};
 use super::log::LogFile;
 use super::snapshots::Snapshots;
-use super::state::{DynMachine, Job};
+use super::state::{DynMachine, Job, check_version};
 use crate::error::Ended;
 
 /// How often a locked replica is tried. A previous process that is just ending may still hold the lock.
-const CLAIM_ATTEMPTS: u32 = 20;
+pub(super) const CLAIM_ATTEMPTS: u32 = 20;
 /// The pause between two attempts to lock the files.
-const LOCK_PAUSE: Duration = Duration::from_millis(25);
+pub(super) const LOCK_PAUSE: Duration = Duration::from_millis(25);
 
+/// The shortest pause between two comparisons of a [`State`](super::State).
+const STATE_COMPARISON_PAUSE: Duration = Duration::from_secs(1);
+/// The shortest pause between two comparisons of a [`Storage`](super::Storage), each of which reads the whole store.
+const STORE_COMPARISON_PAUSE: Duration = Duration::from_secs(10);
+
+/// The extension of the file whose lock every writer of a replica's files holds.
+pub(super) const BUSY: &str = "busy";
 /// The extension of the marker file that says why a log was permanently excluded from the voters. Without that file, such a log would wait
 /// for a majority after each restart, and only learn the reason when it meets the other nodes again.
-const STOPPED: &str = "stopped";
+pub(super) const STOPPED: &str = "stopped";
 /// The contents of that marker file for each reason.
-const REASONS: [(&str, Ended); 2] = [
+const REASONS: [(&str, Ended); 3] = [
+    ("diverged\n", Ended::Diverged),
     ("retired\n", Ended::Retired),
     ("shut out\n", Ended::ShutOut),
 ];
@@ -41,13 +53,22 @@ pub(super) fn mark_stopped(log: &Path, why: &Ended) -> io::Result<()> {
         return Ok(());
     };
     let mark = log.with_extension(STOPPED);
-    files::replace(mark.parent().unwrap_or(&mark), &mark, text.as_bytes()).map(drop)
+    files::replace(
+        mark.parent().unwrap_or(&mark),
+        &mark,
+        &[&FileKind::Stopped.header(), text.as_bytes()].concat(),
+    )
+    .map(drop)
 }
 
 /// Returns why a log was stopped permanently, if it was. If an operator has deleted the log since, the marker file is removed.
 fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Ended>> {
     let mark = path.with_extension(STOPPED);
-    let text = files::read(&mark)?.unwrap_or_default();
+    let bytes = files::read(&mark)?.unwrap_or_default();
+    let text = match FileKind::Stopped.content(&bytes) {
+        Err(why @ Unreadable::Format(_)) => return Err(unreadable(&mark, why)),
+        content => content.unwrap_or_default(),
+    };
     let found = REASONS
         .into_iter()
         .find(|(word, _)| word.as_bytes() == text);
@@ -73,8 +94,8 @@ impl InUseLock {
 pub(super) struct OpenedReplica {
     /// The program's state.
     pub(super) state: Box<dyn DynMachine>,
-    /// The number of commands that the state has, if the log has no snapshot.
-    pub(super) commands: u64,
+    /// The index of the state's last command, if the log has no snapshot and the state isn't new.
+    commands: Option<u64>,
     /// The agreed time that the state has reached, if it was restored from a backup.
     time: Duration,
     /// The number of commands that the state's own store has.
@@ -94,7 +115,7 @@ pub(super) struct OpenedReplica {
 }
 
 /// Returns the path of a replica's log. The name is percent-encoded, so that different names have different files.
-fn log_path(directory: &Path, name: &str) -> PathBuf {
+pub(super) fn log_path(directory: &Path, name: &str) -> PathBuf {
     let encode = |byte: u8| {
         if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
             char::from(byte).to_string()
@@ -122,7 +143,7 @@ async fn lock(directory: &Path, log: &Path) -> Result<(InUseLock, Lock), OpenErr
             else {
                 return Ok((None, None));
             };
-            Ok((Some(claim), files::lock(&path.with_extension("busy"))?))
+            Ok((Some(claim), files::lock(&path.with_extension(BUSY))?))
         });
         let locks = locks.await.flatten();
         let lock;
@@ -144,12 +165,13 @@ async fn lock(directory: &Path, log: &Path) -> Result<(InUseLock, Lock), OpenErr
     }
 }
 
-/// Opens a replica's files, and loads `state` from them or from `backup`.
+/// Opens a replica's files, and loads `state` from them or from `backup`. Files with one of the `deleted` histories are removed first.
 pub(super) async fn open(
     state: Box<dyn DynMachine>,
     name: &str,
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
+    deleted: Vec<u64>,
 ) -> Result<(OpenedReplica, InUseLock), OpenError> {
     let (mut place, mut claim) = (None, InUseLock::default());
     if let Some(directory) = directory {
@@ -157,11 +179,12 @@ pub(super) async fn open(
         let (claimed, lock) = lock(&directory, &path).await?;
         (place, claim) = (Some((lock, directory, path)), claimed);
     }
+    let name = name.to_owned();
     let opened = host::on_disk(move || {
         let mut opened = OpenedReplica {
             stored: state.stored_index().map_err(OpenError::State)?,
             state,
-            commands: 0,
+            commands: None,
             time: Duration::ZERO,
             log: Log::default(),
             file: None,
@@ -172,15 +195,17 @@ pub(super) async fn open(
         };
         if let Some((lock, directory, path)) = place {
             let failed = |error| OpenError::Store(directory.clone(), error);
+            remove_if_deleted(&path, &deleted).map_err(failed)?;
             let (file, log, trust) = LogFile::open(path.clone(), lock.clone()).map_err(failed)?;
             if let Some(why) = read_mark(&path, &log).map_err(failed)? {
                 return Err(OpenError::Ended(path, why));
             }
+            check_version(log.state_version(), opened.state.format()).map_err(OpenError::State)?;
             opened.inspect(file, log, trust, &lock).map_err(failed)?;
         }
         // A replica that already has a log was created earlier, so the backup is ignored.
         let backup = backup.filter(|_| opened.log.is_empty());
-        opened.load(backup.as_deref()).map(|()| opened)
+        opened.load(&name, backup.as_deref()).map(|()| opened)
     });
     Ok((opened.await.map_err(OpenError::State)??, claim))
 }
@@ -196,26 +221,27 @@ impl OpenedReplica {
     ) -> io::Result<()> {
         let path = file.path();
         let (wanted, shown) = (log.snapshot().and_then(|(file, _)| file), path.display());
-        self.snapshots = Snapshots::open(path, lock, wanted, trust == LogCondition::Damaged)?;
+        self.snapshots = Snapshots::open(
+            path,
+            lock,
+            wanted,
+            matches!(trust, LogCondition::Damaged | LogCondition::Blank),
+        )?;
         let lost = match log.snapshot() {
             Some((Some(id), _)) if self.snapshots.get(id).is_none() => {
                 Some("its snapshot is missing or damaged")
             }
-            Some((None, commands)) if self.state.has_own_store() && self.stored < commands => {
+            Some((None, _)) if self.state.has_own_store() && self.stored < log.last_executed() => {
                 Some("its store has lost commands")
             }
             _ => None,
         };
         log.set_found_condition(trust);
         if let Some(why) = lost.or((trust == LogCondition::Damaged).then_some("it is damaged")) {
-            let aside = path.with_extension("damaged");
-            // An error is only logged, because a full disk must not prevent the repair.
-            let copy = match files::keep_copy(path, &aside) {
-                Ok(()) => format!("kept as {}", aside.display()),
-                Err(error) => format!("no copy could be kept: {error}"),
-            };
+            let aside = rescue(path, &self.snapshots.all(), "damaged")?;
             error!(
-                "{shown}: {why}; {copy}. This replica votes again once the other nodes have repaired it"
+                "{shown}: {why}; kept as {}. This replica votes again once the other nodes have repaired it",
+                aside.display()
             );
         } else if trust == LogCondition::Copied {
             warn!(
@@ -244,31 +270,46 @@ impl OpenedReplica {
             .with_consent(consent)
             .with_commands(self.commands)
             .with_time(self.time)
+            .with_time_of_day(host::since_1970())
+    }
+
+    /// Returns the shortest pause between two comparisons of the state.
+    pub(super) fn comparison_pause(&self) -> Duration {
+        if self.state.has_own_store() {
+            STORE_COMPARISON_PAUSE
+        } else {
+            STATE_COMPARISON_PAUSE
+        }
     }
 
     /// Returns the index of the last command that the state has.
     pub(super) fn index(&self) -> u64 {
-        let logged = self.log.snapshot().map_or(self.commands, |it| it.1);
+        let logged = self
+            .log
+            .snapshot()
+            .map_or(self.commands.unwrap_or(0), |it| it.1);
         logged.max(self.stored)
     }
 
     /// Loads the state from the backup or from the log's snapshot. Without either, it checks that the initial state can be encoded.
-    fn load(&mut self, backup: Option<&Path>) -> Result<(), OpenError> {
+    fn load(&mut self, name: &str, backup: Option<&Path>) -> Result<(), OpenError> {
         let state = &mut *self.state;
         // A log without entries needs no snapshot, because its first term begins with an initial state anyway.
         let snapshot = self.log.snapshot().filter(|_| !self.log.is_empty());
-        let restored = backup.map(|path| restore(path, state)).transpose()?;
+        let restored = backup
+            .map(|path| {
+                restore(path, name, state).map_err(|error| OpenError::Store(path.into(), error))
+            })
+            .transpose()?;
         self.lacks_backup = matches!(restored, Some(None));
         match (restored.flatten(), snapshot) {
             (Some(content), _) => {
-                (self.commands, self.restored_token) = (content.commands, content.token);
+                (self.commands, self.restored_token) = (Some(content.commands), content.token);
                 self.time = content.time;
             }
             (None, Some((Some(id), commands))) => {
                 let slot = self.snapshots.get(id).expect("it was found");
-                state
-                    .load_snapshot(id.version, commands, &mut slot.reader(0, id.len))
-                    .map_err(OpenError::State)?;
+                replace_state(state, &slot, id, commands).map_err(OpenError::State)?;
             }
             (None, Some((None, _))) if !state.has_own_store() => {
                 return Err(OpenError::State(io::Error::other(
@@ -277,7 +318,7 @@ impl OpenedReplica {
             }
             (None, Some((None, _))) => {}
             (None, None) => {
-                self.commands = self.stored;
+                self.commands = Some(self.stored).filter(|it| *it > 0);
                 check_encoding(state).map_err(|_| OpenError::Unencodable)?;
             }
         }
@@ -290,22 +331,33 @@ impl OpenedReplica {
     }
 }
 
-/// Replaces the state by a backup. Returns `None` if the file is missing.
+/// Replaces the state by a backup of the replica `name`. Returns `None` if the file is missing, or if the state's own store has other data.
 ///
-/// A missing file is not an error, because a node may lose its disk long after the backup was deleted, and must still be able to join its
-/// cluster.
-fn restore(path: &Path, state: &mut dyn DynMachine) -> Result<Option<backup::Content>, OpenError> {
-    let content =
-        backup::read(path, state).map_err(|error| OpenError::Store(path.into(), error))?;
-    let path = path.display();
-    if let Some(backup::Content { commands, .. }) = content {
-        info!("{path} has {commands} commands. It is restored unless the replica exists already");
-    } else {
-        error!(
-            "the backup {path} is missing. This node joins the replica if that exists, but doesn't create it"
-        );
-    }
-    Ok(content)
+/// Neither is an error, because a node may lose its log long after the restore, and must still be able to join its cluster.
+fn restore(path: &Path, name: &str, state: &mut dyn DynMachine) -> io::Result<Option<Manifest>> {
+    let (backup, stored, path) = (
+        Backup::open(path, name)?,
+        state.stored_index()?,
+        path.display(),
+    );
+    let why = match backup {
+        Some(backup) if [0, backup.manifest.commands].contains(&stored) => {
+            backup.load(state)?;
+            let Manifest {
+                cluster, commands, ..
+            } = backup.manifest;
+            info!(
+                "{path} has replica {name} of cluster {cluster:016x}, up to command {commands}. It is restored unless the replica exists already"
+            );
+            return Ok(Some(backup.manifest));
+        }
+        Some(_) => "isn't restored, because the store isn't empty",
+        None => "is missing",
+    };
+    error!(
+        "the backup {path} {why}. This node joins the replica if that exists, but doesn't create it"
+    );
+    Ok(None)
 }
 
 /// Checks that the state can be encoded and decoded again.

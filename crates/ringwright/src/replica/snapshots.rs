@@ -9,8 +9,11 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use ringwright_map::VecMap;
 use ringwright_replica::SnapshotFile as Id;
+use ringwright_replica::format::{FileKind, HEADER_LEN, Unreadable};
 use ringwright_runtime::files::{self, File, Lock};
 use xxhash_rust::xxh3::Xxh3;
+
+use super::error::unreadable;
 
 /// The maximum number of snapshot files. They are needed for the current and the previous log, for a snapshot that is being made or
 /// fetched, and for older snapshots that other nodes are still fetching.
@@ -21,6 +24,18 @@ const SYNC_BYTES: u64 = 2 << 20;
 
 /// Size of the buffers for reading and writing, in bytes.
 pub(super) const BUFFER: usize = 128 << 10;
+
+/// The position in a file from which a slot's offsets count.
+const CONTENT: u64 = HEADER_LEN as u64;
+
+/// Returns the paths that the snapshots of a log may have.
+pub(super) fn paths(log: &Path) -> impl Iterator<Item = PathBuf> {
+    (0..SLOTS).map(|number| path(log, number))
+}
+
+fn path(log: &Path, number: usize) -> PathBuf {
+    log.with_extension(format!("snapshot-{number}"))
+}
 
 /// The storage for one snapshot.
 pub(crate) enum Slot {
@@ -52,7 +67,7 @@ impl Slot {
             Self::File(_, file, _) => file
                 .get()
                 .ok_or(io::ErrorKind::NotFound)?
-                .read_exact_at(buffer, offset),
+                .read_exact_at(buffer, CONTENT + offset),
         }
     }
 
@@ -61,7 +76,7 @@ impl Slot {
         Reader {
             slot: self,
             offset,
-            end: offset + len,
+            end: offset.saturating_add(len),
         }
     }
 
@@ -103,6 +118,8 @@ impl Read for Reader<'_> {
 pub(crate) struct Writer {
     /// The slot that is being filled.
     pub(super) slot: Arc<Slot>,
+    /// The kind of file, for its header.
+    kind: FileKind,
     /// The number of bytes written so far.
     pub(super) len: u64,
     /// The number of bytes that were synced.
@@ -112,8 +129,17 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn new(slot: Arc<Slot>) -> Self {
+    /// Returns a writer of a file that belongs to no running replica.
+    pub(super) fn to_file(path: PathBuf, kind: FileKind) -> Self {
+        Self::new(
+            Arc::new(Slot::File(path, std::sync::OnceLock::new(), Arc::new(()))),
+            kind,
+        )
+    }
+
+    fn new(slot: Arc<Slot>, kind: FileKind) -> Self {
         Self {
+            kind,
             slot,
             len: 0,
             synced: 0,
@@ -129,7 +155,9 @@ impl Writer {
         if file.get().is_none() {
             // The old file is removed and not overwritten, because it may have a second name that keeps it for an operator.
             files::remove(path)?;
-            let _ = file.set(files::open_or_create(path)?);
+            let new = files::open_or_create(path)?;
+            new.write_all_at(&self.kind.header(), 0)?;
+            let _ = file.set(new);
         }
         Ok(file.get())
     }
@@ -146,7 +174,7 @@ impl Write for Writer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let len = self.len + bytes.len() as u64;
         if let Some(file) = self.file()? {
-            file.write_all_at(bytes, self.len)?;
+            file.write_all_at(bytes, CONTENT + self.len)?;
             if len - self.synced >= SYNC_BYTES {
                 file.sync_data()?;
                 self.synced = len;
@@ -178,43 +206,48 @@ pub(super) struct Snapshots {
 }
 
 impl Snapshots {
-    /// Finds the snapshot `wanted` among the files next to the log, if it is intact. The other files are removed. If the log is damaged or
-    /// its snapshot is missing, copies of them are kept for an operator.
+    /// Finds the snapshot `wanted` among the files next to the log, if it is intact. The other files are left over from earlier
+    /// snapshots, and are removed. But if the log is damaged or missing, or its snapshot is, they are kept under other names.
     pub(super) fn open(
         log: &Path,
         lock: &Lock,
         wanted: Option<Id>,
-        is_damaged: bool,
+        is_log_lost: bool,
     ) -> io::Result<Self> {
         let mut this = Self {
             place: Some((log.to_owned(), lock.clone())),
             ..Self::default()
         };
         let mut others = Vec::new();
-        for number in 0..SLOTS {
-            let path = log.with_extension(format!("snapshot-{number}"));
+        for (number, path) in paths(log).enumerate() {
             let Some(file) = files::open(&path)? else {
                 continue;
             };
-            let len = file.metadata()?.len;
+            if let Err(why @ Unreadable::Format(_)) =
+                FileKind::Snapshot.content(&file.read_start(HEADER_LEN)?)
+            {
+                return Err(unreadable(&path, why));
+            }
+            let len = file.metadata()?.len.saturating_sub(CONTENT);
             let slot = Arc::new(Slot::File(path.clone(), file.into(), lock.clone()));
             match wanted.filter(|id| this.kept.is_empty() && id.len == len && slot.holds(*id, 0)) {
                 Some(id) => {
                     this.slots.insert(number, Some(slot.clone()));
                     this.kept.insert(id, slot);
                 }
-                None => others.push((path, number)),
+                None => others.push(path),
             }
         }
-        for (path, number) in others {
-            if this.kept.is_empty() && (is_damaged || wanted.is_some()) {
-                // Errors are ignored, because a full disk must not prevent the repair.
-                let _ = files::keep_copy(
-                    &path,
-                    &log.with_extension(format!("damaged-snapshot-{number}")),
-                );
+        // The log may have been renamed into place without a sync, and the log before it needs one of the other files.
+        if !others.is_empty() {
+            files::sync_name(log)?;
+        }
+        for path in others {
+            if is_log_lost || wanted.is_some() && this.kept.is_empty() {
+                files::set_aside(&path)?;
+            } else {
+                files::remove(&path)?;
             }
-            files::remove(&path)?;
         }
         Ok(this)
     }
@@ -232,15 +265,13 @@ impl Snapshots {
         let number = (0..SLOTS).find(|number| !self.slots.contains_key(number));
         let number = number.ok_or_else(|| io::Error::other("too many snapshots are in use"))?;
         let slot = Arc::new(match &self.place {
-            Some((log, lock)) => Slot::File(
-                log.with_extension(format!("snapshot-{number}")),
-                std::sync::OnceLock::new(),
-                lock.clone(),
-            ),
+            Some((log, lock)) => {
+                Slot::File(path(log, number), std::sync::OnceLock::new(), lock.clone())
+            }
             None => Slot::Memory(RwLock::default()),
         });
         self.slots.insert(number, Some(slot.clone()));
-        Ok(Writer::new(slot))
+        Ok(Writer::new(slot, FileKind::Snapshot))
     }
 
     /// Records that a slot holds the snapshot `id`. If another slot already holds the same snapshot, that slot stays, because the log on

@@ -12,11 +12,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_cluster::{Command, Refusal, Registry};
-use ringwright_replica::{Compaction, Failure, Timer};
+use ringwright_replica::{Compaction, Context, Failure, Timer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::codec;
+use super::{codec, digest};
 
 /// State in memory that is the same on every replica: a counter, a map, a queue.
 ///
@@ -32,7 +32,10 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     type Reply: Serialize + DeserializeOwned + Send;
 
     /// The version of this type. Raise it with every change of its fields, even one with `#[serde(default)]`, and read the earlier
-    /// versions in [`State::migrate`].
+    /// versions in [`State::migrate`]. Raise it too if a command gets another meaning: see [`State::set_version`].
+    ///
+    /// A new version comes into force at one index, once all voters and members run it. Until then, the files keep the earlier version, and
+    /// each node can go back to the earlier release.
     const VERSION: u32 = 0;
 
     /// Applies a command. The result must depend only on the state, the command and the [agreed time](State::set_time), and not on a
@@ -42,8 +45,8 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     /// It runs on the tokio runtime that opened the replica. A slow command delays that runtime's thread and this node's copy, but neither
     /// the node nor the other replicas.
     ///
-    /// If it panics on a majority of the voters, all replicas undo the command and skip it. Prefer returning errors in the reply, because
-    /// undoing a command takes as long as a restart.
+    /// **If it panics, the replica applies no further command** until the program is corrected, or an operator has the command
+    /// [skipped](super::Replica::skip). So return errors in the reply.
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
 
     /// Receives the *agreed time* just before each call of [`State::apply`]. Keep it in a field if `apply` needs it. Default: ignores it.
@@ -53,13 +56,33 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     /// happens to the nodes and their clocks. For that, it runs 3 % slow, and stands still while all nodes are down.
     fn set_time(&mut self, _now: Duration) {}
 
+    /// Receives the version that is in force just before each call of [`State::apply`]. Default: ignores it.
+    ///
+    /// While that version is below [`State::VERSION`], other nodes apply the same command with the earlier release, and may already have
+    /// answered it. So `apply` has to give the command its earlier meaning.
+    fn set_version(&mut self, _version: u32) {}
+
+    /// Receives the [epoch](super::Status::epoch) just before each call of [`State::apply`]. Default: ignores it.
+    ///
+    /// A restore or `force` may undo acknowledged commands, and then the epoch rises above the index of each of them. So a counter that
+    /// each command raises at most once never repeats a number, if this method sets `self.counter = self.counter.max(epoch)`.
+    fn set_epoch(&mut self, _epoch: u64) {}
+
+    /// Returns the number that the nodes compare to find out whether their states are equal; `None` turns the comparison off.
+    ///
+    /// The default hashes all that is serialized. Order counts, except within a map, a `HashSet` or a `BinaryHeap`. Override it if equal
+    /// states may be serialized differently for another reason.
+    fn digest(&self) -> Option<u64> {
+        digest::of_value(self)
+    }
+
     /// Returns the agreed time at which the state wants to be woken next, and the command to apply then. Default: `None`.
     ///
     /// This is called after each batch of commands, so it must be quick. The command is never applied before its time, and usually a few
     /// milliseconds after it. It may be applied once for each node, or just after another command has moved the deadline, so `apply` must
     /// check what is due.
     ///
-    /// If the command panics, or leaves the timer as it was, it is repeated after a second. If this method panics, an error is
+    /// If the command leaves the timer as it was, it is repeated after a second. If this method panics, an error is
     /// logged, and the state has no timer until a later command lets the method succeed.
     ///
     /// ```
@@ -90,7 +113,7 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
         None
     }
 
-    /// Converts a state that was stored with another [`State::VERSION`].
+    /// Converts a state that was stored with an earlier [`State::VERSION`]. Like `apply`, this must be deterministic. It may run several times.
     ///
     /// ```
     /// # use serde::{Deserialize, Serialize};
@@ -186,11 +209,11 @@ pub trait Storage: Send + 'static {
     /// A consistent view of the store at one moment.
     type Checkpoint: Checkpoint;
 
-    /// The version of the bytes that [`Checkpoint::write`] writes.
+    /// The version of the bytes that [`Checkpoint::write`] writes, and of the commands' meaning; see [`Storage::set_version`].
     const VERSION: u32 = 0;
 
-    /// Applies a command and records its index, atomically. Indices rise. The result must depend only on the store, the command and the
-    /// agreed time.
+    /// Applies a command and records its index, atomically. Indices rise, and may jump. The result must depend only on the store, the
+    /// command, and the agreed time, version and epoch.
     ///
     /// # Errors
     ///
@@ -200,6 +223,13 @@ pub trait Storage: Send + 'static {
 
     /// Receives the agreed time just before each call of [`Storage::apply`]; see [`State::set_time`]. Default: ignores it.
     fn set_time(&mut self, _now: Duration) {}
+
+    /// Receives the version that is in force just before each call of [`Storage::apply`]; see [`State::set_version`]. Change the store's
+    /// schema in the first `apply` under a new version, and not at the start of the program. Default: ignores it.
+    fn set_version(&mut self, _version: u32) {}
+
+    /// Receives the epoch just before each call of [`Storage::apply`]; see [`State::set_epoch`]. Default: ignores it.
+    fn set_epoch(&mut self, _epoch: u64) {}
 
     /// Returns when the store wants to be woken next, and the command to apply then; see [`State::timer`]. Default: `None`.
     fn timer(&self) -> Option<(Duration, Self::Command)> {
@@ -211,7 +241,7 @@ pub trait Storage: Send + 'static {
     /// Only [`Replica::apply_once`](super::Replica::apply_once) needs this. After a restart, the replica asks for the replies to the
     /// commands that the store has, but the replica's last snapshot doesn't. Without them, a retry of such a command fails with
     /// [`ReplyForgotten`](super::ApplyError::ReplyForgotten) on this node. Store each reply atomically with its command. Keeping the
-    /// replies since the third latest [`Storage::checkpoint`] is enough unless snapshots fail.
+    /// replies since the third latest [persisted](Checkpoint::persist) checkpoint is enough unless snapshots fail.
     ///
     /// # Errors
     ///
@@ -252,12 +282,25 @@ pub trait Checkpoint: Send + 'static {
     /// After an error, the log isn't compacted until a later attempt succeeds.
     fn persist(&mut self) -> io::Result<()>;
 
-    /// Writes the whole content of the view, for [`Storage::restore`]. This is only needed for a backup, or for a node that is far behind.
+    /// Writes the whole content of the view, for [`Storage::restore`]. This is needed for a backup, for a node that is far behind, and for
+    /// the default of [`Checkpoint::digest`].
     ///
     /// # Errors
     ///
     /// After an error, the snapshot is discarded.
     fn write(&mut self, snapshot: &mut dyn Write) -> io::Result<()>;
+
+    /// Returns the number that the nodes compare to find out whether their stores are equal; `None` turns the comparison off.
+    ///
+    /// The default hashes the bytes of [`Checkpoint::write`]. **Override it unless equal stores write equal bytes**, which a copy of a
+    /// database's file rarely does. A node whose digest differs gives no snapshot to other nodes.
+    ///
+    /// # Errors
+    ///
+    /// After an error, this node takes no part in this comparison.
+    fn digest(&mut self) -> io::Result<Option<u64>> {
+        digest::of_bytes(|to| self.write(to)).map(Some)
+    }
 }
 
 /// Wraps a [`Storage`], so that it can be passed to [`Node::replica`](crate::Node::replica).
@@ -272,7 +315,7 @@ impl<S> Deref for WithStorage<S> {
     }
 }
 
-/// The instructions for making a snapshot on another thread.
+/// The instructions for making a snapshot or a digest on another thread.
 pub struct Job<'a> {
     /// True if the snapshot's bytes are needed. Otherwise a store only has to make itself durable.
     pub(super) needs_file: bool,
@@ -282,6 +325,9 @@ pub struct Job<'a> {
 
 /// Writes a snapshot.
 pub(crate) type Save = Box<dyn FnOnce(Job<'_>, &mut dyn Write) -> io::Result<()> + Send>;
+
+/// Computes a digest.
+pub(crate) type Digest = Box<dyn FnOnce(Job<'_>) -> io::Result<Option<u64>> + Send>;
 
 mod sealed {
     /// Keeps other crates from implementing [`Machine`](super::Machine).
@@ -307,7 +353,7 @@ pub trait Machine: sealed::Sealed + Send + Sized + 'static {
     fn execute(
         &mut self,
         index: u64,
-        now: Duration,
+        context: Context,
         command: Self::Command,
     ) -> io::Result<Self::Reply>;
 
@@ -334,11 +380,23 @@ pub trait Machine: sealed::Sealed + Send + Sized + 'static {
     #[doc(hidden)]
     fn load(&mut self, version: u32, commands: u64, snapshot: &mut dyn Read) -> io::Result<()>;
 
+    /// Like `save`, for a digest.
     #[doc(hidden)]
-    fn state_digest(&self) -> Option<u64>;
+    fn state_digest(&mut self, has_last: bool) -> io::Result<Digest>;
 }
 
-/// Decodes a state, and migrates it if it has another version.
+/// Fails if a stored state has a later version than the program.
+pub(super) fn check_version(stored: u32, known: u32) -> io::Result<()> {
+    if stored > known {
+        let text = format!(
+            "it has version {stored}, and this release of the program only knows versions up to {known}: start the newer release"
+        );
+        return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+    }
+    Ok(())
+}
+
+/// Decodes a state, and migrates it if it has an earlier version.
 fn decode<S: State>(version: u32, bytes: &mut dyn Read) -> io::Result<S> {
     if version == S::VERSION {
         codec::read(bytes)
@@ -354,8 +412,10 @@ impl<S: State> Machine for S {
     const FORMAT: u32 = S::VERSION;
     const HAS_OWN_STORE: bool = false;
 
-    fn execute(&mut self, _: u64, now: Duration, command: S::Command) -> io::Result<S::Reply> {
-        self.set_time(now);
+    fn execute(&mut self, _: u64, context: Context, command: S::Command) -> io::Result<S::Reply> {
+        self.set_time(context.time);
+        self.set_version(context.version);
+        self.set_epoch(context.epoch);
         Ok(self.apply(command))
     }
 
@@ -398,8 +458,16 @@ impl<S: State> Machine for S {
         decode(version, snapshot).map(|state| *self = state)
     }
 
-    fn state_digest(&self) -> Option<u64> {
-        codec::digest(self)
+    fn state_digest(&mut self, has_last: bool) -> io::Result<Digest> {
+        let of_small_state = (!has_last).then(|| self.digest()).flatten();
+        Ok(Box::new(move |job| {
+            let Some((last, version, compaction)) = job.last else {
+                return Ok(of_small_state);
+            };
+            Ok(replay(Box::new(decode::<S>(version, last)?), compaction)?
+                .as_type::<S>()
+                .digest())
+        }))
     }
 }
 
@@ -410,8 +478,15 @@ impl<S: Storage> Machine for WithStorage<S> {
     const FORMAT: u32 = S::VERSION;
     const HAS_OWN_STORE: bool = true;
 
-    fn execute(&mut self, index: u64, now: Duration, command: S::Command) -> io::Result<S::Reply> {
-        self.0.set_time(now);
+    fn execute(
+        &mut self,
+        index: u64,
+        context: Context,
+        command: S::Command,
+    ) -> io::Result<S::Reply> {
+        self.0.set_time(context.time);
+        self.0.set_version(context.version);
+        self.0.set_epoch(context.epoch);
         self.0.apply(index, command)
     }
 
@@ -449,8 +524,9 @@ impl<S: Storage> Machine for WithStorage<S> {
         self.0.restore(commands, version, &mut snapshot)
     }
 
-    fn state_digest(&self) -> Option<u64> {
-        None
+    fn state_digest(&mut self, _: bool) -> io::Result<Digest> {
+        let mut checkpoint = self.0.checkpoint()?;
+        Ok(Box::new(move |_| checkpoint.digest()))
     }
 }
 
@@ -469,7 +545,7 @@ pub(crate) trait DynMachine: Any + Send {
     fn execute_encoded(
         &mut self,
         index: u64,
-        now: Duration,
+        context: Context,
         command: &[u8],
     ) -> Option<std::thread::Result<io::Result<Vec<u8>>>>;
 
@@ -496,8 +572,8 @@ pub(crate) trait DynMachine: Any + Send {
         snapshot: &mut dyn Read,
     ) -> io::Result<()>;
 
-    /// Returns a digest of the state, if it is small enough.
-    fn digest(&self) -> Option<u64>;
+    /// See [`Machine::state_digest`].
+    fn begin_digest(&mut self, has_last: bool) -> io::Result<Digest>;
 }
 
 impl<S: Machine> DynMachine for S {
@@ -512,7 +588,7 @@ impl<S: Machine> DynMachine for S {
     fn execute_encoded(
         &mut self,
         index: u64,
-        now: Duration,
+        context: Context,
         command: &[u8],
     ) -> Option<std::thread::Result<io::Result<Vec<u8>>>> {
         let Ok((command, [])) = postcard::take_from_bytes(command) else {
@@ -520,7 +596,7 @@ impl<S: Machine> DynMachine for S {
         };
         let encode = |reply| postcard::to_allocvec(&reply).unwrap_or_default();
         Some(catch_unwind(AssertUnwindSafe(|| {
-            self.execute(index, now, command).map(encode)
+            self.execute(index, context, command).map(encode)
         })))
     }
 
@@ -555,11 +631,12 @@ impl<S: Machine> DynMachine for S {
         commands: u64,
         snapshot: &mut dyn Read,
     ) -> io::Result<()> {
+        check_version(version, S::FORMAT)?;
         self.load(version, commands, snapshot)
     }
 
-    fn digest(&self) -> Option<u64> {
-        self.state_digest()
+    fn begin_digest(&mut self, has_last: bool) -> io::Result<Digest> {
+        self.state_digest(has_last)
     }
 }
 
@@ -588,8 +665,8 @@ pub(super) struct Applier {
     pub(super) state: Option<Box<dyn DynMachine>>,
     /// The index of the last command that the state's own store had when it was opened.
     pub(super) stored: u64,
-    /// The agreed time of the present command.
-    pub(super) time: Duration,
+    /// The agreed time, version and epoch of the present command.
+    pub(super) context: Context,
     /// True if the last call of the state's `timer` has panicked, which is only logged the first time.
     has_timer_panicked: Cell<bool>,
     /// True once a command could not be decoded.
@@ -603,7 +680,7 @@ impl Applier {
         Self {
             state: Some(state),
             stored,
-            time: Duration::ZERO,
+            context: Context::default(),
             has_timer_panicked: Cell::new(false),
             is_unreadable: false,
             failure: None,
@@ -621,7 +698,7 @@ impl ringwright_replica::State for Applier {
                 Failure::Transient
             });
         }
-        let Some(outcome) = state.execute_encoded(index, self.time, command) else {
+        let Some(outcome) = state.execute_encoded(index, self.context, command) else {
             self.is_unreadable = true;
             return Err(Failure::Transient);
         };
@@ -638,8 +715,8 @@ impl ringwright_replica::State for Applier {
         Err(failure)
     }
 
-    fn set_time(&mut self, now: Duration) {
-        self.time = now;
+    fn set_context(&mut self, context: Context) {
+        self.context = context;
     }
 
     fn timer(&self) -> Option<Timer> {
@@ -652,9 +729,5 @@ impl ringwright_replica::State for Applier {
             );
         }
         timer.ok()?
-    }
-
-    fn digest(&mut self) -> Option<u64> {
-        self.state.as_ref()?.digest()
     }
 }

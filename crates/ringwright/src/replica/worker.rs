@@ -4,17 +4,16 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
-use ringwright_replica::{Apply, Failure, State, Timer};
+use ringwright_replica::{Apply, Context, Failure, State, Timer};
 use ringwright_runtime::host;
 use tokio::sync::{mpsc, watch};
 
 use super::callers::Callers;
 use super::changes::{EncodedChange, History};
-use super::jobs::{Snapshot, SnapshotLoad, SnapshotThread};
+use super::jobs::{Comparison, FileJob, Snapshot, SnapshotLoad, SnapshotThread};
 use super::message::{JobResult, Mailbox, Message, Query};
-use super::state::Applier;
+use super::state::{Applier, DynMachine};
 use crate::Node;
 use crate::error::Ended;
 
@@ -27,6 +26,8 @@ pub(super) enum Work {
     Queries(Vec<Query>, bool),
     /// Begin a snapshot.
     Snapshot(Box<Snapshot>),
+    /// Begin a digest.
+    Digest(Box<Comparison>),
     /// Replace the state by a snapshot.
     Load(SnapshotLoad),
     /// Forget the changes so far, because the other nodes have lost some of them.
@@ -72,22 +73,18 @@ impl State for ObservedState<'_> {
             .count_call(|| self.applier.apply(index, command))?;
         // A command that the state's own store already had changes nothing.
         if let Some(reply) = reply.as_ref().filter(|_| index > self.applier.stored) {
-            let change = EncodedChange::new(index, self.applier.time, command, reply);
+            let change = EncodedChange::new(index, self.applier.context.time, command, reply);
             self.changes.push(change);
         }
         Ok(reply)
     }
 
-    fn set_time(&mut self, now: Duration) {
-        self.applier.set_time(now);
+    fn set_context(&mut self, context: Context) {
+        self.applier.set_context(context);
     }
 
     fn timer(&self) -> Option<Timer> {
         self.progress.count_call(|| self.applier.timer())
-    }
-
-    fn digest(&mut self) -> Option<u64> {
-        self.applier.digest()
     }
 }
 
@@ -147,10 +144,10 @@ impl Worker {
                 Work::Apply(batch) => self.apply(*batch),
                 Work::Queries(queries, is_linearizable) => self.query(queries, is_linearizable),
                 Work::Snapshot(snapshot) => {
-                    let Applier { state, stored, .. } = &mut self.applier;
-                    let state = state.as_deref_mut().expect("a load returns the state");
-                    let job = self.progress.count_call(|| snapshot.begin(state, *stored));
-                    self.thread.run(&self.mailbox, job);
+                    self.begin_job(|state, stored| snapshot.begin(state, stored))
+                }
+                Work::Digest(comparison) => {
+                    self.begin_job(|state, stored| comparison.begin(state, stored))
                 }
                 Work::Diverged => self.history.send_modify(History::discard),
                 Work::Load(load) => {
@@ -162,6 +159,14 @@ impl Worker {
         }
     }
 
+    /// Does the part of a job that needs the state, and leaves the rest to the snapshot thread.
+    fn begin_job(&mut self, begin: impl FnOnce(&mut dyn DynMachine, u64) -> FileJob) {
+        let Applier { state, stored, .. } = &mut self.applier;
+        let state = state.as_deref_mut().expect("a load returns the state");
+        let job = self.progress.count_call(|| begin(state, *stored));
+        self.thread.run(&self.mailbox, job);
+    }
+
     fn apply(&mut self, batch: Apply) {
         let mut state = ObservedState {
             applier: &mut self.applier,
@@ -169,8 +174,9 @@ impl Worker {
             changes: Vec::new(),
         };
         let mut applied = batch.run(&mut state);
-        self.history
-            .send_if_modified(|history| history.extend(state.changes, applied.commands()));
+        self.history.send_if_modified(|history| {
+            history.extend(state.changes, applied.commands(), applied.epoch())
+        });
         let (answers, failure) = (applied.take_answers(), self.applier.failure.take());
         let has_own_store = self
             .applier

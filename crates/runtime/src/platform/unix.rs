@@ -4,7 +4,7 @@ use std::fs::{DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use nix::libc;
 use nix::time::ClockId;
@@ -95,19 +95,32 @@ pub(crate) fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> io::
 
 /// Returns a number that a file keeps when it is renamed, and that a copy of the file doesn't share.
 pub(crate) fn file_identity(file: &File) -> io::Result<u64> {
-    let found = file.metadata()?;
     // The creation time is mixed in, because a new file may get the inode number of a file that was just removed.
-    let born = found
-        .created()
-        .ok()
-        .and_then(|time| time.duration_since(UNIX_EPOCH).ok())
-        .unwrap_or_default();
-    Ok((found.ino() ^ born.as_secs() << 32) ^ u64::from(born.subsec_nanos()))
+    let born = creation_time(file).unwrap_or_default();
+    Ok((file.metadata()?.ino() ^ born.as_secs() << 32) ^ u64::from(born.subsec_nanos()))
 }
 
-/// Returns the time of the last write to a file.
-pub(crate) fn last_write(found: &Metadata) -> Option<SystemTime> {
-    found.modified().ok()
+/// Returns when a file was created, since 1970. With musl, std doesn't ask the kernel for that time.
+#[cfg(all(target_os = "linux", target_env = "musl"))]
+fn creation_time(file: &File) -> Option<Duration> {
+    use rustix::fs::{AtFlags, StatxFlags, statx};
+    let found = statx(file, c"", AtFlags::EMPTY_PATH, StatxFlags::BTIME).ok()?;
+    let time = Duration::new(
+        found.stx_btime.tv_sec.try_into().ok()?,
+        found.stx_btime.tv_nsec,
+    );
+    (found.stx_mask & StatxFlags::BTIME.bits() != 0).then_some(time)
+}
+
+/// Returns when a file was created, since 1970.
+#[cfg(not(all(target_os = "linux", target_env = "musl")))]
+fn creation_time(file: &File) -> Option<Duration> {
+    file.metadata()
+        .ok()?
+        .created()
+        .ok()?
+        .duration_since(std::time::UNIX_EPOCH)
+        .ok()
 }
 
 /// Returns how many names a file has: 0 once it is deleted.

@@ -7,7 +7,7 @@ use std::io;
 use std::os::windows::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::LazyLock;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use winapi_util::file::information;
 
@@ -85,11 +85,6 @@ pub(crate) fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> io::
 /// The creation time is left out, because a file that replaces another file may inherit that file's creation time ("tunneling").
 pub(crate) fn file_identity(file: &File) -> io::Result<u64> {
     Ok(information(file)?.file_index())
-}
-
-/// Windows may put off the update of the modification time until the file is closed, so that time isn't the time of the last write.
-pub(crate) fn last_write(_: &Metadata) -> Option<SystemTime> {
-    None
 }
 
 pub(crate) fn link_count(file: &File) -> io::Result<u64> {

@@ -5,7 +5,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use ringwright_stack::manager::StoredCib;
+use ringwright_stack::manager::{DamagedCib, StoredCib};
 use tracing::{error, warn};
 
 use crate::files::{self, replace, set_aside};
@@ -32,6 +32,14 @@ pub(super) fn load(directory: &Path) -> io::Result<Option<StoredCib>> {
                     warn!("{}: loaded instead of {CURRENT}", path.display());
                 }
                 return Ok(Some(config));
+            }
+            // The digest is right, so this is no damage, and the other nodes' copies would be set aside as well.
+            Err(why @ (DamagedCib::Format(_) | DamagedCib::Cib(_))) => {
+                let text = format!(
+                    "{}: {why}. Nothing was changed: use the release that has written it",
+                    path.display()
+                );
+                return Err(io::Error::new(io::ErrorKind::Unsupported, text));
             }
             Err(damaged) => {
                 let aside = set_aside(&path)?;
@@ -64,6 +72,8 @@ pub(super) fn save(directory: &Path, config: &StoredCib) -> io::Result<()> {
     let text = files::read(&current)?.unwrap_or_default();
     let cluster_id = StoredCib::cluster_id_in(&String::from_utf8_lossy(&text));
     if ![0, config.cluster_id()].contains(&cluster_id) {
+        // This may not be the first cluster that the node leaves.
+        files::rescue(&directory.join(FOREIGN), "earlier")?;
         files::keep_copy(&current, &directory.join(FOREIGN))?;
     }
     files::keep_copy(&current, &directory.join(PREVIOUS))?;
@@ -149,5 +159,21 @@ mod tests {
         let gone = directory.path().join("gone");
         let error = save(&gone, &config(1)).unwrap_err().to_string();
         assert!(error.contains("cib.xml: "), "{error}");
+    }
+
+    #[test]
+    fn a_configuration_of_a_later_format_is_refused_and_kept() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join(CURRENT);
+        fs::write(
+            &path,
+            "<cib/>\n<!-- ringwright: anything, format 2, digest 8b44f09ff42718d5 -->\n",
+        )
+        .unwrap();
+        let error = load(directory.path()).unwrap_err().to_string();
+        assert!(
+            error.contains("it has format 2") && path.exists(),
+            "{error}"
+        );
     }
 }

@@ -327,7 +327,9 @@ impl Machine {
                     self.disk.is_retired = true;
                 }
                 O::Diverged => judge.on_divergence(self.number),
-                O::Failed(..) | O::Differs { .. } => panic!("{output:?}"),
+                O::Failed(..) | O::Differs { .. } | O::Digest(_) | O::NoDonor(_) => {
+                    panic!("{output:?}")
+                }
                 O::Voters(_) | O::Unrelated(_) | O::Send { .. } => {}
             },
             Output::SaveRegistry(registry) => {
@@ -345,7 +347,7 @@ impl Machine {
             Output::Lease { until, .. } => judge.on_lease(now, self.number, global(until)),
             Output::Report(..)
             | Output::Hung(_)
-            | Output::Undecodable(_)
+            | Output::Undecodable(..)
             | Output::View(_)
             | Output::Transmit { .. }
             | Output::Quorum(_) => {}

@@ -34,8 +34,10 @@ mod group;
 mod lease;
 mod member;
 mod registry;
+mod replicas;
 
 pub use group::{Candidacy, ITEMS_MAX, Owner, Shard};
 pub use lease::{Datagram, LEASE_MIN};
 pub use member::{Loss, Member, Output};
-pub use registry::{Command, CreatedReplica, Peer, Profile, REPLICAS_MAX, Refusal, Registry, Role};
+pub use registry::{Command, Peer, Profile, Refusal, Registry, Role};
+pub use replicas::{CreatedReplica, Holding, REPLICAS_MAX, ReplicaChange, ReplicaKind, Replicas};

@@ -13,18 +13,16 @@ use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
 use crate::group::{Candidacy, Group, Owner};
-
-/// The most replicas that a cluster remembers.
-pub const REPLICAS_MAX: usize = 4096;
+use crate::replicas::{Holding, ReplicaChange, Replicas};
 
 /// A peer's role in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Role {
-    /// The peer has been added, and becomes a voter once it runs.
+    /// The peer has been added, and becomes a voter once it runs and has the data of all replicas.
     Learner,
     /// The peer votes, and may own items.
     Voter,
-    /// The peer has been removed, but still votes until the remaining voters have a running majority.
+    /// The peer has been removed, but still votes until the remaining voters have a running majority, and no replica needs it.
     Leaving,
 }
 
@@ -71,14 +69,6 @@ pub struct Profile {
     pub data: Vec<u8>,
 }
 
-/// The record that one of the program's replicas exists. It keeps a majority of empty logs from creating the replica a second time.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct CreatedReplica {
-    /// The random number that all logs of the replica share.
-    pub history: u64,
-    /// The replica's first voters, each with the identity of its disk; `None` for a voter that was absent.
-    pub voters: Vec<(u32, Option<u64>)>,
-}
 /// One run of a node's program, from its start until it leaves or is given up.
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -137,15 +127,8 @@ pub enum Command {
     RemovePeer(u32),
     /// An operator says that all other voters are gone permanently.
     Force(BTreeSet<u32>),
-    /// Records that one of the program's replicas exists.
-    CreateReplica {
-        /// The replica's name.
-        name: String,
-        /// The history of the record that is replaced, or `None` for a new replica. The command does nothing if that doesn't match.
-        replaces: Option<u64>,
-        /// The new record.
-        replica: CreatedReplica,
-    },
+    /// Changes the record of the program's replica with this name.
+    Replica(String, ReplicaChange),
     /// A backup was restored from a cluster whose fencing tokens had reached `above`. Unless this cluster's tokens are already higher, they
     /// continue from `token_min`, and all items get new tokens.
     RaiseTokens { above: u64, token_min: u64 },
@@ -177,8 +160,8 @@ pub struct Registry {
     /// The voters whose disks have changed since the last epoch was confirmed. Their reports say nothing about the grants of their old
     /// disks.
     replaced: BTreeSet<u32>,
-    /// The program's replicas, by name.
-    replicas: VecMap<String, CreatedReplica>,
+    /// The program's replicas.
+    replicas: Replicas,
     /// The processes, by number. A process that was given up and joins again gets a new number.
     pub(crate) processes: VecMap<u64, Process>,
     /// The leaderships and the sets of shards, by name.
@@ -218,6 +201,54 @@ impl Registry {
         voting.map(|(node, _)| *node).collect()
     }
 
+    /// Returns the voters that aren't leaving. The program's replicas take these voters first, and a leaving voter goes afterwards.
+    pub fn staying_voters(&self) -> BTreeSet<u32> {
+        let staying = self.peers.iter().filter(|(_, it)| it.role == Role::Voter);
+        staying.map(|(node, _)| *node).collect()
+    }
+
+    /// Returns the voters that also have the data and a vote in every stored replica with the cluster's voters.
+    pub fn voters_with_data(&self) -> BTreeSet<u32> {
+        let mut voters = self.voters();
+        voters.retain(|node| {
+            self.replicas
+                .lacked_by(*node, Holding::Vote)
+                .next()
+                .is_none()
+        });
+        voters
+    }
+
+    /// Returns the replicas for which a peer waits. For a leaving peer, these are the replicas that still need it, or that a staying voter
+    /// lacks. For any other peer, they are the replicas in which it has no vote yet.
+    pub fn awaited_replicas(&self, node: u32) -> BTreeSet<&str> {
+        let lacked_by = |node| self.replicas.lacked_by(node, Holding::Vote);
+        if self
+            .peers
+            .get(&node)
+            .is_some_and(|it| it.role == Role::Leaving)
+        {
+            let lacked = self.staying_voters().into_iter().flat_map(lacked_by);
+            return lacked.chain(self.replicas.needing(node)).collect();
+        }
+        lacked_by(node).collect()
+    }
+
+    /// Returns true if a change of a replica's record is still valid for its node. Other changes are ignored.
+    pub fn accepts(&self, change: &ReplicaChange) -> bool {
+        match *change {
+            ReplicaChange::Holds { node, disk, .. } => self
+                .peers
+                .get(&node)
+                .is_some_and(|it| it.disk == Some(disk) && it.role != Role::Leaving),
+            ReplicaChange::Release { node, .. } => self
+                .peers
+                .get(&node)
+                .is_some_and(|it| it.role == Role::Leaving),
+            ReplicaChange::Create { .. } | ReplicaChange::Delete => true,
+        }
+    }
+
     /// Returns true if this node is a voter, and its vote belongs to this disk.
     pub(crate) fn has_vote(&self, node: u32, disk: u64) -> bool {
         let peer = self.peers.get(&node);
@@ -231,8 +262,8 @@ impl Registry {
         is_majority(&(nodes - &self.replaced), &voters) || voters.is_subset(nodes)
     }
 
-    /// Returns the records of the program's replicas, by name.
-    pub fn replicas(&self) -> &VecMap<String, CreatedReplica> {
+    /// Returns the records of the program's replicas.
+    pub fn replicas(&self) -> &Replicas {
         &self.replicas
     }
 
@@ -329,7 +360,6 @@ impl Registry {
                     .or_default()
                     .set_candidacy(node, process, candidacy);
             }
-            Command::Candidacy { .. } => {}
             Command::Release(tokens) => {
                 for group in self.groups.values_mut() {
                     group.release(|owner| tokens.contains(&owner.token));
@@ -344,21 +374,13 @@ impl Registry {
             Command::AddPeer(node, address) => self.add_peer(node, address)?,
             Command::RemovePeer(node) => self.remove_peer(node)?,
             Command::Force(voters) => self.force(&voters),
-            Command::CreateReplica {
-                name,
-                replaces,
-                replica,
-            } => self.create_replica(name, replaces, replica),
+            Command::Replica(name, change) if self.accepts(&change) => {
+                self.replicas.apply(name, change)
+            }
             Command::RaiseTokens { above, token_min } => self.raise_tokens(above, token_min),
+            Command::Candidacy { .. } | Command::Replica(..) => {}
         }
         Ok(())
-    }
-
-    fn create_replica(&mut self, name: String, replaces: Option<u64>, replica: CreatedReplica) {
-        let known = self.replicas.get(&name).map(|it| it.history);
-        if known == replaces && (known.is_some() || self.replicas.len() < REPLICAS_MAX) {
-            self.replicas.insert(name, replica);
-        }
     }
 
     fn raise_tokens(&mut self, above: u64, token_min: u64) {
@@ -382,6 +404,9 @@ impl Registry {
             peer.listed.clone_from(&profile.listed);
             peer.listed.retain(|_| profile.founds_by_itself);
             let earlier = peer.disk.replace(profile.disk);
+            if earlier.is_some_and(|it| it != profile.disk) {
+                self.replicas.on_new_disk(new.node);
+            }
             // No lease rests on a learner, or on a voter whose disk wasn't known.
             if peer.role != Role::Learner && earlier.is_some_and(|it| it != profile.disk) {
                 self.replaced.insert(new.node);
@@ -461,10 +486,16 @@ impl Registry {
         let stays = |(other, peer): (&u32, &Peer)| *other != node && peer.role == Role::Voter;
         let is_spare = self.has_majority_without(node) && self.peers.iter().any(stays);
         match self.peers.get_mut(&node) {
-            Some(peer) if peer.role == Role::Learner => drop(self.peers.remove(&node)),
+            Some(peer) if peer.role == Role::Learner => {
+                self.peers.remove(&node);
+                self.replicas.retain_nodes(|it| it != node);
+            }
             Some(_) if !is_spare => return Err(Refusal::Needed(node)),
-            Some(peer) => peer.role = Role::Leaving,
-            None => {}
+            Some(peer) if peer.role == Role::Voter => {
+                peer.role = Role::Leaving;
+                self.replicas.on_leaving(node);
+            }
+            Some(_) | None => {}
         }
         Ok(())
     }
@@ -478,6 +509,7 @@ impl Registry {
             (*node, peer)
         };
         self.peers = voters.iter().map(peer).collect();
+        self.replicas.retain_nodes(|node| voters.contains(&node));
         self.replaced.clear();
         self.begin_epoch();
     }
@@ -553,18 +585,18 @@ impl Registry {
         });
     }
 
-    /// Makes one change of the voters: promotes a learner that runs, or else removes a leaving voter.
+    /// Makes one change of the voters: promotes a learner that runs and has all data, or else removes a leaving voter.
     fn change_voter(&mut self) {
         let has_role = |node: &u32, role| self.peers.get(node).is_some_and(|it| it.role == role);
-        let learner = self
-            .running()
-            .map(|(_, node, _)| node)
-            .find(|it| has_role(it, Role::Learner));
-        let leaving = self
-            .peers
-            .keys()
-            .copied()
-            .find(|it| has_role(it, Role::Leaving) && self.has_majority_without(*it));
+        let learner = self.running().map(|(_, node, _)| node).find(|it| {
+            has_role(it, Role::Learner)
+                && self.replicas.lacked_by(*it, Holding::Copy).next().is_none()
+        });
+        let leaving = self.peers.keys().copied().find(|it| {
+            has_role(it, Role::Leaving)
+                && self.has_majority_without(*it)
+                && self.awaited_replicas(*it).is_empty()
+        });
         if let Some(peer) = learner.and_then(|node| self.peers.get_mut(&node)) {
             assert!(peer.disk.is_some(), "a learner that runs has a disk");
             peer.role = Role::Voter;

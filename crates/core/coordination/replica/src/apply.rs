@@ -5,13 +5,12 @@
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::log::Entry;
 use crate::sessions::{Answer, Sessions};
-use crate::{CommandExcerpt, Failure, State, Timer};
+use crate::{CommandExcerpt, Context, Failure, State, Timer};
 
 /// The number of bytes at the start of a command that are kept, to identify the command in a log line.
 const EXCERPT: usize = 32;
@@ -30,8 +29,6 @@ pub struct Apply {
     pub(crate) panicked: Option<u64>,
     /// This process's commands, whose answers are wanted.
     pub(crate) own: OwnCommands,
-    /// True if the digest of the state is wanted after these commands.
-    pub(crate) wants_digest: bool,
 }
 
 /// The commands of this process that have no answer yet.
@@ -64,8 +61,6 @@ pub struct Applied {
     pub(crate) failure: Option<(CommandExcerpt, Failure)>,
     /// The answers to this process's commands, by the caller's numbers.
     pub(crate) answers: Vec<(u64, Answer)>,
-    /// The digest of the state, if it was wanted and the state has one.
-    pub(crate) digest: Option<u64>,
     /// The state's timer after these commands; `None` also after a failure.
     pub(crate) timer: Option<Timer>,
 }
@@ -122,8 +117,8 @@ impl State for GuardedState<'_> {
         self.0.apply(index, command)
     }
 
-    fn set_time(&mut self, now: Duration) {
-        self.0.set_time(now);
+    fn set_context(&mut self, context: Context) {
+        self.0.set_context(context);
     }
 }
 
@@ -137,12 +132,11 @@ impl Apply {
             effects: Vec::new(),
             failure: None,
             answers: Vec::new(),
-            digest: None,
             timer: None,
         };
         let mut guarded = GuardedState(state, self.panicked);
         'entries: for entry in &self.entries {
-            applied.sessions.time = entry.time;
+            applied.sessions.begin_entry(entry);
             for command in entry.commands() {
                 let index = applied.sessions.commands + 1;
                 let payload = command.payload.unwrap_or_default();
@@ -162,7 +156,6 @@ impl Apply {
         // A panic may have left the state half changed.
         if applied.failure.is_none() {
             applied.timer = state.timer();
-            applied.digest = self.wants_digest.then(|| state.digest()).flatten();
         }
         applied
     }
@@ -186,6 +179,11 @@ impl Applied {
     /// Returns the index of the last command that the state has taken or skipped.
     pub fn commands(&self) -> u64 {
         self.sessions.commands
+    }
+
+    /// Returns the [epoch](crate::Status::epoch) after these commands.
+    pub fn epoch(&self) -> u64 {
+        self.sessions.epoch
     }
 
     /// Returns why the state has stopped in front of a command, if it has.

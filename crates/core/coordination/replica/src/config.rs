@@ -40,7 +40,11 @@ pub struct Config {
     /// See [`Config::with_own_store`].
     pub(crate) has_own_store: bool,
     /// See [`Config::with_commands`].
-    pub(crate) commands: u64,
+    pub(crate) commands: Option<u64>,
+    /// See [`Config::with_time_of_day`].
+    pub(crate) since_1970: Duration,
+    /// See [`Config::with_comparisons`].
+    pub(crate) comparison_pause: Option<Duration>,
     /// See [`Config::with_time`].
     pub(crate) time: Duration,
     /// See [`Config::with_consent`].
@@ -69,7 +73,9 @@ impl Config {
             version: 0,
             is_volatile: false,
             has_own_store: false,
-            commands: 0,
+            commands: None,
+            since_1970: Duration::ZERO,
+            comparison_pause: None,
             time: Duration::ZERO,
             consent: Consent::Given,
             needs_creation: false,
@@ -136,8 +142,8 @@ impl Config {
         self
     }
 
-    /// Sets the version of the state's type. A replica prefers snapshots that are no newer, and only compares its digests with those
-    /// of the same version. Default: 0.
+    /// Sets the newest version of the state that this program can run. It [comes into force](crate::Status::version) once all members
+    /// have it. Default: 0.
     #[must_use]
     pub fn with_version(mut self, version: u32) -> Self {
         self.version = version;
@@ -159,11 +165,26 @@ impl Config {
         self
     }
 
-    /// Sets how many commands the initial state already has, as after a restore. At the first start, the state with the most becomes
-    /// that of all replicas. Default: 0.
+    /// Sets the index of the last command in the initial state, if that state is restored. At the first start, the state with the highest
+    /// index becomes the state of all replicas, and begins a new epoch. Default: `None`.
     #[must_use]
-    pub fn with_commands(mut self, commands: u64) -> Self {
+    pub fn with_commands(mut self, commands: Option<u64>) -> Self {
         self.commands = commands;
+        self
+    }
+
+    /// Sets the time of day at the call of [`Replica::new`](crate::Replica::new), from which new epochs get their numbers. Default: zero.
+    #[must_use]
+    pub fn with_time_of_day(mut self, since_1970: Duration) -> Self {
+        self.since_1970 = since_1970;
+        self
+    }
+
+    /// Lets the members compare [digests of their states](crate::Output::Digest), with at least this pause between two regular
+    /// comparisons. Default: `None`, which only compares replies.
+    #[must_use]
+    pub fn with_comparisons(mut self, pause: Option<Duration>) -> Self {
+        self.comparison_pause = pause;
         self
     }
 

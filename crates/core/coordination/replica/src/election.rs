@@ -9,6 +9,7 @@
 use alloc::collections::BTreeSet;
 use core::cmp::Reverse;
 use core::fmt;
+use core::time::Duration;
 
 use ringwright_map::VecMap;
 
@@ -40,6 +41,8 @@ pub enum UnavailabilityReason {
     Unrelated(u32),
     /// All voters answer, but too many of their logs may have lost commands. An operator has to decide.
     TooDamaged,
+    /// The cluster knows that the replica has been stored, but no voter has a log of it. An operator has to decide.
+    NoLogs,
 }
 
 impl fmt::Display for UnavailabilityReason {
@@ -52,6 +55,7 @@ impl fmt::Display for UnavailabilityReason {
             Self::NoBackup(node) => write!(f, "node {node} can't find the backup that it was told to restore"),
             Self::Disagrees(node) => write!(f, "node {node} was started with other voters"),
             Self::Unrelated(node) => write!(f, "node {node} and this node have logs of different clusters"),
+            Self::NoLogs => f.write_str("no voter has this replica's files: bring them back, or call `Node::delete_replica` to begin anew"),
             Self::TooDamaged => f.write_str("too many logs may have lost commands: bring their disks back, or force the replica to go on"),
         }
     }
@@ -112,13 +116,12 @@ impl<'a> Election<'a> {
             let forced = hello.id().map(|_| hello.history.forced);
             // Among equal logs, a voter is the better sequencer.
             let has_vote = hello.voters.has_vote(**node, hello.disk);
-            (
-                forced,
-                hello.last,
-                hello.commands,
-                has_vote,
-                Reverse(**node),
-            )
+            // The first state must be readable for all members, even in the middle of an upgrade.
+            let first_state = hello
+                .id()
+                .is_none()
+                .then_some((hello.commands, Reverse(hello.version)));
+            (forced, hello.last, first_state, has_vote, Reverse(**node))
         })?;
         hellos.retain(|node, it| !best.voters.has_retired(*node, it.disk, it.generation));
         // A clone of all disks has retired the originals in a forced term. It counts as another cluster.
@@ -231,6 +234,9 @@ impl<'a> Election<'a> {
             return self.check_consent().map(|()| Mandate::Majority);
         }
         self.founders()?;
+        if self.config.creation.as_ref().is_some_and(|it| it.is_final) {
+            return Err(UnavailabilityReason::NoLogs);
+        }
         if self.config.needs_creation {
             return Err(UnavailabilityReason::NotCreated);
         }
@@ -278,8 +284,15 @@ impl<'a> Election<'a> {
         })
     }
 
-    /// Returns a proposal of the most complete log, for this term.
-    pub(crate) fn proposal(&self, mandate: Mandate, term: Term) -> Proposal {
+    /// Returns a proposal of the most complete log, for this term. `since_1970` is the time of day.
+    pub(crate) fn proposal(&self, mandate: Mandate, term: Term, since_1970: Duration) -> Proposal {
+        let began = Some(u64::try_from(since_1970.as_micros()).unwrap_or(0));
+        let has_past = self.best.commands.is_some()
+            || self
+                .config
+                .creation
+                .as_ref()
+                .is_some_and(|it| it.is_repeated || it.is_final);
         let history = match self.best.id() {
             None => History {
                 id: self
@@ -288,8 +301,13 @@ impl<'a> Election<'a> {
                     .as_ref()
                     .map_or(term.nonce, |it| it.history),
                 forced: Term::default(),
+                epoch_began: began.filter(|_| has_past),
             },
-            Some(id) if mandate == Mandate::Forced => History { id, forced: term },
+            Some(id) if mandate == Mandate::Forced => History {
+                id,
+                forced: term,
+                epoch_began: began,
+            },
             Some(_) => self.best.history,
         };
         let (mut voters, needs_all) = (self.voters().clone(), mandate != Mandate::Majority);

@@ -62,8 +62,8 @@ pub(crate) struct Following {
     pub(crate) probes: Probes,
     /// The `voters_index` of the voters that this member has last proposed to change.
     pub(crate) proposed: u64,
-    /// The index of the command whose panic this member has last reported.
-    pub(crate) reported_panic: u64,
+    /// The index of the command whose panic this member has last reported, and whether it has asked to skip the command.
+    pub(crate) reported_panic: (u64, bool),
 }
 
 /// A request to all voters to confirm that the term is still current. Linearizable reads wait for it.

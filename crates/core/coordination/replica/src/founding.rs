@@ -34,4 +34,8 @@ pub struct Creation {
     pub history: u64,
     /// The replica's first voters. A voter that was absent at the creation has no disk id yet.
     pub voters: Voters,
+    /// True once a disk has stored the replica. Empty logs then never create it again.
+    pub is_final: bool,
+    /// True if an earlier replica of this name may have used indices, so that this replica begins with a new epoch.
+    pub is_repeated: bool,
 }

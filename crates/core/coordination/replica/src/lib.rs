@@ -37,6 +37,7 @@ mod clock;
 mod config;
 mod election;
 mod following;
+pub mod format;
 mod founding;
 mod lease;
 mod links;
@@ -63,7 +64,7 @@ pub use election::UnavailabilityReason;
 pub use founding::{Consent, Creation};
 pub use log::{Log, LogCondition, Record, SnapshotFile};
 pub use output::{CommandExcerpt, Output, Part, Stop};
-pub use replica::{Compaction, Replica, Status};
+pub use replica::{Backup, Compaction, Replica, Status};
 pub use requests::{ParseRequestIdError, RequestId};
 pub use sessions::Answer;
 pub use voter::{DiskId, Generation, Identity, Voter, Voters};
@@ -79,20 +80,25 @@ pub trait State {
     /// Returns a [`Failure`] if the command could not be applied. The variant tells the replica how to go on.
     fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure>;
 
-    /// Gives the state the agreed time of the command that is applied next. That time is the same on all replicas, never goes back, and
-    /// never runs faster than real time.
-    fn set_time(&mut self, _now: Duration) {}
+    /// Gives the state the context of the command that is applied next.
+    fn set_context(&mut self, _context: Context) {}
 
     /// Returns a command that the replica is to issue once a deadline has passed. This is asked after each batch of commands. The command
     /// takes a number and gets an answer, like the caller's commands. It may be applied several times, or after the timer has changed.
     fn timer(&self) -> Option<Timer> {
         None
     }
+}
 
-    /// Returns a number that is the same for equal states, if that takes little time.
-    fn digest(&mut self) -> Option<u64> {
-        None
-    }
+/// What all replicas agree on for a command, besides its bytes and its index.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Context {
+    /// The agreed time, which never goes back, and never runs faster than real time.
+    pub time: Duration,
+    /// The [epoch](Status::epoch).
+    pub epoch: u64,
+    /// The [version in force](Status::version).
+    pub version: u32,
 }
 
 /// Why a command wasn't applied.
@@ -100,8 +106,8 @@ pub trait State {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Failure {
-    /// The program has a bug, which may have left the state half changed. If that happens on a majority of the voters, all replicas
-    /// skip the command. Otherwise this replica waits before the command, and applies no later command meanwhile.
+    /// The program has a bug, which may have left the state half changed. The replica undoes the command and waits in front of it,
+    /// until the program is corrected or an operator has the command skipped.
     Panicked,
     /// The state is unchanged, and the command is tried again in a second.
     Transient,

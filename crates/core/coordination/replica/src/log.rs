@@ -32,6 +32,8 @@ pub(crate) struct History {
     pub(crate) id: u64,
     /// The last term that an operator has forced. A log with this term supersedes all logs whose last forced term is earlier.
     pub(crate) forced: Term,
+    /// When the replica was last forced or restored, in microseconds since 1970; `None` in its first epoch.
+    pub(crate) epoch_began: Option<u64>,
 }
 
 impl History {
@@ -91,7 +93,7 @@ impl Entry {
     pub(crate) fn size(&self) -> usize {
         let payload = match &self.kind {
             EntryKind::Commands(batch) => batch.payloads.len(),
-            EntryKind::Voters(_) | EntryKind::Skip(_) => 0,
+            _ => 0,
         };
         128 + payload
     }
@@ -100,15 +102,15 @@ impl Entry {
     pub(crate) fn commands(&self) -> impl Iterator<Item = Command<'_>> {
         let batch = match &self.kind {
             EntryKind::Commands(batch) => Some(batch),
-            EntryKind::Voters(_) | EntryKind::Skip(_) => None,
+            _ => None,
         };
         batch.into_iter().flat_map(Batch::commands)
     }
 
     fn voters(&self) -> Option<&Voters> {
         match &self.kind {
-            EntryKind::Voters(voters) => Some(voters),
-            EntryKind::Commands(_) | EntryKind::Skip(_) => None,
+            EntryKind::Voters(voters) | EntryKind::Start(voters, _) => Some(voters),
+            _ => None,
         }
     }
 }
@@ -118,10 +120,21 @@ impl Entry {
 pub(crate) enum EntryKind {
     /// Commands for the state.
     Commands(Batch),
-    /// The set of voters from this entry on. Each term begins with such an entry.
+    /// The set of voters from this entry on.
     Voters(Voters),
-    /// The command with this index, in an earlier entry, is not applied, because it has panicked on a majority.
+    /// The command with this index, in an earlier entry, is not applied, because it has panicked and an operator has given it up.
     Skip(u64),
+    /// The first entry of a term, with the term's voters and history. A history that was forced or restored begins a new epoch here.
+    Start(Voters, History),
+    /// The members compare the digests of their states after this entry.
+    Compare,
+    /// A new version of the state is in force from this entry on.
+    Version {
+        /// The new version.
+        version: u32,
+        /// The index of the snapshot that all members have migrated.
+        base: u64,
+    },
 }
 
 /// Describes the file of a snapshot. The caller keeps the bytes.
@@ -278,11 +291,37 @@ impl Log {
     }
 
     /// Returns the snapshot's file, which the state is to be loaded from, and the number of commands in the snapshot; `None` if the
-    /// state is the initial one. Without a file, the state's own store must have at least these commands.
+    /// state is the initial one.
     #[must_use]
     pub fn snapshot(&self) -> Option<(Option<SnapshotFile>, u64)> {
         let base = self.base.as_ref()?;
         Some((base.file, base.sessions.commands))
+    }
+
+    /// Returns the index of the last command that a state's own store must have, to go on from the snapshot.
+    #[must_use]
+    pub fn last_executed(&self) -> u64 {
+        self.base.as_ref().map_or(0, |base| base.sessions.executed)
+    }
+
+    /// Returns the version of the state that was in force at the snapshot; 0 for an [empty](Log::is_empty) log.
+    #[must_use]
+    pub fn state_version(&self) -> u32 {
+        let base = self.base.as_ref().filter(|_| !self.is_empty());
+        base.map_or(0, |base| base.sessions.version)
+    }
+
+    /// Returns true if a stored record fits this log. A replica only makes such records.
+    pub(crate) fn accepts(&self, record: &Record) -> bool {
+        match &record.0 {
+            Change::Append(_) => self.base.is_some(),
+            Change::All(log) => {
+                log.snapshot_index() < u64::MAX / 2
+                    && (log.base.is_some() || log.entries.is_empty())
+                    && log.bytes == log.entries.iter().map(Entry::size).sum::<usize>()
+            }
+            _ => true,
+        }
     }
 
     /// Returns true if it has no entry, not even in a snapshot. Such a log may join any history.

@@ -73,8 +73,15 @@ pub(crate) enum Request {
         /// The new voters.
         voters: Voters,
     },
-    /// The command with this index has panicked at the sender.
-    Panicked(u64),
+    /// A command has panicked at the sender.
+    Panicked {
+        /// The command's index.
+        index: u64,
+        /// True if an operator has asked the sender to skip the command.
+        may_skip: bool,
+    },
+    /// The sender is giving its state to another member, and wants the states compared now.
+    Compare,
 }
 /// A message between the members of one term.
 
@@ -106,6 +113,8 @@ pub(crate) enum TermMessage {
     },
     /// The sender doesn't have yet what the receiver wants to fetch.
     Wait,
+    /// The digest of the sender's state after the entry with this index; `None` if the sender can't compute one.
+    StateDigest(u64, Option<u64>),
 }
 
 /// The sequencer lets a member follow its term.
@@ -163,7 +172,7 @@ pub(crate) enum SignalKind {
         /// What the sequencer adds for a read barrier.
         read_index: Option<ReadIndex>,
     },
-    /// Digests of the sender's replies and state, for comparison.
+    /// Digests of the sender's replies, for comparison.
     Digests(Digests),
 }
 
@@ -234,8 +243,12 @@ pub(crate) struct Hello {
     pub(crate) consent: Consent,
     /// The version of the member's state type.
     pub(crate) version: u32,
-    /// The number of commands that the member's initial state already has, as after a restore.
-    pub(crate) commands: u64,
+    /// The index of the last command in the member's initial state, if that state is restored.
+    pub(crate) commands: Option<u64>,
+    /// The index of the last command that the member's state has.
+    pub(crate) applied: u64,
+    /// The index of the last entry in the member's snapshot.
+    pub(crate) snapshot_index: u64,
 }
 
 impl Hello {
@@ -267,7 +280,7 @@ pub(crate) struct Fetch {
     pub(crate) admission: u64,
     /// The last position of each term in the sender's log.
     pub(crate) ends: Vec<Position>,
-    /// Set if the sender can't apply a command, and so wants a snapshot. The snapshot must reach this index.
+    /// Set if entries don't help the sender, so that it wants a snapshot. The snapshot must reach this index.
     pub(crate) snapshot_after: Option<u64>,
     /// The sender has received the entries after this index.
     pub(crate) until: u64,
@@ -286,8 +299,6 @@ pub(crate) struct Digests {
     pub(crate) index: u64,
     /// The digests of the replies to the last commands, up to `index`.
     pub(crate) replies: Vec<u16>,
-    /// The digest of the state after that command, if it was computed.
-    pub(crate) state: Option<u64>,
 }
 
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {

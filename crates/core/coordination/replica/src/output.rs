@@ -32,10 +32,13 @@ pub enum Output {
     },
     /// [Run](Apply::run) these commands on the state, then call [`Replica::on_applied`]. The next ones come after that call.
     ///
-    /// This output, [`Output::Compact`], [`Output::Load`] and [`Output::Read`] must reach the state in their order.
+    /// This output, [`Output::Compact`], [`Output::Digest`], [`Output::Load`] and [`Output::Read`] must reach the state in their order.
     Apply(Box<Apply>),
     /// Make a snapshot, then call [`Replica::on_compacted`]. Commands go on meanwhile.
     Compact(Box<Compaction>),
+    /// Compute a digest of the state as it is now, then call [`Replica::on_digested`]. Commands go on meanwhile. As for a snapshot, the
+    /// caller may use a copy of the state.
+    Digest(Box<Compaction>),
     /// Replace the state by the one in this file, then call [`Replica::on_loaded`]. No command is applied meanwhile.
     Load {
         /// The snapshot.
@@ -68,7 +71,7 @@ pub enum Output {
     Voters(Voters),
     /// A command wasn't applied.
     Failed(CommandExcerpt, Failure),
-    /// A command has had a different effect on another member, so `apply` isn't deterministic.
+    /// A command has had a different effect on another member, so `apply` isn't deterministic, or a state is damaged.
     Differs {
         /// The other member.
         node: u32,
@@ -77,12 +80,14 @@ pub enum Output {
         /// The index of the last command after which no difference was seen.
         equal: u64,
     },
+    /// The given member needs a snapshot, but gets none from this member, whose state differs from another member's state.
+    NoDonor(u32),
     /// The state has commands that the other members haven't agreed on, for example after damage that went unnoticed. The next record drops
     /// the log, so keep a copy of the log. Pending commands get [`Answer::Unknown`].
     Diverged,
     /// The given member has the log of another cluster. The two replicas ignore each other.
     Unrelated(u32),
-    /// This replica has lost its vote permanently: end it, and keep its log.
+    /// This replica can't go on: end it, and keep its log.
     Stop(Stop),
 }
 
@@ -109,7 +114,7 @@ pub struct Part {
 pub struct CommandExcerpt {
     /// The command's index among all commands, from 1.
     pub index: u64,
-    /// The node that issued the command.
+    /// The node that issued the command; 0 if only the index is known.
     pub node: u32,
     /// The command's first bytes.
     pub start: Vec<u8>,
@@ -118,6 +123,9 @@ pub struct CommandExcerpt {
 impl fmt::Display for CommandExcerpt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { index, node, start } = self;
+        if *node == 0 && start.is_empty() {
+            return write!(f, "command {index}");
+        }
         write!(
             f,
             "command {index} from node {node} (\"{}\")",
@@ -126,7 +134,7 @@ impl fmt::Display for CommandExcerpt {
     }
 }
 
-/// Why a replica has lost its vote permanently.
+/// Why a replica can't go on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Stop {
@@ -134,6 +142,10 @@ pub enum Stop {
     Retired,
     /// The other nodes went on without this disk: an operator has forced them to, or has moved them all to new disks.
     ShutOut,
+    /// This version of the state is in force, and the program only knows earlier versions.
+    Outdated(u32),
+    /// A program has deleted the replica with this history.
+    Deleted(u64),
 }
 
 impl fmt::Display for Stop {
@@ -142,6 +154,8 @@ impl fmt::Display for Stop {
             Self::Retired => {
                 "its disk is retired, because another disk has replaced it under the same node id"
             }
+            Self::Outdated(version) => return write!(f, "its state has version {version}, which this release of the program doesn't know"),
+            Self::Deleted(_) => "it was deleted",
             Self::ShutOut => "an operator has forced other nodes to go on without it",
         })
     }

@@ -96,12 +96,9 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    /// Creates the table for a state that begins with this many commands. Their ids are unknown, so all older ids are refused.
-    pub(crate) fn after(commands: u64) -> Self {
-        Self {
-            oldest: RequestId::new(commands, 0),
-            ..Self::default()
-        }
+    /// Refuses the unknown ids from before an epoch, because their commands may have been applied and then lost.
+    pub(crate) fn begin_epoch(&mut self, epoch: u64) {
+        self.oldest = RequestId::new(epoch, 0);
     }
 
     /// Returns the answer to a command that must not be applied; `None` if its id is new. The state has `commands` commands.
@@ -134,7 +131,9 @@ impl Requests {
         if self.used.len() > IDS_MAX {
             let (forgotten, _) = self.used.pop_first().expect("the table is full");
             self.reply_bytes -= self.replies.remove(&forgotten).map_or(0, |it| it.len());
-            self.oldest = *self.used.keys().next().expect("the table is full");
+            self.oldest = self
+                .oldest
+                .max(*self.used.keys().next().expect("the table is full"));
         }
         while self.reply_bytes > REPLY_BYTES_MAX && self.replies.len() > 1 {
             let (_, reply) = self.replies.pop_first().expect("there are several");

@@ -99,8 +99,16 @@ pub(crate) struct Sequencer {
     pub(crate) grants: Grants,
     /// When the read leases of earlier terms have expired; `None` afterwards. Nothing is committed until then.
     pub(crate) commits_from: Option<Duration>,
-    /// The command at which each member has last panicked.
-    pub(crate) panicked: VecMap<u32, u64>,
+    /// The command at which each member has last panicked, and whether an operator has asked that member to skip it.
+    pub(crate) panicked: VecMap<u32, (u64, bool)>,
+    /// When something first happened that the last comparison of the states doesn't cover.
+    pub(crate) uncompared_since: Option<Duration>,
+    /// True if a donor waits for the next comparison.
+    pub(crate) is_comparison_urgent: bool,
+    /// The index of the entry that all members have to store before their new version comes into force.
+    pub(crate) upgrade_barrier: Option<u64>,
+    /// True once this term has the entry that brings the new version into force.
+    pub(crate) has_upgraded: bool,
     /// When to tell the followers what each of them has stored; `None` if they know.
     pub(crate) roster_due: Option<Duration>,
     /// The nodes that issue commands.

@@ -10,11 +10,28 @@ use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
 use crate::batch::{Command, Condition};
+use crate::log::{Entry, EntryKind, History};
 use crate::requests::Requests;
-use crate::{Failure, State};
+use crate::{Config, Context, Failure, State};
 
 /// The number of skipped commands that are remembered.
 const SKIPPED_MAX: usize = 1024;
+
+/// A new epoch leaves out at least this many indices if the clock is behind.
+const EPOCH_GAP: u64 = 1 << 40;
+
+/// Returns the epoch that begins after the command with the index `last`, at `micros` microseconds since 1970.
+///
+/// The epoch must exceed the indices of lost commands, which nobody knows. The time does, even if one backup is restored twice, because no
+/// replica keeps up a command in every microsecond.
+fn next_epoch(last: u64, micros: u64) -> u64 {
+    if micros > last.max(EPOCH_GAP) {
+        micros
+    } else {
+        // The clock is behind. Its reading still tells two restores of one backup apart.
+        last + EPOCH_GAP + micros % EPOCH_GAP
+    }
+}
 
 /// What has come of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -40,8 +57,18 @@ pub enum Answer {
 pub(crate) struct Sessions {
     /// The current process of each node.
     processes: VecMap<u32, Session>,
-    /// The index of the last command.
+    /// The index of the last command, or the epoch if no command has followed its beginning.
     pub(crate) commands: u64,
+    /// The index of the last command that the state was given.
+    pub(crate) executed: u64,
+    /// The history of the last term.
+    history: History,
+    /// The [epoch](crate::Status::epoch).
+    pub(crate) epoch: u64,
+    /// The index of the last command that this epoch has kept of the earlier epoch.
+    pub(crate) before_epoch: u64,
+    /// The [version in force](crate::Status::version).
+    pub(crate) version: u32,
     /// The indices of the latest commands that were skipped.
     skipped: BTreeSet<u64>,
     /// The highest token of each fence.
@@ -71,13 +98,34 @@ impl Session {
 }
 
 impl Sessions {
-    /// Creates the sessions of an initial state that already has this many commands, up to this agreed time.
-    pub(crate) fn initial(commands: u64, time: Duration) -> Self {
+    /// Creates the sessions of the initial state.
+    pub(crate) fn initial(config: &Config) -> Self {
+        let commands = config.commands.unwrap_or(0);
         Self {
             commands,
-            time,
-            requests: Requests::after(commands),
+            executed: commands,
+            time: config.time,
+            version: config.version,
             ..Self::default()
+        }
+    }
+
+    /// Takes everything from an entry but its commands. Repeating this call changes nothing.
+    pub(crate) fn begin_entry(&mut self, entry: &Entry) {
+        self.time = entry.time;
+        match entry.kind {
+            EntryKind::Version { version, .. } => self.version = version,
+            EntryKind::Start(_, history) => {
+                if core::mem::replace(&mut self.history, history) != history
+                    && let Some(micros) = history.epoch_began
+                {
+                    (self.before_epoch, self.epoch) =
+                        (self.commands, next_epoch(self.commands, micros));
+                    self.commands = self.epoch;
+                    self.requests.begin_epoch(self.epoch);
+                }
+            }
+            _ => {}
         }
     }
 
@@ -160,8 +208,13 @@ impl Sessions {
             }
             Answer::Panicked
         } else {
-            state.set_time(self.time);
+            state.set_context(Context {
+                time: self.time,
+                epoch: self.epoch,
+                version: self.version,
+            });
             let reply = state.apply(index, payload)?;
+            self.executed = index;
             reply.map_or(Answer::Unknown, Answer::Reply)
         };
         self.commands = index;
@@ -206,6 +259,19 @@ mod tests {
         fn apply(&mut self, _: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
             *self += command[0];
             Ok(Some(vec![*self]))
+        }
+    }
+
+    #[test]
+    fn epochs_rise_even_if_the_clock_is_behind() {
+        let now = 1_800_000_000_000_000;
+        assert_eq!(
+            [next_epoch(10, now), next_epoch(now + 10, now + 5000)],
+            [now, now + 5000]
+        );
+        for (last, clock) in [(10, 20), (now + 10, now - 5000)] {
+            assert!(next_epoch(last, clock) >= last + EPOCH_GAP);
+            assert!(next_epoch(last, clock + 1) > next_epoch(last, clock));
         }
     }
 

@@ -39,6 +39,8 @@ pub(super) struct ForceCall {
     pub(super) voters: BTreeSet<u32>,
     /// The earlier voters that aren't among the new voters.
     pub(super) shut_out: BTreeSet<u32>,
+    /// The epoch at the time of the call.
+    pub(super) epoch: u64,
     /// For the registry: the number of the command that tells it of the new voters, once that is issued.
     pub(super) command: Option<u64>,
 }
@@ -55,12 +57,14 @@ pub(super) struct Calls {
     pub(super) reads: VecDeque<(u64, Duration)>,
     /// The number of the last read that was passed to the replica. Later reads wait until this node's fencing tokens are committed.
     pub(super) started_read: u64,
-    /// The numbers of the stale reads, which only wait until the replica has any state, with their deadlines.
+    /// The numbers of the stale reads, with their deadlines.
     pub(super) peeks: VecDeque<(u64, Duration)>,
     /// The changes of voters.
     pub(super) changes: Vec<VoterChange>,
     /// The calls that force the replica to go on.
     pub(super) forces: Vec<ForceCall>,
+    /// The calls that skip a command: each with its number, its deadline and the command's index.
+    pub(super) skips: Vec<(u64, Duration, u64)>,
 }
 
 impl Calls {
@@ -83,6 +87,7 @@ impl Calls {
             self.reads.front().map(|it| it.1),
             self.peeks.front().map(|it| it.1),
             self.changes.first().map(|it| it.deadline),
+            self.skips.first().map(|it| it.1),
             self.forces.first().map(|it| it.deadline),
         ];
         times.into_iter().flatten().min()
@@ -119,6 +124,9 @@ impl Calls {
             }
             let awaited = change.votes.then_some(change.node);
             report(Report::Call(change.call, Outcome::Unknown(awaited)));
+        }
+        for (call, ..) in self.skips.extract_if(.., |it| it.1 <= now) {
+            report(Report::Call(call, Outcome::Unknown(None)));
         }
         for force in self.forces.extract_if(.., |it| it.deadline <= now) {
             report(Report::Call(force.call, Outcome::Unknown(None)));

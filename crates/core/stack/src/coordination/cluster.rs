@@ -10,14 +10,14 @@ use core::mem::{replace, take};
 use core::time::Duration;
 
 use ringwright_cluster::{
-    self as cluster, Command, CreatedReplica, Member, REPLICAS_MAX, Registry,
+    self as cluster, Command, Holding, Member, Registry, ReplicaChange, ReplicaKind,
 };
 use ringwright_map::VecMap;
 use ringwright_replica::{Consent, Creation, Failure, Fence, State, Voters};
 
 use super::calls::{ForceCall, TIMEOUT_MAX};
 use super::instance::{Fences, Outbox, ReplicaInstance};
-use super::io::{ClusterInput, Output, Start, View};
+use super::io::{ClusterInput, Output, ReplicaId, Start, View};
 use super::wire::Topic;
 
 /// The number of times that a program says that it is alive within its [timeout](Start::hang_timeout).
@@ -114,7 +114,7 @@ pub(super) struct ClusterProcess {
     viewed_index: u64,
     /// What the caller was last told.
     pub(super) view: View,
-    /// The voters for the replicas that follow the cluster: the first voters, until the registry is current.
+    /// The voters for the program's replicas that follow the cluster: the first voters, until the registry is current.
     voters: BTreeSet<u32>,
     /// The fencing tokens of the items that the program owns.
     pub(super) fences: Fences,
@@ -122,8 +122,8 @@ pub(super) struct ClusterProcess {
     lease_end: Duration,
     /// The number of the last command that this process has issued for itself.
     last_command: u64,
-    /// The creations of replicas that are to be recorded, by name, each with the history whose record it replaces.
-    creations: VecMap<String, (Option<u64>, Creation)>,
+    /// The next change that the record of each replica needs, by name.
+    record_changes: VecMap<String, ReplicaChange>,
     /// When to check again on a replica whose creation waits for the last voters.
     creation_at: Option<Duration>,
     /// The time of day at this node's time zero.
@@ -167,7 +167,7 @@ impl ClusterProcess {
             fences: Fences::new(),
             lease_end: Duration::ZERO,
             last_command: 0,
-            creations: VecMap::new(),
+            record_changes: VecMap::new(),
             creation_at: None,
             zero_since_1970: start.since_1970.saturating_sub(now),
             founding,
@@ -285,7 +285,7 @@ impl ClusterProcess {
         }
         if is_current {
             self.view.registry = self.state.0.clone();
-            self.voters = self.state.0.voters();
+            self.voters = self.state.0.staying_voters();
             self.member
                 .on_registry(now, self.state.0.clone(), members.clone());
         } else {
@@ -316,9 +316,16 @@ impl ClusterProcess {
     pub(super) fn inform_replica(&self, now: Duration, instance: &mut ReplicaInstance) {
         let replica = &mut instance.replica;
         if instance.follows_cluster {
-            replica.set_first_voters(now, &self.voters);
+            // A leaving voter stays in the registry's own replica until the program's replicas have let it go.
+            let is_registry = instance.id == ReplicaId::REGISTRY;
+            let voters = if is_registry {
+                &(&self.voters | &self.view.registry.voters())
+            } else {
+                &self.voters
+            };
+            replica.set_first_voters(now, voters);
             // A node whose registry is outdated requests no voters, since it might undo a change that it has missed.
-            replica.follow_voters(now, self.view.is_current.then_some(&self.voters));
+            replica.follow_voters(now, self.view.is_current.then_some(voters));
             for change in &instance.calls.changes {
                 replica.change_voter(now, change.node, change.votes);
             }
@@ -329,38 +336,107 @@ impl ClusterProcess {
                 now,
                 Creation {
                     history: record.history,
+                    is_final: record.is_final,
+                    is_repeated: record.is_repeated,
                     voters,
                 },
             );
         }
     }
 
-    /// Queues the creation that one of the program's replicas proposes, to be recorded in the registry. Returns true if the cluster has
-    /// something new to do.
-    pub(super) fn note_creation(&mut self, now: Duration, instance: &ReplicaInstance) -> bool {
+    /// Returns a replica's history, if a program has deleted that replica.
+    pub(super) fn deleted_history(&self, instance: &ReplicaInstance) -> Option<u64> {
+        let history = instance
+            .replica
+            .history()
+            .or(instance.replica.recorded_history())?;
+        let replicas = self.view.registry.replicas();
+        let is_recorded = replicas
+            .get(&instance.name)
+            .is_some_and(|it| it.history == history);
+        (!is_recorded && replicas.is_deleted(history)).then_some(history)
+    }
+
+    /// Queues the change that the record of one of the program's replicas needs. Returns true if the cluster has something new to do.
+    pub(super) fn update_record(&mut self, now: Duration, instance: &ReplicaInstance) -> bool {
+        let creation_at = self.creation_at;
+        let Some(change) = self
+            .creation(now, instance)
+            .or_else(|| self.holders_change(instance))
+        else {
+            self.record_changes.remove(&instance.name);
+            return creation_at != self.creation_at;
+        };
+        self.record_changes.insert(instance.name.clone(), change);
+        true
+    }
+
+    /// Returns the creation that a replica proposes, once it is due.
+    fn creation(&mut self, now: Duration, instance: &ReplicaInstance) -> Option<ReplicaChange> {
         let replaces = instance.replica.recorded_history();
-        let is_below_limit =
-            replaces.is_some() || self.view.registry.replicas().len() < REPLICAS_MAX;
-        let Some(creation) = instance
+        let is_below_limit = replaces.is_some() || !self.view.registry.replicas().is_full();
+        let Creation {
+            history, voters, ..
+        } = instance
             .replica
             .proposed_creation()
-            .filter(|_| is_below_limit)
-        else {
-            self.creations.remove(&instance.name);
-            return false;
-        };
-        let absent = creation.voters.iter().filter(|(_, it)| it.disk.is_none());
-        let has_latecomer = absent
-            .map(|(node, _)| node)
-            .any(|it| self.view.members.contains(&it));
+            .filter(|_| is_below_limit)?;
+        let has_latecomer = voters
+            .iter()
+            .any(|(node, it)| it.disk.is_none() && self.view.members.contains(&node));
         let at = instance.members_since + CREATION_GRACE;
         if now < at && has_latecomer {
             self.creation_at = Some(self.creation_at.map_or(at, |other| other.min(at)));
-        } else {
-            self.creations
-                .insert(instance.name.clone(), (replaces, creation));
+            return None;
         }
-        true
+        let kind = match (instance.replica.is_volatile(), instance.follows_cluster) {
+            (true, _) => ReplicaKind::InMemory,
+            (false, true) => ReplicaKind::ClusterVoters,
+            (false, false) => ReplicaKind::OwnVoters,
+        };
+        let voters = voters.iter().map(|(node, it)| (node, it.disk)).collect();
+        Some(ReplicaChange::Create {
+            replaces,
+            history,
+            voters,
+            kind,
+        })
+    }
+
+    /// Returns what this node knows better than a replica's record: how much this node has, or that a leaving node has no vote any more.
+    fn holders_change(&self, instance: &ReplicaInstance) -> Option<ReplicaChange> {
+        let (registry, replica) = (&self.view.registry, &instance.replica);
+        let record = registry
+            .replicas()
+            .get(&instance.name)
+            .filter(|it| it.kind != ReplicaKind::InMemory)?;
+        let history = record.history;
+        let is_foreign = replica.history().is_some_and(|it| it != history);
+        let holding = match replica.has_stored_all() {
+            _ if is_foreign || replica.lacks_data() => Holding::Nothing,
+            true if replica.has_vote() => Holding::Vote,
+            true => Holding::Copy,
+            // A sound log that is between two terms has lost nothing.
+            false => return None,
+        };
+        // One report is enough for what concerns the whole replica.
+        let speaks_for_all = replica.is_sequencer() && holding > Holding::Nothing;
+        let recorded = record.holders.get(&self.me).unwrap_or(&Holding::Nothing);
+        let is_news = *recorded != holding || speaks_for_all && !record.is_final;
+        let own = is_news.then_some(ReplicaChange::Holds {
+            history,
+            node: self.me,
+            disk: self.view.identity.disk?,
+            holding,
+        });
+        let spare = record
+            .holders
+            .keys()
+            .filter(|node| speaks_for_all && replica.voters().get(**node).is_none());
+        let releases = spare.map(|&node| ReplicaChange::Release { history, node });
+        own.into_iter()
+            .chain(releases)
+            .find(|it| registry.accepts(it))
     }
 
     /// Issues the commands that the registry lacks, and passes on the member's outputs. Returns true if the registry's replica may have new
@@ -403,21 +479,8 @@ impl ClusterProcess {
         let mut commands = self
             .member
             .commands(now, u64::try_from(token_min).unwrap_or(0));
-        for (name, (replaces, creation)) in take(&mut self.creations) {
-            let replica = CreatedReplica {
-                history: creation.history,
-                voters: creation
-                    .voters
-                    .iter()
-                    .map(|(node, it)| (node, it.disk))
-                    .collect(),
-            };
-            commands.push(Command::CreateReplica {
-                name,
-                replaces,
-                replica,
-            });
-        }
+        let changes = take(&mut self.record_changes).into_iter();
+        commands.extend(changes.map(|(name, change)| Command::Replica(name, change)));
         commands
     }
 

@@ -8,9 +8,7 @@ use core::mem::replace;
 use core::time::Duration;
 
 use ringwright_map::VecMap;
-use ringwright_replica::{
-    self as replica, Condition, Fence, LogCondition, Replica, UnavailabilityReason,
-};
+use ringwright_replica::{self as replica, Condition, Fence, Replica, UnavailabilityReason};
 
 use super::calls::{Calls, ForceCall, VoterChange};
 use super::io::{Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report, RingRequest};
@@ -37,12 +35,11 @@ pub(super) struct Outbox {
 /// One running replica.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct ReplicaInstance {
     /// This node's id.
     me: u32,
     /// The caller's number for the replica.
-    id: ReplicaId,
+    pub(super) id: ReplicaId,
     /// The replica's name, which is the same on all nodes.
     pub(super) name: String,
     /// The process group whose members run the replica.
@@ -63,8 +60,9 @@ pub(super) struct ReplicaInstance {
     fence_token: u64,
     /// The number of the command that carries that fence.
     fence_command: u64,
-    /// True until a replica that was opened with a damaged log serves. Its state may be far too old to show.
-    is_damaged: bool,
+    /// The index of the last command that the program may have seen. It is `None` until the replica first serves, because an earlier
+    /// process may have seen commands that this disk lacks.
+    seen: Option<u64>,
     /// True if the replica served after its last outputs.
     pub(super) serves: bool,
     /// The reason for unavailability that was reported last.
@@ -86,7 +84,7 @@ impl ReplicaInstance {
             id,
             name: open.name,
             group,
-            is_damaged: replica.status().log_condition == LogCondition::Damaged,
+            seen: None,
             replica,
             follows_cluster: open.follows_cluster,
             members: BTreeSet::new(),
@@ -179,12 +177,22 @@ impl ReplicaInstance {
                 let result = self.force(now, call, voters);
                 self.refuse(call, result, outbox);
             }
+            ReplicaInput::Skip { call, index } => {
+                let result = self.skip(now, call, index);
+                self.refuse(call, result, outbox);
+            }
+            ReplicaInput::Trust => self.replica.trust_state(),
+            ReplicaInput::Digested(digest) => self.replica.on_digested(now, digest),
             ReplicaInput::Backup => {
                 self.wants_backup = true;
                 self.replica.request_backup();
             }
             ReplicaInput::Saved(id) => self.replica.on_saved(now, id),
-            ReplicaInput::Applied(applied) => self.replica.on_applied(now, *applied),
+            ReplicaInput::Applied(applied) => {
+                // A local read may have followed this batch, even if the replica goes back to a snapshot now.
+                self.seen = self.seen.map(|it| it.max(applied.commands()));
+                self.replica.on_applied(now, *applied);
+            }
             ReplicaInput::Compacted(file) => self.replica.on_compacted::<()>(now, Ok(file)),
             ReplicaInput::CompactionFailed => {
                 self.wants_backup = false;
@@ -232,6 +240,20 @@ impl ReplicaInstance {
         Ok(())
     }
 
+    fn skip(&mut self, now: Duration, call: u64, index: u64) -> Result<(), Refusal> {
+        let past = self.replica.members_past(index);
+        if !past.is_empty() && self.replica.commands() < index {
+            return Err(Refusal::AppliedBy(past));
+        }
+        if !self.replica.skip(now, index) {
+            return Err(Refusal::NotPanicked(index));
+        }
+        self.calls
+            .skips
+            .push((call, self.calls.deadline_from(now), index));
+        Ok(())
+    }
+
     fn force(&mut self, now: Duration, call: u64, voters: BTreeSet<u32>) -> Result<(), Refusal> {
         let (status, deadline) = (self.replica.status(), self.calls.deadline_from(now));
         if status.unavailability.is_none() {
@@ -263,6 +285,7 @@ impl ReplicaInstance {
             shut_out: earlier - &voters,
             voters,
             command: None,
+            epoch: self.replica.status().epoch,
         });
         Ok(())
     }
@@ -304,6 +327,7 @@ impl ReplicaInstance {
                 replica::Output::Diverged => {
                     // The fencing tokens that were not yet committed are lost, so all of them are written again.
                     self.fence_token = 0;
+                    self.seen = None;
                     return Some(output);
                 }
                 output => return Some(output),
@@ -334,11 +358,8 @@ impl ReplicaInstance {
             self.unavailability_check_at = Some(now + UNAVAILABILITY_REPORT_DELAY);
         }
         if serves {
-            (
-                self.is_damaged,
-                self.unavailability,
-                self.unavailability_check_at,
-            ) = (false, None, None);
+            self.seen.get_or_insert(0);
+            (self.unavailability, self.unavailability_check_at) = (None, None);
         }
         let first_pending = self.replica.first_pending();
         let commands = &mut self.calls.commands;
@@ -346,15 +367,24 @@ impl ReplicaInstance {
             .pop_front_if(|it| *it.0.end() < first_pending)
             .is_some()
         {}
-        if self.replica.has_state() && !self.is_damaged {
+        let index = self.replica.commands();
+        for (call, ..) in self.calls.skips.extract_if(.., |it| it.2 <= index) {
+            outbox.outputs.push_back(Output::Report(
+                self.id,
+                Report::Call(call, Outcome::Changed),
+            ));
+        }
+        // A state that was loaded from a snapshot has to apply the later commands again first.
+        if self.replica.has_state() && self.seen.is_some_and(|it| it <= index) {
+            self.seen = Some(index);
             let read = |(call, _)| Output::Replica(self.id, replica::Output::Read(call));
             outbox.outputs.extend(self.calls.peeks.drain(..).map(read));
         }
         if self.wants_backup
-            && let Some((file, commands, time)) = self.replica.take_backup()
+            && let Some(backup) = self.replica.take_backup()
         {
             self.wants_backup = false;
-            self.report(Report::Backup(file, commands, time), outbox);
+            self.report(Report::Backup(backup), outbox);
         }
         if serves && !self.calls.forces.is_empty() {
             self.answer_forces(outbox);
@@ -376,7 +406,13 @@ impl ReplicaInstance {
             None => self.id != ReplicaId::REGISTRY && force.voters == status.voters,
         };
         for force in self.calls.forces.extract_if(.., is_done) {
-            let (commands, shut_out) = (status.commands, force.shut_out);
+            // Without a new epoch, the majority has come back in time, and nothing is lost.
+            let commands = if status.epoch == force.epoch {
+                status.commands
+            } else {
+                self.replica.commands_before_epoch()
+            };
+            let shut_out = force.shut_out;
             let report = Report::Call(force.call, Outcome::Forced { commands, shut_out });
             outbox.outputs.push_back(Output::Report(self.id, report));
         }

@@ -87,7 +87,7 @@ pub enum ReplicaInput {
     Commands(Vec<(Vec<u8>, Option<replica::Condition>)>),
     /// Requests [`replica::Output::Read`] with this call's number, once the state has everything that is committed now.
     Read(u64),
-    /// Like [`ReplicaInput::Read`], but answered as soon as the replica has any state, which may be stale.
+    /// Like [`ReplicaInput::Read`], but without asking other nodes. The state may be stale, but is never older than at an earlier call.
     Peek(u64),
     /// Adds or removes a voter of a replica that has voters of its own.
     ChangeVoter {
@@ -105,6 +105,17 @@ pub enum ReplicaInput {
         /// The new voters.
         voters: BTreeSet<u32>,
     },
+    /// Has all replicas skip a command that has panicked here.
+    Skip {
+        /// The number of the call.
+        call: u64,
+        /// The command's index.
+        index: u64,
+    },
+    /// Declares that this node's state is right, although other states differ from it.
+    Trust,
+    /// This is the result of a [`replica::Output::Digest`].
+    Digested(Option<u64>),
     /// Requests [`Report::Backup`]. A snapshot that fails cancels the request.
     Backup,
     /// All records up to the record with this number are stored.
@@ -204,8 +215,8 @@ pub enum Output {
     /// The program hangs (true), or runs again (false).
     Hung(bool),
     /// This many datagrams for the replicas or leases couldn't be decoded so far, and were dropped. The number is only reported each time
-    /// it has doubled.
-    Undecodable(u64),
+    /// it has doubled. The second field is the last datagram's format, if this release doesn't read that format.
+    Undecodable(u64, Option<u8>),
     /// What this node knows of its cluster has changed.
     View(Box<View>),
 }
@@ -227,19 +238,19 @@ pub enum Report {
     },
     /// The call with this number has ended. A read that succeeds ends with [`replica::Output::Read`] instead.
     Call(u64, Outcome),
-    /// This snapshot, with this number of commands and this agreed time, is the backup that was requested.
-    Backup(SnapshotFile, u64, Duration),
+    /// This snapshot is the backup that was requested.
+    Backup(replica::Backup),
 }
 
 /// How a call has ended.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Outcome {
-    /// The change of the voters is committed.
+    /// The change of the voters is committed, or the command is skipped.
     Changed,
     /// The forced voters serve.
     Forced {
-        /// The number of commands that they have.
+        /// The index of the last command that they have kept.
         commands: u64,
         /// The earlier voters that are no longer among them.
         shut_out: BTreeSet<u32>,
@@ -252,7 +263,7 @@ pub enum Outcome {
     Refused(Refusal),
 }
 
-/// Why a call about a replica's voters makes no sense.
+/// Why a call of an operator makes no sense.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Refusal {
@@ -264,6 +275,10 @@ pub enum Refusal {
     HasMajority,
     /// These nodes would be voters, but don't run the replica on this ring.
     Absent(BTreeSet<u32>),
+    /// The replica doesn't wait in front of the command with this index after a panic.
+    NotPanicked(u64),
+    /// These nodes have applied the command that is to be skipped.
+    AppliedBy(BTreeSet<u32>),
 }
 
 /// What a node knows of its cluster.

@@ -183,7 +183,7 @@ impl Coordinator {
         }
     }
 
-    /// Ends a replica that has lost its vote permanently.
+    /// Ends a replica that can't go on.
     fn stop(&mut self, id: ReplicaId, why: Stop) {
         let output = Output::Replica(id, replica::Output::Stop(why));
         self.outbox.outputs.push_back(output);
@@ -231,7 +231,7 @@ impl Coordinator {
         if self.pass_datagram(now, datagram).is_none() {
             self.undecodable += 1;
             if self.undecodable.is_power_of_two() {
-                let output = Output::Undecodable(self.undecodable);
+                let output = Output::Undecodable(self.undecodable, wire::unknown_format(datagram));
                 self.outbox.outputs.push_back(output);
             }
         }
@@ -378,7 +378,10 @@ impl Coordinator {
             return;
         };
         if !is_registry {
-            self.is_cluster_touched |= cluster.note_creation(now, instance);
+            match cluster.deleted_history(instance) {
+                Some(history) => self.stop(id, Stop::Deleted(history)),
+                None => self.is_cluster_touched |= cluster.update_record(now, instance),
+            }
             return;
         }
         self.is_cluster_touched = true;

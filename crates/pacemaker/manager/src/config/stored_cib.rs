@@ -115,10 +115,16 @@ pub enum DamagedCib {
     /// The digest doesn't match.
     #[error("digest mismatch: the file is corrupt")]
     Digest,
-    /// The content isn't a CIB.
+    /// The file is intact, but another release has written it in this format.
+    #[error("it has format {0}, and this release reads format {FORMAT}")]
+    Format(String),
+    /// The file is intact, but its content isn't a CIB that this release accepts.
     #[error("{0}")]
     Cib(Diagnostic),
 }
+
+/// The format of the stored text. A text that names no format has this first format too.
+const FORMAT: &str = "1";
 
 /// The configuration of a new cluster. Like `pcs cluster setup`, it sets a stickiness of 1, so that a resource doesn't move merely because
 /// other resources do.
@@ -272,7 +278,8 @@ impl StoredCib {
         self.cib.setting(name)
     }
 
-    /// Returns the text to write to disk: the document, followed by an XML comment with the term, the version, the cluster id and a digest.
+    /// Returns the text to write to disk: the document, followed by an XML comment with the term, the version, the cluster id, the
+    /// format and a digest.
     #[must_use]
     pub fn encode(&self) -> String {
         let CibVersion {
@@ -288,6 +295,7 @@ impl StoredCib {
         if self.cluster_id != 0 {
             line = format!("{line}, history {:x}", self.cluster_id);
         }
+        line = format!("{line}, format {FORMAT}");
         let digest = fnv(line.as_bytes());
         format!("{line}, digest {digest:016x} -->\n")
     }
@@ -296,7 +304,7 @@ impl StoredCib {
     ///
     /// # Errors
     ///
-    /// Fails if the text was truncated or changed after it was encoded.
+    /// Fails if the text was truncated or changed after it was encoded, or has another format.
     pub fn decode(file: &str, stored: &str) -> Result<Self, DamagedCib> {
         let (line, trailer) = stored
             .rsplit_once(", digest ")
@@ -306,6 +314,13 @@ impl StoredCib {
             .ok_or(DamagedCib::MissingTrailer)?;
         if u64::from_str_radix(digest, 16) != Ok(fnv(line.as_bytes())) || digest.len() != 16 {
             return Err(DamagedCib::Digest);
+        }
+        let (line, format) = line
+            .rsplit_once(", format ")
+            .filter(|it| !it.1.contains('\n'))
+            .unwrap_or((line, FORMAT));
+        if format != FORMAT {
+            return Err(DamagedCib::Format(format.into()));
         }
         let (text, facts) = line
             .rsplit_once("\n<!-- ringwright: ring ")

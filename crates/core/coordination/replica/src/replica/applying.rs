@@ -1,8 +1,8 @@
 //! Hands committed entries to the program's state, one batch at a time, and has the state saved and loaded.
 //!
 //! A command that panics may leave the state half changed. The replica then loads its snapshot, applies the earlier commands again, and
-//! waits in front of the failed command. Once a majority of the voters has reported the same panic, an entry tells all replicas to skip the
-//! command.
+//! waits in front of the failed command. An earlier release of the program may have applied and answered that command, so only an
+//! operator can have it skipped.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -38,9 +38,17 @@ pub(super) struct Applier {
     sessions: Option<Sessions>,
     /// True while the caller is applying a batch. If the state is reset meanwhile, `sessions` is set again, and the batch's result is
     /// ignored.
-    is_applying: bool,
+    pub(super) is_applying: bool,
     /// The number of commands that the state has.
     pub(super) commands: u64,
+    /// The epoch in the sessions, for the times when the caller has them.
+    pub(super) epoch: u64,
+    /// The last index before that epoch, likewise.
+    pub(super) before_epoch: u64,
+    /// The version in force, likewise.
+    pub(super) version: u32,
+    /// The index of the command that an operator has last asked this member to skip.
+    given_up: u64,
     /// The index of the last entry that the state has completely.
     pub(super) applied: u64,
     /// The index of the last entry that is in the log and committed, so that the state may take it.
@@ -84,9 +92,9 @@ impl Applier {
     /// Starts again from the log's snapshot, or from the initial state.
     pub(super) fn reset(&mut self, log: &Log, config: &Config) {
         let sessions = log.base.as_ref().map(|base| base.sessions.clone());
-        let sessions = sessions.unwrap_or_else(|| Sessions::initial(config.commands, config.time));
-        self.commands = sessions.commands;
-        (self.sessions, self.lacks_timer) = (Some(sessions), true);
+        let sessions = sessions.unwrap_or_else(|| Sessions::initial(config));
+        self.set_sessions(sessions);
+        self.lacks_timer = true;
         (self.applied, self.apply_limit, self.searched) = (
             log.snapshot_index(),
             log.snapshot_index(),
@@ -95,6 +103,12 @@ impl Applier {
         (self.applied_bytes, self.is_blocked) = (0, false);
         self.skips.clear();
         self.replaced = Tail::default();
+    }
+
+    fn set_sessions(&mut self, sessions: Sessions) {
+        (self.commands, self.version) = (sessions.commands, sessions.version);
+        (self.epoch, self.before_epoch) = (sessions.epoch, sessions.before_epoch);
+        self.sessions = Some(sessions);
     }
 
     fn end_stall(&mut self) {
@@ -108,6 +122,18 @@ impl Applier {
     pub(super) fn is_idle(&self) -> bool {
         !self.is_loading && !self.is_compacting && !self.is_applying
     }
+}
+
+/// A snapshot for a backup, with the facts that a restore needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub struct Backup {
+    /// The snapshot's file.
+    pub file: SnapshotFile,
+    /// The index of its last command, for [`Config::with_commands`].
+    pub commands: u64,
+    /// Its agreed time, for [`Config::with_time`].
+    pub time: Duration,
 }
 
 /// The request for a snapshot of the state as it is when [`Output::Compact`] is returned.
@@ -139,7 +165,7 @@ impl Compaction {
     /// Returns the [`Failure`] of the first command that the state fails to apply.
     pub fn replay(mut self, state: &mut impl State) -> Result<(), Failure> {
         for entry in self.entries {
-            self.sessions.time = entry.time;
+            self.sessions.begin_entry(&entry);
             for command in entry.commands() {
                 self.sessions.apply(&command, &self.skips, state)?;
             }
@@ -175,20 +201,22 @@ impl Replica {
     /// Returns the next batch for the state, if one is due.
     pub(super) fn next_batch(&mut self) -> Option<Box<Apply>> {
         let applier = &self.applier;
-        let may_apply = applier.retry_at.is_none() && !applier.is_blocked;
+        let may_apply =
+            applier.retry_at.is_none() && !applier.is_blocked && !self.waits_at_upgrade();
         let until = if may_apply { applier.searched } else { 0 };
-        let is_due = applier.applied < until
-            || self.digests.is_wanted()
-            || applier.lacks_timer && self.serves();
+        let is_due = applier.applied < until || applier.lacks_timer && self.serves();
         if !is_due || applier.is_applying || applier.is_invalid {
             return None;
         }
-        let mut bytes = 0;
+        let (mut bytes, mut is_comparison) = (0, false);
         let entries = self
             .log
             .between(applier.applied, until)
             .take_while(|entry| {
-                let fits = bytes < BATCH_BYTES;
+                // The state has to pause after a comparison, and may have to wait in front of a new version.
+                let is_upgrade = matches!(entry.kind, EntryKind::Version { .. });
+                let fits = bytes == 0 || bytes < BATCH_BYTES && !is_comparison && !is_upgrade;
+                is_comparison = entry.kind == EntryKind::Compare;
                 bytes += entry.size();
                 fits
             });
@@ -199,7 +227,6 @@ impl Replica {
             skips: applier.skips.clone(),
             panicked: panicked.map(|it| it.0.index),
             own: self.own_commands(),
-            wants_digest: self.digests.begin_batch(),
             sessions: self.applier.sessions.take().expect("no batch is away"),
         };
         (self.applier.is_applying, self.applier.lacks_timer) = (true, false);
@@ -218,8 +245,7 @@ impl Replica {
         assert!(take(&mut applier.is_applying), "no batch is away");
         if applier.sessions.is_none() {
             let last = batch.sessions.last_applied(own.node, own.incarnation);
-            applier.commands = batch.sessions.commands;
-            applier.sessions = Some(batch.sessions);
+            applier.set_sessions(batch.sessions);
             applier.applied += batch.entries;
             applier.applied_bytes += batch.bytes;
             assert!(
@@ -229,7 +255,7 @@ impl Replica {
             applier.end_stall();
             self.clock.timer = batch.timer;
             self.complete_applied(last, batch.answers);
-            self.on_effects(now, batch.effects, batch.digest);
+            self.digests.note(now, batch.effects);
             if let Some((command, failure)) = batch.failure {
                 self.on_failure(now, &command, failure);
             }
@@ -258,29 +284,56 @@ impl Replica {
 
     /// Tells the sequencer that the command with this index has panicked here.
     pub(super) fn report_panic(&mut self, index: u64) {
+        let may_skip = self.applier.given_up == index;
         if let Phase::Following(following) = &mut self.phase
-            && core::mem::replace(&mut following.reported_panic, index) != index
+            && core::mem::replace(&mut following.reported_panic, (index, may_skip))
+                != (index, may_skip)
         {
             following.probes.request();
-            self.request(Request::Panicked(index));
+            self.request(Request::Panicked { index, may_skip });
         }
     }
 
+    /// Returns the members whose states are known to have got past the command with this index.
+    pub fn members_past(&self, index: u64) -> BTreeSet<u32> {
+        let mut members = self.related_members();
+        members.retain(|node| {
+            *node != self.config.me && self.hellos.get(node).is_some_and(|it| it.applied >= index)
+        });
+        members
+    }
+
+    /// Has all replicas skip the command with this index, once it has panicked on a majority of the voters. Returns false, and does
+    /// nothing, unless this replica waits in front of that command after a panic.
+    pub fn skip(&mut self, now: Duration, index: u64) -> bool {
+        let has_panicked = matches!(&self.applier.stall, Some((command, Failure::Panicked)) if command.index == index);
+        if has_panicked {
+            (self.now, self.applier.given_up) = (now, index);
+            self.report_panic(index);
+            self.advance();
+        }
+        has_panicked
+    }
+
     /// Counts a member's panic, as the sequencer.
-    pub(super) fn on_panicked(&mut self, from: u32, index: u64) {
+    pub(super) fn on_panicked(&mut self, from: u32, index: u64, may_skip: bool) {
         let Some(following) = self.phase.following_mut() else {
             return;
         };
         let Some(sequencer) = &mut following.sequencing else {
             return;
         };
-        sequencer.panicked.insert(from, index);
+        sequencer.panicked.insert(from, (index, may_skip));
+        let is_given_up = sequencer.panicked.values().any(|it| *it == (index, true));
         let agrees = |node, disk| {
-            sequencer.panicked.get(&node) == Some(&index)
+            sequencer
+                .panicked
+                .get(&node)
+                .is_some_and(|it| it.0 == index)
                 && following.stored.get(&node).is_some_and(|it| it.0 == disk)
         };
-        if self.voters.is_majority(agrees) {
-            sequencer.panicked.retain(|_, at| *at != index);
+        if is_given_up && self.voters.is_majority(agrees) {
+            sequencer.panicked.retain(|_, it| it.0 != index);
             self.append(EntryKind::Skip(index));
         }
     }
@@ -289,6 +342,7 @@ impl Replica {
     pub(super) fn load(&mut self) {
         self.applier.reset(&self.log, &self.config);
         self.digests.clear();
+        self.comparisons.forget_running();
         // A snapshot that ends meanwhile would be ahead of the state.
         self.applier.compacted = None;
         if let Some((Some(file), commands)) = self.log.snapshot() {
@@ -370,12 +424,34 @@ impl Replica {
         self.applier.snapshot_requesters.remove(&self.config.me);
     }
 
-    /// Returns the snapshot that [`Replica::request_backup`] has asked for, once it is made, with its number of commands and its agreed
-    /// time. A restore passes these to [`Config::with_commands`] and [`Config::with_time`].
-    pub fn take_backup(&mut self) -> Option<(SnapshotFile, u64, Duration)> {
+    /// Returns the snapshot that [`Replica::request_backup`] has asked for, once it is made.
+    pub fn take_backup(&mut self) -> Option<Backup> {
         let snapshot = self.served_snapshots.remove(&self.config.me)?;
         let Sessions { commands, time, .. } = snapshot.sessions;
-        Some((snapshot.file?, commands, time))
+        Some(Backup {
+            file: snapshot.file?,
+            commands,
+            time,
+        })
+    }
+
+    /// Describes how the present state follows from the log's snapshot.
+    pub(super) fn way_to_state(&self, needs_file: bool) -> Compaction {
+        let (applier, base) = (&self.applier, self.log.base.as_ref());
+        // Only a snapshot with a file can be copied.
+        let base = base.filter(|it| it.file.is_some());
+        Compaction {
+            from: self.log.file(),
+            commands: applier.commands,
+            needs_file,
+            sessions: base.map(|base| base.sessions.clone()).unwrap_or_default(),
+            entries: self
+                .log
+                .between(0, base.map_or(0, |_| applier.applied))
+                .cloned()
+                .collect(),
+            skips: applier.skips.clone(),
+        }
     }
 
     /// Returns the next snapshot to make, if one is due.
@@ -393,7 +469,12 @@ impl Replica {
             && applier.applied >= 4 * (covered + 1)
             && self.log.bytes() < self.config.log_bytes;
         let is_restored = self.config.has_own_store && self.log.file().is_some();
+        let is_migrated = self
+            .log
+            .file()
+            .is_some_and(|it| it.version < applier.version);
         let is_due = is_long
+            || is_migrated
             || is_young
             || is_restored
             || self.damaged.is_some()
@@ -401,20 +482,13 @@ impl Replica {
         if !founds && (!is_due || self.log.base.is_none()) {
             return None;
         }
+        let (me, keeps_snapshot) = (self.config.me, self.must_keep_snapshot());
+        if keeps_snapshot && !applier.snapshot_requesters.contains(&me) {
+            return None;
+        }
         let sessions = applier.sessions.as_ref().expect("no batch is away");
-        let base = self.log.base.as_ref();
-        let compaction = Compaction {
-            from: self.log.file(),
-            commands: applier.commands,
-            needs_file: !self.config.has_own_store || !applier.snapshot_requesters.is_empty(),
-            sessions: base.map(|base| base.sessions.clone()).unwrap_or_default(),
-            entries: self
-                .log
-                .between(covered, applier.applied)
-                .cloned()
-                .collect(),
-            skips: applier.skips.clone(),
-        };
+        let compaction = self
+            .way_to_state(!self.config.has_own_store || !applier.snapshot_requesters.is_empty());
         let snapshot = Snapshot {
             last: self.log.position(applier.applied).unwrap_or_default(),
             voters: self
@@ -427,6 +501,9 @@ impl Replica {
         };
         self.applier.spread = to_usize(self.random() % 5);
         self.applier.waiting = take(&mut self.applier.snapshot_requesters);
+        self.applier
+            .waiting
+            .retain(|node| !keeps_snapshot || *node == me);
         (self.applier.is_compacting, self.applier.compacted) = (true, Some(snapshot));
         Some(Box::new(compaction))
     }
@@ -448,6 +525,10 @@ impl Replica {
                     *node == self.config.me
                         || lent.get(node).is_none_or(|it| it.last != snapshot.last)
                 });
+                // A backup in the middle of an upgrade must not replace the snapshot that the earlier release can read.
+                if self.must_keep_snapshot() || !self.is_agreed(&snapshot) {
+                    return self.advance();
+                }
                 snapshot.file = file.filter(|_| !self.config.has_own_store);
                 self.applier
                     .skips

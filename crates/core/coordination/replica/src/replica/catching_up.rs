@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::{Phase, Replica};
 use crate::log::{Change, Entry, Position, Snapshot, SnapshotFile, to_usize};
 use crate::message::{Fetch, Message, TermMessage};
-use crate::output::{Output, Part};
+use crate::output::{Output, Part, Stop};
 
 /// The time for a donor's answer, after which another donor is asked. It doubles with each failure.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -98,8 +98,19 @@ impl Replica {
         };
         let download = self.fetching.download.as_ref();
         let is_behind = !following.is_matched || self.log.last().index < self.tail.before().index;
-        (is_behind && self.can_append() || self.is_left_behind())
+        (is_behind && self.can_append() || self.wanted_snapshot().is_some())
             && download.is_none_or(|it| !it.is_writing && !it.is_complete())
+    }
+
+    /// Returns the index that a snapshot has to reach, if this member wants one although its log may lack nothing.
+    fn wanted_snapshot(&self) -> Option<u64> {
+        if self.is_left_behind() {
+            Some(self.log.last().index)
+        } else if self.waits_at_upgrade() {
+            Some(self.applier.applied + 1)
+        } else {
+            self.snapshot_to_adopt().map(|(index, _)| index)
+        }
     }
 
     pub(super) fn fetch_timeout(&self) -> Option<Duration> {
@@ -129,12 +140,12 @@ impl Replica {
         } else {
             most
         };
-        let is_left_behind = self.is_left_behind();
+        let snapshot_after = self.wanted_snapshot();
         let fetch = Fetch {
             admission: self.phase.following().map_or(0, |it| it.admission),
             ends: self.log.term_ends(),
-            snapshot_after: is_left_behind.then(|| self.log.last().index),
-            until: if is_left_behind {
+            snapshot_after,
+            until: if snapshot_after.is_some() {
                 self.tail.end().index
             } else {
                 self.tail.before().index
@@ -158,6 +169,9 @@ impl Replica {
         let Phase::Following(following) = &self.phase else {
             return self.config.me;
         };
+        if let Some((_, node)) = self.snapshot_to_adopt() {
+            return node;
+        }
         let needed = self.tail.before().index.max(following.first_index);
         let has_all =
             |node: &&u32| following.stored_by(**node) >= needed && **node != self.config.me;
@@ -269,12 +283,17 @@ impl Replica {
 
     /// Sends the next part of a snapshot. The snapshot's file is kept until the other member has all of it.
     fn serve_snapshot(&mut self, to: u32, fetch: &Fetch) {
+        // Silence makes that member ask another donor.
+        if !self.may_donate(to) {
+            return;
+        }
         let known = || {
             self.served_snapshots
                 .get(&to)
                 .into_iter()
                 .chain(self.log.base.as_ref().filter(|_| self.damaged.is_none()))
                 .chain(self.served_snapshots.values())
+                .filter(|it| self.is_agreed(it))
         };
         let begun = fetch
             .begun
@@ -297,7 +316,7 @@ impl Replica {
         else {
             self.applier.snapshot_requesters.insert(to);
             // If no snapshot can be made here, silence makes that member ask another.
-            if !self.applier.has_failed_to_compact() {
+            if !self.applier.has_failed_to_compact() && !self.must_keep_snapshot() {
                 self.send_in_term(to, TermMessage::Wait);
             }
             return;
@@ -316,6 +335,13 @@ impl Replica {
             .is_none_or(|lent| lent.file != Some(file))
         {
             self.served_snapshots.insert(to, snapshot.clone());
+        }
+        // The comparison runs beside the transfer, and only holds back its end.
+        if offset + part.len as u64 == file.len {
+            if self.awaits_comparison(to) {
+                return self.send_in_term(to, TermMessage::Wait);
+            }
+            self.comparisons.end_transfer(to);
         }
         self.outputs.push_back(Output::ReadPart(part));
     }
@@ -401,6 +427,10 @@ impl Replica {
         {
             return;
         }
+        // The log must stay as it is, because the program couldn't load this snapshot.
+        if file.version > self.config.version {
+            return self.stop(Stop::Outdated(file.version));
+        }
         if let Some(snapshot) = snapshot {
             self.fetching.download = Some(Download {
                 snapshot,
@@ -439,7 +469,10 @@ impl Replica {
 
     /// Makes a snapshot that has arrived the base of the log.
     pub(super) fn install(&mut self) {
-        let committed = self.known_committed();
+        if self.fetching.download.is_none() {
+            return;
+        }
+        let (committed, wanted) = (self.known_committed(), self.wanted_snapshot());
         let Phase::Following(following) = &mut self.phase else {
             return;
         };
@@ -455,7 +488,11 @@ impl Replica {
         let is_known = self.log.contains(last)
             || following.is_matched && self.log.base.is_some() && own.index >= last.index;
         let is_past_stall = self.applier.stall.is_some() && last.index > self.applier.applied;
-        if is_known && !is_past_stall || last.term > following.term {
+        // The donor may have announced an even later snapshot during the transfer.
+        let is_wanted = wanted.is_some_and(|it| {
+            last.index >= it || it <= self.applier.applied && last.index > self.log.snapshot_index()
+        });
+        if is_known && !is_past_stall && !is_wanted || last.term > following.term {
             return;
         }
         if !is_known && last.index < committed {

@@ -3,11 +3,13 @@
 mod applying;
 mod catching_up;
 mod commands;
+mod comparing;
 mod digests;
 mod reads;
 mod sequencing;
 mod status;
 mod terms;
+mod versions;
 mod voters;
 
 use alloc::boxed::Box;
@@ -30,9 +32,10 @@ use crate::probes::Damping;
 use crate::tail::Tail;
 use crate::voter::{DiskId, Voters};
 use applying::Applier;
-pub use applying::Compaction;
+pub use applying::{Backup, Compaction};
 use catching_up::Fetching;
 use commands::Commands;
+use comparing::Comparisons;
 use digests::RecentDigests;
 pub use status::Status;
 use terms::Discovery;
@@ -125,6 +128,8 @@ pub struct Replica {
     random: u64,
     /// The time of the latest call.
     now: Duration,
+    /// The time of day at the time zero.
+    zero_since_1970: Duration,
     /// The estimate of the agreed time, and the state's timer.
     clock: Clock,
     /// The identity of the log.
@@ -146,6 +151,8 @@ pub struct Replica {
     damaged: Option<SnapshotFile>,
     /// The digests of the latest replies, for comparison with the other members.
     digests: RecentDigests,
+    /// The digests of the members' states, and the results of comparing them.
+    comparisons: Comparisons,
     /// The latest voters, which may not be committed yet.
     voters: Voters,
     /// The latest voters that are known to be committed.
@@ -183,13 +190,15 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Creates a replica from its stored log. The caller's state must be that of [`Log::snapshot`], or the initial one.
+    /// Creates a replica from its stored log. The caller's state must be that of [`Log::snapshot`], or the initial one. The
+    /// whole log must be durable once the first record is reported as saved.
     pub fn new(config: Config, log: Log, now: Duration) -> Self {
         let mut applier = Applier::default();
         applier.reset(&log, &config);
         let mut replica = Self {
             now,
             clock: Clock::new(now, log.last(), log.last_time().unwrap_or(config.time)),
+            zero_since_1970: config.since_1970.saturating_sub(now),
             random: config.seed | 1,
             config,
             disk: log.disk.unwrap_or_default(),
@@ -204,6 +213,7 @@ impl Replica {
             served_snapshots: VecMap::new(),
             damaged: None,
             digests: RecentDigests::default(),
+            comparisons: Comparisons::default(),
             requested_changes: VecMap::new(),
             members: BTreeSet::new(),
             overdue: BTreeSet::new(),
@@ -221,10 +231,11 @@ impl Replica {
         };
         replica.voters = replica.logged_voters();
         if replica.log.disk.is_none() {
-            // Promises and entries are stored after this record, so nothing counts under an identity that a crash could lose.
             replica.disk = replica.random();
-            replica.save(Change::Disk(replica.disk));
         }
+        // Nothing is acknowledged before this record is stored. So nothing counts under an identity that a crash could lose, and neither
+        // do entries that an earlier process has written but not synced.
+        replica.save(Change::Disk(replica.disk));
         replica.links = Links::new(replica.random());
         replica.begin_session();
         replica
@@ -247,6 +258,7 @@ impl Replica {
         // start.
         self.outputs
             .pop_front()
+            .or_else(|| self.begin_digest().map(Output::Digest))
             .or_else(|| self.compaction().map(Output::Compact))
             .or_else(|| self.next_batch().map(Output::Apply))
     }
@@ -276,6 +288,16 @@ impl Replica {
     /// Returns the number of entries that the state has.
     pub fn applied(&self) -> u64 {
         self.applier.applied
+    }
+
+    /// Returns the [index of the state's last command](Status::commands).
+    pub fn commands(&self) -> u64 {
+        self.applier.commands
+    }
+
+    /// Returns the index of the last command that the present epoch has kept of the earlier epoch; 0 in the first epoch.
+    pub fn commands_before_epoch(&self) -> u64 {
+        self.applier.before_epoch
     }
 
     /// Returns true if this replica has caught up with a term that a majority follows.
@@ -349,6 +371,7 @@ impl Replica {
             self.apply_timeout(),
             self.timer_timeout(),
             self.digests.due,
+            self.comparison_timeout(),
         ];
         times.into_iter().flatten().min()
     }
@@ -449,6 +472,7 @@ impl Replica {
                 entries,
             } => self.on_entries(admission, after, entries),
             TermMessage::Wait => self.on_wait(),
+            TermMessage::StateDigest(index, digest) => self.on_state_digest(from, index, digest),
         }
     }
 
@@ -488,11 +512,14 @@ impl Replica {
             .map_or(0, |it| it.commit_index);
         self.on_committed(committed.min(self.log.last().index));
         self.propose_voters();
-        // The sequencer may just have appended a change of the voters.
+        self.compare_if_due();
+        self.upgrade_if_ready();
+        // The sequencer may just have appended an entry.
         self.fill_log();
         self.answer_reads();
         self.fetch();
         self.consider_next_term();
+        self.stop_if_outdated();
     }
 
     /// Returns the index of the last entry in the log that is known to be committed.
@@ -621,6 +648,7 @@ impl Replica {
         self.damaged = None;
         self.log.rebase(base);
         self.request_save(self.log.to_record(), 0, replaces);
+        self.announce_snapshot();
     }
 
     /// Gives a record to the caller to store, and remembers what may be acknowledged afterwards.

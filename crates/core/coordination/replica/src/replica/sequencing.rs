@@ -31,6 +31,10 @@ impl Replica {
         self.phase.following()?.sequencing.as_deref()
     }
 
+    pub(super) fn sequencer_mut(&mut self) -> Option<&mut Sequencer> {
+        self.phase.following_mut()?.sequencing.as_deref_mut()
+    }
+
     /// Begins a term that a majority has agreed to, as its sequencer.
     pub(super) fn lead(&mut self, proposal: Proposal) {
         let (me, voters) = (self.config.me, proposal.voters.clone());
@@ -65,7 +69,7 @@ impl Replica {
         for node in known {
             self.admit(node);
         }
-        self.append(EntryKind::Voters(voters));
+        self.append(EntryKind::Start(voters, self.log.history));
         self.resume_requests();
     }
 
@@ -201,8 +205,7 @@ impl Replica {
     /// Handles a request of an admitted follower, or of this member.
     pub(super) fn on_request(&mut self, from: u32, request: Request) {
         let now = self.now;
-        let sequencer = self.phase.following_mut();
-        let Some(sequencer) = sequencer.and_then(|it| it.sequencing.as_mut()) else {
+        let Some(sequencer) = self.sequencer_mut() else {
             return;
         };
         match request {
@@ -211,11 +214,13 @@ impl Replica {
             _ if sequencer.handover.is_some() => {}
             Request::Commands(batch) => {
                 sequencer.writers.record_batches(now, from, 1);
+                sequencer.uncompared_since.get_or_insert(now);
                 self.fetching.commands_at = Some(now);
                 self.append(EntryKind::Commands(batch));
             }
             Request::Voters { after, voters } => self.on_voters(after, voters),
-            Request::Panicked(index) => self.on_panicked(from, index),
+            Request::Panicked { index, may_skip } => self.on_panicked(from, index, may_skip),
+            Request::Compare => sequencer.is_comparison_urgent = true,
         }
     }
 
@@ -295,7 +300,8 @@ impl Replica {
             && let Some((_, stored)) = following.stored.get_mut(&from)
         {
             if replace(stored, index) == 0 {
-                // A member that has caught up may get a vote now.
+                // A member that has caught up may get a vote now. Its state may have been damaged while it was away.
+                sequencer.uncompared_since.get_or_insert(now);
                 sequencer.publish_roster();
             } else if !sequencer.followers.is_empty() {
                 sequencer.roster_due.get_or_insert(now + ROSTER_DELAY);
@@ -389,11 +395,7 @@ impl Replica {
             return;
         };
         self.note_progress();
-        if let Some(sequencer) = self
-            .phase
-            .following_mut()
-            .and_then(|it| it.sequencing.as_mut())
-        {
+        if let Some(sequencer) = self.sequencer_mut() {
             let is_told = false;
             sequencer.handover = Some(Handover { successor, is_told });
         }

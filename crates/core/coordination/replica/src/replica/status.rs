@@ -34,8 +34,16 @@ pub struct Status {
     pub applied: u64,
     /// The index of the last entry that is known to be committed.
     pub committed: u64,
-    /// The number of commands that the state has.
+    /// The index of the state's last command, or `epoch` if that is higher. In the first epoch, this is the number of commands.
     pub commands: u64,
+    /// 0 until the replica is restored or forced to go on, which may undo acknowledged commands. The indices of commands then jump, and
+    /// continue after this number, so that no index is used twice. It is about the time of the jump, in microseconds since 1970.
+    pub epoch: u64,
+    /// The version of the state that is in force. Until it has risen, a newer release of the program can be rolled back.
+    pub version: u32,
+    /// True if this node's state differs from another node's state, and isn't known to be the right one. It then gives no snapshot to
+    /// other nodes, and makes no backup.
+    pub is_in_doubt: bool,
     /// For each voter and member, the number of entries that it hasn't stored in this term. Except on the sequencer, this may be 0.1 s old.
     pub lag: BTreeMap<u32, u64>,
     /// Whether this log still has everything that it has acknowledged.
@@ -73,6 +81,9 @@ impl Replica {
             applied: self.applier.applied,
             committed: self.applier.applied,
             commands: self.applier.commands,
+            epoch: self.applier.epoch,
+            version: self.applier.version,
+            is_in_doubt: self.is_in_doubt(),
             lag: BTreeMap::new(),
             log_condition: self.log.condition,
             log_bytes: (self.log.bytes() + self.tail.bytes) as u64,

@@ -104,6 +104,8 @@ impl Replica {
             consent: self.config.consent,
             version: self.config.version,
             commands: self.config.commands,
+            applied: self.applier.commands,
+            snapshot_index: self.log.snapshot_index(),
         }
     }
 
@@ -127,7 +129,7 @@ impl Replica {
     /// Returns the creation that the caller should record, in place of the record that it has passed to [`Replica::set_creation`].
     /// Only one member returns a creation.
     ///
-    /// A record is only replaced if all voters are present, and none has a log: an operator has then deleted the replica.
+    /// A record is only replaced if it isn't [final](Creation::is_final), and all voters are present without a log.
     pub fn proposed_creation(&self) -> Option<Creation> {
         if let Phase::Following(following) = &self.phase {
             // An operator has forced the first start. Without a record, a majority of empty logs could create the replica again.
@@ -135,6 +137,8 @@ impl Replica {
             let is_due = is_unrecorded && following.sequencing.is_some() && self.serves();
             return is_due.then(|| Creation {
                 history: self.log.history.id,
+                is_final: false,
+                is_repeated: false,
                 voters: self.voters.clone(),
             });
         }
@@ -146,6 +150,8 @@ impl Replica {
         }
         Some(Creation {
             history: self.random,
+            is_final: false,
+            is_repeated: false,
             voters: election.founders().ok()?,
         })
     }
@@ -287,6 +293,11 @@ impl Replica {
         if is_first {
             self.dismiss(from);
             self.send_hello(from);
+            self.comparisons.end_transfer(from);
+        }
+        if hello.id().is_none() {
+            self.comparisons.forget_member(from);
+            self.digests.differences.remove(&from);
         }
         if self.is_from_clone(from, &hello) {
             // A clone counts as another cluster, so its history gets a different id in this member's table of hellos.
@@ -344,7 +355,7 @@ impl Replica {
         }
     }
 
-    /// Ends this replica permanently, because it has lost its vote.
+    /// Ends this replica.
     pub(super) fn stop(&mut self, why: Stop) {
         self.end_term();
         self.has_stopped = true;
@@ -374,7 +385,7 @@ impl Replica {
         if (self.has_heard_all() || may_hurry && !election.founds())
             && let Ok(mandate) = election.mandate()
         {
-            self.propose(election.proposal(mandate, term));
+            self.propose(election.proposal(mandate, term, self.zero_since_1970 + self.now));
         }
     }
 

@@ -8,7 +8,7 @@ use core::time::Duration;
 
 use super::{Phase, Replica};
 use crate::following::Following;
-use crate::log::EntryKind;
+use crate::log::{EntryKind, LogCondition};
 use crate::message::Request;
 use crate::output::{Output, Stop};
 use crate::voter::{Identity, Voter, Voters};
@@ -63,6 +63,42 @@ impl Replica {
     /// Returns the latest voters that are known to be committed; none before the first term.
     pub fn committed_voters(&self) -> &Voters {
         &self.committed_voters
+    }
+
+    /// Returns true if this member has stored all that was committed when it joined its term, and the latest voters are committed.
+    pub fn has_stored_all(&self) -> bool {
+        self.phase
+            .following()
+            .is_some_and(|it| it.ack_sent_index > 0 && it.commit_index >= it.voters_index)
+    }
+
+    /// Returns true if this log is new, a copy or damaged, and hasn't been repaired yet. The empty log of a first voter lacks nothing.
+    pub fn lacks_data(&self) -> bool {
+        let is_first_voter = self
+            .config
+            .creation
+            .as_ref()
+            .is_some_and(|it| it.voters.has_vote(self.config.me, self.disk));
+        match self.log.condition {
+            LogCondition::Sound => false,
+            LogCondition::Blank => !is_first_voter,
+            LogCondition::Damaged | LogCondition::Copied => true,
+        }
+    }
+
+    /// Returns true if this log has its node's vote among the committed voters.
+    pub fn has_vote(&self) -> bool {
+        self.committed_voters.has_vote(self.config.me, self.disk)
+    }
+
+    /// Returns true if this member orders the entries of a term.
+    pub fn is_sequencer(&self) -> bool {
+        self.sequencer().is_some()
+    }
+
+    /// Returns true if the log is [only in memory](crate::Config::with_volatile_log).
+    pub fn is_volatile(&self) -> bool {
+        self.config.is_volatile
     }
 
     /// Returns the identities of the log's cluster and disk, and the committed voters.

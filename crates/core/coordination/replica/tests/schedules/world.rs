@@ -26,10 +26,6 @@ impl State for List {
             .then_some(Some(reply))
             .ok_or(Failure::Panicked)
     }
-
-    fn digest(&mut self) -> Option<u64> {
-        Some(self.0.iter().sum())
-    }
 }
 
 impl List {
@@ -207,6 +203,7 @@ impl World {
             )
             .with_part_bytes(16 << self.random(8))
             .with_lease(self.lease)
+            .with_comparisons(Some(Duration::from_millis(300)))
             .with_read_leases(self.read_leases >> at & 1 == 1);
         let host = &mut self.hosts[at];
         let log = host.disk.log();
@@ -350,7 +347,11 @@ impl World {
         match output {
             Output::Send { to, bytes } => self.transmit(at, to as usize, &bytes),
             Output::Save { id, record } => host.unsaved.push_back((id, record)),
-            Output::Apply(_) | Output::Compact(_) | Output::Load { .. } | Output::Read(_) => {
+            Output::Apply(_)
+            | Output::Compact(_)
+            | Output::Digest(_)
+            | Output::Load { .. }
+            | Output::Read(_) => {
                 host.work.push_back(output);
             }
             Output::ReadPart(ref part) => {
@@ -359,10 +360,18 @@ impl World {
             }
             Output::WritePart { .. } => host.jobs.push((output, None)),
             Output::Voters(voters) => _ = self.voters.insert(voters.nodes()),
-            Output::Failed(command, _) => assert_eq!(command.start, POISON.to_le_bytes()),
+            Output::Failed(command, _) => {
+                assert_eq!(command.start, POISON.to_le_bytes());
+                host.replica
+                    .as_mut()
+                    .unwrap()
+                    .skip(host.millisecond * self.now, command.index);
+            }
             // If the cluster's first start failed, a late hello from a dead process may carry the id of that failed start.
             Output::Unrelated(_) if self.has_disturbed_start => {}
-            Output::Differs { .. } | Output::Unrelated(_) => assert!(self.is_lossy, "{output:?}"),
+            Output::Differs { .. } | Output::NoDonor(_) | Output::Unrelated(_) => {
+                assert!(self.is_lossy, "{output:?}")
+            }
             Output::Diverged => {
                 assert!(self.is_lossy, "host {at} has diverged");
                 self.divergences += 1;
@@ -448,6 +457,9 @@ impl World {
                 };
                 files.insert(file, saved);
                 replica.on_compacted::<()>(now, Ok(Some(file)));
+            }
+            (Output::Digest(_), Some(list)) => {
+                replica.on_digested(now, Some(xxh3_64(&list.save())))
             }
             (Output::ReadPart(part), Some(list)) => {
                 let bytes =

@@ -1,0 +1,274 @@
+//! Compares the members' whole states, so that damage and an `apply` that isn't deterministic are noticed, and don't spread.
+//!
+//! The sequencer appends an entry, after which each member computes a digest of its state and sends it to the other members. A member whose
+//! state differs from another member's state gives no snapshot, unless more members share its digest than the other digest. Nothing else
+//! follows from a difference, because the digest itself may be at fault.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use ringwright_map::VecMap;
+
+use super::{Compaction, Replica};
+use crate::log::EntryKind;
+use crate::message::{Request, TermMessage};
+use crate::output::{CommandExcerpt, Output};
+
+/// The pause between two comparisons is this many times as long as the last digest has taken, so digests take 2 % of one core.
+const PAUSE_FACTOR: u32 = 50;
+/// The longest such pause.
+const PAUSE_MAX: Duration = Duration::from_hours(1);
+/// How long a donor waits for another member's digest, besides twice the time of its own digest. A sick member must not hold up a repair.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// The number of comparisons whose digests are kept for members that are late.
+const ROUNDS_MAX: usize = 16;
+
+/// One comparison.
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+struct Round {
+    /// The last command before the comparison, once this member has got there.
+    command: Option<CommandExcerpt>,
+    /// The members' answers so far; `None` for a member that can't compute a digest.
+    digests: VecMap<u32, Option<u64>>,
+}
+
+impl Round {
+    fn digest_of(&self, node: u32) -> Option<u64> {
+        *self.digests.get(&node)?
+    }
+
+    /// Returns the number of members with this digest.
+    fn count(&self, digest: u64) -> usize {
+        self.digests
+            .values()
+            .filter(|it| **it == Some(digest))
+            .count()
+    }
+}
+
+/// The latest comparisons, and their results.
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Comparisons {
+    /// The latest comparisons, by the indices of their entries.
+    rounds: BTreeMap<u64, Round>,
+    /// The index of the last such entry that the state has reached.
+    reached: u64,
+    /// When the caller began the digest that it is computing.
+    running_since: Option<Duration>,
+    /// The index of that digest's entry; `None` if the state has been replaced since.
+    running_index: Option<u64>,
+    /// When the last digest ended.
+    ended_at: Duration,
+    /// How long the last digest took.
+    took: Duration,
+    /// The index of the last command after which each member's state was equal to this member's state.
+    equal: VecMap<u32, u64>,
+    /// The members whose states differ from this member's state. The value is true once this member's state counts as the right one.
+    differing: VecMap<u32, bool>,
+    /// For each member that fetches a snapshot from here, the index of the log's last entry and the time when it first asked.
+    transfers: VecMap<u32, (u64, Duration)>,
+}
+
+impl Comparisons {
+    pub(super) fn forget_running(&mut self) {
+        self.running_index = None;
+    }
+
+    /// Forgets a member's request for a snapshot, so that its next request needs a new comparison.
+    pub(super) fn end_transfer(&mut self, node: u32) {
+        self.transfers.remove(&node);
+    }
+
+    /// Forgets the results for a member whose state is gone.
+    pub(super) fn forget_member(&mut self, node: u32) {
+        self.differing.remove(&node);
+        for round in self.rounds.values_mut() {
+            round.digests.remove(&node);
+        }
+    }
+
+    fn round(&mut self, index: u64) -> &mut Round {
+        if self.rounds.len() >= ROUNDS_MAX && !self.rounds.contains_key(&index) {
+            self.rounds.pop_first();
+        }
+        self.rounds.entry(index).or_default()
+    }
+}
+
+impl Replica {
+    /// Returns when the sequencer appends the next comparison.
+    pub(super) fn comparison_timeout(&self) -> Option<Duration> {
+        let (least, last) = (self.config.comparison_pause?, &self.comparisons);
+        let sequencer = self.sequencer().filter(|it| {
+            it.handover.is_none() && !it.followers.is_empty() && last.running_since.is_none()
+        })?;
+        if sequencer.is_comparison_urgent {
+            return Some(self.now);
+        }
+        let rested_at = last.ended_at + (last.took * PAUSE_FACTOR).min(PAUSE_MAX);
+        Some(rested_at.max(sequencer.uncompared_since? + least))
+    }
+
+    pub(super) fn compare_if_due(&mut self) {
+        if self.comparison_timeout().is_some_and(|at| at <= self.now)
+            && let Some(sequencer) = self.sequencer_mut()
+        {
+            (sequencer.uncompared_since, sequencer.is_comparison_urgent) = (None, false);
+            self.append(EntryKind::Compare);
+        }
+    }
+
+    /// Returns the request for a digest, if the state has just reached a comparison.
+    pub(super) fn begin_digest(&mut self) -> Option<Box<Compaction>> {
+        self.config.comparison_pause?;
+        let (applier, index) = (&self.applier, self.applier.applied);
+        // Nobody waits for a comparison from before this member's admission.
+        let is_new = index
+            > self
+                .comparisons
+                .reached
+                .max(self.phase.following()?.admission_index);
+        // A state that has stopped at a command may have a part of the next entry.
+        let is_at_entry = !applier.is_applying && !applier.is_invalid && applier.stall.is_none();
+        if !is_new || !is_at_entry || self.log.entry(index)?.kind != EntryKind::Compare {
+            return None;
+        }
+        self.comparisons.reached = index;
+        if self.comparisons.running_since.is_some() || self.is_ahead() {
+            return None;
+        }
+        self.comparisons.round(index).command = Some(self.digests.excerpt(applier.commands));
+        (
+            self.comparisons.running_since,
+            self.comparisons.running_index,
+        ) = (Some(self.now), Some(index));
+        Some(Box::new(self.way_to_state(false)))
+    }
+
+    /// Reports the result of an [`Output::Digest`]; `None` if the state has no digest.
+    pub fn on_digested(&mut self, now: Duration, digest: Option<u64>) {
+        let (me, comparisons) = (self.config.me, &mut self.comparisons);
+        let began = comparisons.running_since.take().unwrap_or(now);
+        (self.now, comparisons.ended_at, comparisons.took) = (now, now, now.saturating_sub(began));
+        if let Some(index) = comparisons.running_index.take() {
+            self.on_state_digest(me, index, digest);
+            for node in self.related_members() {
+                // Digests must not pile up for a member that takes nothing.
+                if self
+                    .links
+                    .backlog(node)
+                    .is_some_and(|it| it < super::BACKLOG_MAX)
+                {
+                    self.send_in_term(node, TermMessage::StateDigest(index, digest));
+                }
+            }
+        }
+        self.advance();
+    }
+
+    /// Records a member's digest, and compares all digests of its round with this member's digest.
+    pub(super) fn on_state_digest(&mut self, from: u32, index: u64, digest: Option<u64>) {
+        let round = self.comparisons.round(index);
+        round.digests.insert(from, digest);
+        let round = round.clone();
+        let (Some(own), Some(command)) = (round.digest_of(self.config.me), &round.command) else {
+            return;
+        };
+        let digests: Vec<_> = round
+            .digests
+            .iter()
+            .filter_map(|(node, it)| Some((*node, (*it)?)))
+            .collect();
+        for (node, other) in digests {
+            let Comparisons {
+                equal, differing, ..
+            } = &mut self.comparisons;
+            // A late digest only adds to the count of its round, and must not bring back an older result for the other members.
+            let is_news = from == node || from == self.config.me;
+            if other == own && is_news {
+                equal.insert(node, command.index);
+                if differing.remove(&node).is_some() {
+                    self.digests.differences.remove(&node);
+                }
+            } else if other != own && (is_news || differing.contains_key(&node)) {
+                let is_right = differing.entry(node).or_default();
+                // A tie keeps the earlier result, because the member that has broken the tie before may be the member that is being repaired.
+                if round.count(own) != round.count(other) {
+                    *is_right = round.count(own) > round.count(other);
+                }
+                let equal = equal.get(&node).copied().unwrap_or(0);
+                self.report_difference(node, command.clone(), equal);
+            }
+        }
+    }
+
+    /// Returns true if this member's state differs from another member's state, and isn't known to be the right one.
+    pub(super) fn is_in_doubt(&self) -> bool {
+        self.comparisons
+            .differing
+            .values()
+            .any(|is_right| !is_right)
+    }
+
+    /// Declares that this member's state is right, and that the states which differ from it now are wrong.
+    pub fn trust_state(&mut self) {
+        self.comparisons
+            .differing
+            .values_mut()
+            .for_each(|is_right| *is_right = true);
+    }
+
+    /// Notes a member's request for a snapshot, and asks for a comparison at its first request. Returns false if this member is no donor.
+    pub(super) fn may_donate(&mut self, to: u32) -> bool {
+        if self.is_in_doubt() {
+            self.outputs.push_back(Output::NoDonor(to));
+            return false;
+        }
+        if !self.comparisons.transfers.contains_key(&to) && self.can_compare_without(to) {
+            self.comparisons
+                .transfers
+                .insert(to, (self.tail.end().index, self.now));
+            self.request(Request::Compare);
+        }
+        true
+    }
+
+    /// Returns true if this member's state can be compared with the state of another member than `receiver`.
+    fn can_compare_without(&self, receiver: u32) -> bool {
+        let is_peer = |(node, (_, stored)): (&u32, &(_, u64))| {
+            let has_same_version = self
+                .hellos
+                .get(node)
+                .is_some_and(|it| it.version == self.config.version);
+            ![receiver, self.config.me].contains(node) && *stored > 0 && has_same_version
+        };
+        let has_peer = self
+            .phase
+            .following()
+            .is_some_and(|it| it.stored.iter().any(is_peer));
+        has_peer
+            && self.config.comparison_pause.is_some()
+            && !self.is_ahead()
+            && self.applier.commands > 0
+    }
+
+    /// Returns true while the last part of a member's snapshot waits for a third member to confirm this member's state.
+    pub(super) fn awaits_comparison(&self, to: u32) -> bool {
+        let last = &self.comparisons;
+        let Some(&(after, asked_at)) = last.transfers.get(&to) else {
+            return false;
+        };
+        let rounds = || {
+            last.rounds
+                .range(after + 1..)
+                .filter_map(|(_, it)| Some((it, *it.digests.get(&self.config.me)?)))
+        };
+        let is_confirmed = rounds().any(|(round, own)| own.is_none_or(|own| round.count(own) > 1));
+        let is_computing = last.running_since.is_some() && rounds().next().is_none();
+        !is_confirmed && (is_computing || self.now < asked_at + 2 * last.took + PATIENCE)
+    }
+}

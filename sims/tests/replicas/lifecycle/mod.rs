@@ -1,0 +1,392 @@
+//! A search over the life of a cluster: kills, power failures, bad disks, releases and rollbacks, closed replicas, replaced machines,
+//! backups and restores, in random order. No event takes a majority's synced data, so nothing acknowledged may be lost, and the cluster
+//! must recover without `force`.
+//!
+//! `RINGWRIGHT_SCHEDULES` sets the number of seeds, and `RINGWRIGHT_SEED` replays one seed. `RUST_LOG=info` shows the nodes' logs.
+
+mod program;
+
+use std::cell::{RefCell, RefMut};
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use ringwright_faults::{Rng, panic_text};
+use ringwright_runtime::host::Disk as _;
+use ringwright_turmoil::{Files, SimHosts};
+use turmoil::Sim;
+
+use super::name;
+use program::{BACKUP, Program, Release, Shared};
+
+/// The time in which a healthy cluster must serve again, in milliseconds.
+const RECOVERY_MS: u64 = 40_000;
+
+/// Something that happens to some of the hosts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Event {
+    /// The processes are killed and started again.
+    Kill,
+    /// The machines lose their power, and stay off.
+    PowerOff,
+    /// All machines lose their power, and only these machines boot.
+    Blackout,
+    /// The machines run, with healthy disks and open replicas.
+    Heal,
+    /// The disks become slow.
+    SlowDisk,
+    /// The disks become full.
+    FullDisk,
+    /// The disks' syncs fail.
+    FailingDisk,
+    /// The hosts get a release, one after the other.
+    Deploy(Release),
+    /// The hosts run a release of ringwright that has another format than their logs, and go back.
+    OtherFormat,
+    /// The programs close their replicas.
+    Close,
+    /// One machine is replaced by a machine with a new id, as the guide describes it.
+    Replace,
+    /// The programs write backups.
+    Backup,
+    /// All disks are lost, and the cluster is restored from its last backup.
+    Restore,
+}
+
+/// Each seed draws its events from a few of these groups (Groce and others, "Swarm Testing").
+const GROUPS: [&[Event]; 9] = [
+    &[Event::Kill, Event::Blackout],
+    &[Event::PowerOff, Event::Heal],
+    &[Event::SlowDisk, Event::Kill, Event::Blackout],
+    &[Event::FullDisk, Event::FailingDisk],
+    &[
+        Event::Deploy(Release::Broken),
+        Event::Deploy(Release::First),
+    ],
+    &[
+        Event::Deploy(Release::Second),
+        Event::Deploy(Release::First),
+    ],
+    &[Event::OtherFormat],
+    &[Event::Close, Event::Replace],
+    &[Event::Backup, Event::Restore],
+];
+
+/// A cluster of three machines, and its operator.
+struct Life {
+    /// The turmoil simulation.
+    sim: Sim<'static>,
+    /// The machines.
+    hosts: SimHosts,
+    /// The operator's orders, and the programs' observations.
+    shared: Rc<RefCell<Shared>>,
+    /// The source of the events.
+    rng: Rng,
+    /// The oldest release that can still run the state.
+    oldest: Release,
+    /// True once some host has had the second release, whose backups the first release can't read.
+    has_tried_second: bool,
+}
+
+impl Life {
+    fn new(seed: u64) -> Self {
+        let mut rng = Rng::new(seed);
+        let latency = Duration::from_millis(*rng.pick(&[2, 2, 4, 20]));
+        let mut builder = turmoil::Builder::new();
+        builder
+            .rng_seed(seed)
+            .simulation_duration(Duration::from_hours(1))
+            .udp_capacity(1024);
+        builder
+            .tick_duration(Duration::from_millis(2))
+            .min_message_latency(latency)
+            .max_message_latency(latency);
+        let shared = Shared {
+            padding: *rng.pick(&[0, 0, 500, 10_000]),
+            ..Shared::default()
+        };
+        Self {
+            sim: builder.build(),
+            hosts: SimHosts::new(seed),
+            shared: Rc::new(shared.into()),
+            rng,
+            oldest: Release::First,
+            has_tried_second: false,
+        }
+    }
+
+    fn shared(&self) -> RefMut<'_, Shared> {
+        self.shared.borrow_mut()
+    }
+
+    fn peers(&self) -> Vec<u32> {
+        self.shared().peers.iter().copied().collect()
+    }
+
+    fn add_machine(&mut self, me: u32) {
+        self.shared().peers.insert(me);
+        self.shared().host(me).release = self.oldest;
+        let shared = self.shared.clone();
+        self.hosts.add(&mut self.sim, &name(me), move || {
+            Program {
+                me,
+                shared: shared.clone(),
+            }
+            .run()
+        });
+    }
+
+    /// Runs until a condition holds, or for this many milliseconds. Returns true if the condition holds.
+    fn until(&mut self, millis: u64, holds: impl Fn(&Shared) -> bool) -> bool {
+        let end = self.sim.elapsed() + Duration::from_millis(millis);
+        while !holds(&self.shared()) && self.sim.elapsed() < end {
+            self.sim.step().unwrap();
+        }
+        holds(&self.shared())
+    }
+
+    /// Waits for a condition that a healthy cluster must reach.
+    fn demand(&mut self, mistake: &str, holds: impl Fn(&Shared) -> bool) {
+        assert!(
+            self.until(RECOVERY_MS, holds),
+            "{mistake}: {:?}",
+            self.shared().hosts
+        );
+    }
+
+    fn pause(&mut self) {
+        let most = *self.rng.pick(&[50, 500, 1500, 3000]);
+        let millis = self.rng.below(most);
+        self.until(millis, |_| false);
+    }
+
+    fn heal(&mut self, id: u32) {
+        let disk = self.hosts.disk(&name(id));
+        disk.set_sync_time(Duration::from_millis(2));
+        disk.set_full(false);
+        disk.set_failing(false);
+        self.shared().host(id).is_closed = false;
+        if !self.sim.is_host_running(name(id)) {
+            self.sim.bounce(name(id));
+        }
+    }
+
+    /// Heals all machines, and replaces the releases that can't serve.
+    fn heal_all(&mut self) {
+        for id in self.peers() {
+            self.heal(id);
+            let release = self.shared().host(id).release;
+            if ![Release::Second, self.oldest].contains(&release) {
+                self.deploy(id, self.oldest);
+            }
+        }
+    }
+
+    fn deploy(&mut self, id: u32, release: Release) {
+        self.shared().host(id).release = release;
+        self.hosts.restart_process(&mut self.sim, &name(id));
+        self.has_tried_second |= release == Release::Second;
+        let upgraded = self
+            .peers()
+            .into_iter()
+            .filter(|id| self.shared().host(*id).release == Release::Second);
+        if upgraded.count() >= 3 {
+            self.oldest = Release::Second;
+        }
+    }
+
+    /// Checks that all machines serve, and that machines with the same release come to the same state.
+    fn check_service(&mut self, ids: &[u32]) {
+        let before = self.shared().highest();
+        let has_news = |read: Option<(usize, u32)>| read.is_some_and(|it| it.0 > before);
+        self.shared()
+            .hosts
+            .values_mut()
+            .for_each(|it| it.read = None);
+        self.demand("the cluster doesn't recover", |it| {
+            it.highest() > before && ids.iter().all(|id| has_news(it.hosts[id].read))
+        });
+        self.shared().is_quiet = true;
+        self.demand("the states differ", |shared| {
+            let hosts = || ids.iter().map(|id| &shared.hosts[id]);
+            hosts().all(|one| {
+                hosts().all(|other| one.release != other.release || one.read == other.read)
+            })
+        });
+        self.shared().is_quiet = false;
+    }
+
+    /// Waits for a step of a replacement. If faults hold it up, the operator mends them.
+    fn await_step(&mut self, is_done: impl Fn(&Shared) -> bool) {
+        if !self.until(4000, &is_done) {
+            self.heal_all();
+            self.demand("a replacement doesn't end", is_done);
+        }
+    }
+
+    fn replace(&mut self, old: u32) {
+        let new = self.shared().hosts.keys().last().unwrap() + 1;
+        // Each replacement takes long, and two of them already exchange a majority.
+        if new > 5 {
+            return;
+        }
+        let is_closed = self.shared().host(old).is_closed;
+        self.add_machine(new);
+        self.shared().host(new).is_closed = is_closed;
+        self.await_step(|it| it.hosts.values().any(|host| host.voters.contains(&new)));
+        self.shared().leaving = Some(old);
+        self.await_step(|it| it.leaving.is_none());
+        self.shared().peers.remove(&old);
+        self.sim.crash(name(old));
+        // The cluster has said that it has three voters again, so it must bear the loss of any of them.
+        self.heal_all();
+        let mut others = self.peers();
+        let lost = others.remove(*self.rng.pick(&[0, 1, 2]));
+        self.sim.crash(name(lost));
+        self.check_service(&others);
+    }
+
+    fn restore(&mut self) {
+        let Some((host, highest)) = self.shared().backup.take() else {
+            return;
+        };
+        let bytes = self.hosts.disk(&name(host)).read(BACKUP.as_ref()).unwrap();
+        if self.has_tried_second {
+            self.oldest = Release::Second;
+        }
+        self.heal_all();
+        for id in self.peers() {
+            self.sim.crash(name(id));
+            let disk = self.hosts.disk(&name(id));
+            disk.restore(Files::default());
+            disk.write(BACKUP.as_ref(), 0, &bytes).unwrap();
+            disk.flush();
+            self.shared().host(id).peeked = 0;
+        }
+        self.shared()
+            .acknowledged
+            .retain(|position, _| *position <= highest);
+        self.shared().restores = true;
+        self.heal_all();
+        self.check_service(&self.peers());
+    }
+
+    /// Changes the version in a log's first batch, runs the program, and changes the version back.
+    fn try_other_format(&mut self, id: u32) {
+        let path = *self.rng.pick(&[
+            "/data/replica-book.log",
+            "/data/replica-ringwright.cluster.log",
+        ]);
+        let change_version = |log: &mut Vec<u8>| super::formats::change_first_batch(log, 25, 64);
+        let disk = self.hosts.disk(&name(id));
+        self.sim.crash(name(id));
+        disk.corrupt(path, change_version);
+        let before = disk.read(path.as_ref());
+        self.sim.bounce(name(id));
+        self.pause();
+        self.sim.crash(name(id));
+        assert!(
+            disk.read(path.as_ref()) == before,
+            "a log of another format was changed"
+        );
+        disk.corrupt(path, change_version);
+        self.sim.bounce(name(id));
+    }
+
+    fn cause(&mut self, event: Event, ids: &[u32]) {
+        if event == Event::Blackout {
+            self.cause(Event::PowerOff, &self.peers());
+        }
+        for &id in ids {
+            let disk = self.hosts.disk(&name(id));
+            match event {
+                Event::Kill => self.hosts.restart_process(&mut self.sim, &name(id)),
+                Event::PowerOff => self.sim.crash(name(id)),
+                Event::Heal | Event::Blackout => self.heal(id),
+                Event::SlowDisk => {
+                    disk.set_sync_time(Duration::from_millis(self.rng.range(100, 2000)))
+                }
+                Event::FullDisk => disk.set_full(true),
+                Event::FailingDisk => disk.set_failing(true),
+                Event::Deploy(release) => {
+                    self.deploy(id, release);
+                    self.pause();
+                }
+                Event::OtherFormat => self.try_other_format(id),
+                Event::Close => self.shared().host(id).is_closed = true,
+                Event::Backup => self.shared().host(id).wants_backup = true,
+                Event::Replace => return self.replace(id),
+                Event::Restore => return self.restore(),
+            }
+        }
+    }
+
+    /// Runs the seed's events, and adds each to `story`.
+    fn live(&mut self, story: &mut Vec<String>) {
+        (1..=3).for_each(|id| self.add_machine(id));
+        self.heal_all();
+        self.check_service(&self.peers());
+        let groups = (0..self.rng.range(1, 4)).map(|_| *self.rng.pick(&GROUPS));
+        let events = groups.collect::<Vec<_>>().concat();
+        // One bit for each host. Faults tend to hit the same hosts again, as they do in one rack.
+        let mut chosen = self.rng.range(1, 7);
+        for _ in 0..self.rng.range(4, 12) {
+            let event = *self.rng.pick(&events);
+            if self.rng.chance(400) {
+                chosen = self.rng.range(1, 7);
+            }
+            let ids: Vec<u32> = (0..3)
+                .filter(|at| chosen >> at & 1 == 1)
+                .map(|at| self.peers()[at])
+                .collect();
+            story.push(format!("{:.3?} {event:?} {ids:?}", self.sim.elapsed()));
+            self.cause(event, &ids);
+            self.pause();
+        }
+        self.heal_all();
+        // Whatever the second release has done so far, it can be rolled back unless all voters have had it at once.
+        if self.rng.chance(500) {
+            self.cause(Event::Deploy(self.oldest), &self.peers());
+        }
+        self.check_service(&self.peers());
+    }
+}
+
+/// Runs a seed. Returns its violations and its events if it fails.
+fn failure(seed: u64) -> Option<String> {
+    let (_log, mut life, mut story) = (
+        crate::embedded_search::show_logs(),
+        Life::new(seed),
+        Vec::new(),
+    );
+    let lived = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| life.live(&mut story)));
+    let mut mistakes: BTreeSet<&str> = life.shared().mistakes.clone();
+    mistakes.extend(lived.as_ref().err().map(|panic| panic_text(&**panic)));
+    (!mistakes.is_empty()).then(|| {
+        format!(
+            "RINGWRIGHT_SEED={seed} fails: {mistakes:?} after {}",
+            story.join(", ")
+        )
+    })
+}
+
+#[test]
+fn nothing_acknowledged_is_lost_in_a_clusters_life() {
+    let only = std::env::var("RINGWRIGHT_SEED")
+        .ok()
+        .map(|it| it.parse::<u64>().unwrap());
+    let seeds = Mutex::new(only.map_or(crate::embedded_search::seeds(30), |seed| seed..seed + 1));
+    let count_failures = || {
+        let own = std::iter::from_fn(|| seeds.lock().unwrap().next());
+        own.filter_map(failure)
+            .inspect(|it| println!("{it}"))
+            .count()
+    };
+    let failures: usize = std::thread::scope(|scope| {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(count_failures)).collect();
+        workers.into_iter().map(|it| it.join().unwrap()).sum()
+    });
+    assert_eq!(failures, 0);
+}
