@@ -73,6 +73,7 @@ const LONG: &[&str] = &[
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..400 --schedule swarm --engine turmoil",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --release -p ringwright-replica --test schedules",
     "env RINGWRIGHT_SCHEDULES=5000 cargo test --profile sim -p ringwright-sims --test simulations under_all_faults",
+    "env RINGWRIGHT_SCHEDULES=3000 cargo test --profile sim -p ringwright-sims --test simulations in_a_clusters_life",
     "env RINGWRIGHT_SCHEDULES=30000 cargo test --profile sim -p ringwright-sims --test simulations outlast_replaced",
     "env RINGWRIGHT_SCHEDULES=3000 cargo test --profile sim -p ringwright-sims --test simulations two_holders_or_none",
     "cargo run --profile sim -p ringwright-model -- 4 0",

@@ -273,6 +273,6 @@ mod tests {
             BTreeMap::from([("a", Ok(1.5)), ("b", Err('c'))]),
             HashSet::from([1_i64, -2]),
         );
-        assert_eq!(of_value(&value), Some(0));
+        assert_eq!(of_value(&value), Some(14_942_191_951_957_907_292));
     }
 }

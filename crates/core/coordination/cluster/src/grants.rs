@@ -7,8 +7,7 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
-use crate::lease::Datagram;
-use crate::registry::{Command, Process, Registry};
+use crate::format::{Command, Datagram, Process, Registry};
 /// The leases that this node has granted as a voter.
 
 #[derive(Clone, Debug, Hash)]

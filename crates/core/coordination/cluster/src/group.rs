@@ -1,64 +1,15 @@
 //! A group of items in the registry: a leadership, or a set of shards. It records which processes are candidates for each item, and which
 //! process owns it.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use ringwright_map::VecMap;
-use serde::{Deserialize, Serialize};
 
 use crate::balance::{Bin, Load, balance};
+use crate::format::{Candidacy, Candidate, Group, Item, Owner};
 
 /// The largest number of items in a [`Candidacy`].
 pub const ITEMS_MAX: usize = 1024;
-
-/// One item for which a process is a candidate.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Shard {
-    /// The item's name within its group.
-    pub key: Vec<u8>,
-    /// The item's share of the work; 0 counts as 1.
-    pub weight: u32,
-    /// The item's anti-affinity group: no node owns two items with the same number.
-    pub apart: Option<u64>,
-}
-
-/// The items that a process is ready to own. If candidates disagree about an item's weight or anti-affinity, the latest candidacy applies.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Candidacy {
-    /// The items.
-    pub shards: Vec<Shard>,
-    /// The largest total weight that the process takes.
-    pub capacity: u64,
-}
-
-/// The owner of an item.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Owner {
-    /// The owner's node.
-    pub node: u32,
-    /// The fencing token: a number that is higher than the token of every earlier owner of any item.
-    pub token: u64,
-    /// The registry's number for the owner's process.
-    pub(crate) process: u64,
-    /// True once the owner has been asked to release the item.
-    pub(crate) is_recalled: bool,
-}
-/// The registry's record of one item.
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Item {
-    /// The item's share of the work.
-    weight: u32,
-    /// The item's anti-affinity group, if any.
-    apart: Option<u64>,
-    /// The nodes that are candidates for the item.
-    nodes: BTreeSet<u32>,
-    /// The node that should own the item.
-    target: Option<u32>,
-    /// The item's present owner.
-    pub(crate) owner: Option<Owner>,
-}
 
 impl Item {
     fn load(&self) -> Load<'_> {
@@ -70,26 +21,6 @@ impl Item {
             owner: self.owner.filter(|it| !it.is_recalled).map(|it| it.node),
         }
     }
-}
-/// A process that is a candidate in a group.
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Candidate {
-    /// The registry's number for the process.
-    pub(crate) process: u64,
-    /// The process's own number for its candidacy, by which it sees that the registry has the latest one.
-    pub(crate) version: u64,
-    /// The largest total weight that the process takes.
-    capacity: u64,
-}
-/// A leadership or a set of shards.
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Group {
-    /// The candidates, by node id.
-    pub(crate) candidates: VecMap<u32, Candidate>,
-    /// The items, by key.
-    pub(crate) items: VecMap<Vec<u8>, Item>,
 }
 
 impl Group {

@@ -7,7 +7,8 @@ use core::cmp::Reverse;
 use core::time::Duration;
 
 use ringwright_map::VecMap;
-use serde::{Deserialize, Serialize};
+
+use crate::format::Span;
 
 /// The shortest lease. It bounds the time from a dead owner to the next one, and the pause that an owner survives.
 pub const LEASE_MIN: Duration = Duration::from_millis(350);
@@ -19,28 +20,6 @@ const RENEWALS: u32 = 7;
 const ROUND_TRIPS: u32 = 6;
 /// A lease that has grown is halved after this long without a slow round trip.
 const SHRINK_AFTER: Duration = Duration::from_secs(30);
-
-/// A request for a lease, or a voter's grant, which repeats the request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Datagram {
-    /// In a grant, the identity of the voter's disk; `None` in a request.
-    pub(crate) granted_by: Option<u64>,
-    /// The registry's number for the process that asks.
-    pub(crate) process: u64,
-    /// The epoch of the voters, as that process knows it.
-    pub(crate) epoch: u64,
-    /// The time that the lease is to cover.
-    pub(crate) span: Span,
-}
-
-/// The time that a lease covers.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Span {
-    /// When the request was sent, by its sender's clock.
-    pub(crate) asked: Duration,
-    /// The length of the lease.
-    pub(crate) length: Duration,
-}
 
 impl Span {
     /// Returns when the lease ends for its holder. That is 3 % early, because the holder's clock may be slower than a voter's.

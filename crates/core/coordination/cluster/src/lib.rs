@@ -29,6 +29,7 @@
 extern crate alloc;
 
 mod balance;
+mod format;
 mod grants;
 mod group;
 mod lease;
@@ -36,8 +37,11 @@ mod member;
 mod registry;
 mod replicas;
 
-pub use group::{Candidacy, ITEMS_MAX, Owner, Shard};
-pub use lease::{Datagram, LEASE_MIN};
+pub use format::{
+    Candidacy, Command, CreatedReplica, Datagram, Holding, Owner, Peer, Profile, Refusal, Registry,
+    ReplicaChange, ReplicaKind, Replicas, Role, Shard,
+};
+pub use group::ITEMS_MAX;
+pub use lease::LEASE_MIN;
 pub use member::{Loss, Member, Output};
-pub use registry::{Command, Peer, Profile, Refusal, Registry, Role};
-pub use replicas::{CreatedReplica, Holding, REPLICAS_MAX, ReplicaChange, ReplicaKind, Replicas};
+pub use replicas::REPLICAS_MAX;

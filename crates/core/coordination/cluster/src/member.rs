@@ -12,10 +12,9 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
+use crate::format::{Candidacy, Command, Datagram, Profile, Registry};
 use crate::grants::Grants;
-use crate::group::Candidacy;
-use crate::lease::{Datagram, Lease};
-use crate::registry::{Command, Profile, Registry};
+use crate::lease::Lease;
 
 /// If a backup has higher tokens than the time of day explains, tokens jump by a multiple of this: about a year in microseconds. That
 /// also passes the tokens that the lost cluster gave out after the backup.

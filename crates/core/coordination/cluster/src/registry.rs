@@ -7,38 +7,13 @@
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use ringwright_map::VecMap;
-use serde::{Deserialize, Serialize};
 
-use crate::group::{Candidacy, Group, Owner};
-use crate::replicas::{Holding, ReplicaChange, Replicas};
-
-/// A peer's role in the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Role {
-    /// The peer has been added, and becomes a voter once it runs and has the data of all replicas.
-    Learner,
-    /// The peer votes, and may own items.
-    Voter,
-    /// The peer has been removed, but still votes until the remaining voters have a running majority, and no replica needs it.
-    Leaving,
-}
-
-/// A node that the cluster has agreed on.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Peer {
-    /// The peer's host and port; empty if corosync.conf has its address.
-    pub address: String,
-    /// Whether the peer votes.
-    pub role: Role,
-    /// The identity of the peer's disk; `None` until the peer has run.
-    pub disk: Option<u64>,
-    /// The nodes with which the peer would found a new cluster after losing its disk. Empty if it only founds a cluster on request, or
-    /// hasn't run yet.
-    listed: BTreeSet<u32>,
-}
+use crate::format::{
+    Command, Group, Holding, Owner, Peer, Process, Profile, Refusal, Registry, ReplicaChange,
+    Replicas, Role,
+};
 
 impl Peer {
     fn new(address: String, role: Role) -> Self {
@@ -49,125 +24,6 @@ impl Peer {
             listed: BTreeSet::new(),
         }
     }
-}
-
-/// What a process tells the others about itself.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Profile {
-    /// The process's host and port, as in [`Peer::address`].
-    pub address: String,
-    /// The peers that the process was started with.
-    pub listed: BTreeSet<u32>,
-    /// True if the process would found a cluster with the `listed` peers, without an operator's request, once all of them had lost their
-    /// disks.
-    pub founds_by_itself: bool,
-    /// The identity of the process's disk.
-    pub disk: u64,
-    /// A fingerprint of the process's newest key.
-    pub key: u32,
-    /// Arbitrary data that the program publishes to the other members.
-    pub data: Vec<u8>,
-}
-
-/// One run of a node's program, from its start until it leaves or is given up.
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Process {
-    /// The process's node.
-    pub(crate) node: u32,
-    /// The random number by which the process recognises its own record.
-    pub(crate) nonce: u64,
-    /// What the process has said about itself.
-    pub(crate) profile: Profile,
-    /// The longest lease that a voter grants to the process.
-    pub(crate) lease: Duration,
-    /// `None` while the process runs. Once it is given up, the voters that have reported the end of their grants to it.
-    pub(crate) lapsed: Option<BTreeSet<u32>>,
-}
-
-/// A change of the [`Registry`]. Repeating one does no harm.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "each variant describes its fields")]
-pub enum Command {
-    /// A node has a new process, or its process has a new profile or lease length. The node's earlier processes are given up.
-    Join {
-        /// The process's node.
-        node: u32,
-        /// The random number that identifies the process.
-        nonce: u64,
-        /// A lower bound for new fencing tokens, from the time of day. Tokens thus rise even after all state was lost.
-        token_min: u64,
-        /// The length of the leases that the process asks for.
-        lease: Duration,
-        /// What the process says about itself.
-        profile: Profile,
-    },
-    /// The process with this number has released everything, and ends.
-    Leave(u64),
-    /// The grants of voter `by`, with this `disk`, to a `process` have ended, and the voter makes no more.
-    Lapsed { process: u64, by: u32, disk: u64 },
-    /// The grants that voter `by`, with this `disk`, made before this `epoch` have ended.
-    EarlierGrantsEnded { epoch: u64, by: u32, disk: u64 },
-    /// A process replaces or withdraws its candidacy in a group.
-    Candidacy {
-        /// The registry's number for the process.
-        process: u64,
-        /// The group's name.
-        group: String,
-        /// The candidacy with its version; `None` to withdraw.
-        candidacy: Option<(u64, Candidacy)>,
-    },
-    /// The owners have released the items with these fencing tokens.
-    Release(BTreeSet<u64>),
-    /// The item with this fencing `token` is to move to node `to`.
-    HandOver { token: u64, to: u32 },
-    /// A node becomes a peer, or gets another address.
-    AddPeer(u32, String),
-    /// A node ceases to be a peer.
-    RemovePeer(u32),
-    /// An operator says that all other voters are gone permanently.
-    Force(BTreeSet<u32>),
-    /// Changes the record of the program's replica with this name.
-    Replica(String, ReplicaChange),
-    /// A backup was restored from a cluster whose fencing tokens had reached `above`. Unless this cluster's tokens are already higher, they
-    /// continue from `token_min`, and all items get new tokens.
-    RaiseTokens { above: u64, token_min: u64 },
-}
-
-/// Why a [`Command`] has changed nothing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Refusal {
-    /// The given peer already has the address.
-    AddressTaken(u32),
-    /// Without the given node, no majority of the voters would be running.
-    Needed(u32),
-    /// The given node is no candidate for the item, or the item has another owner by now.
-    NoCandidate(u32),
-    /// The given node and all nodes on its list were started with the same short list of peers, which would no longer be a majority of the
-    /// cluster. If these nodes lost their disks, they would found a second cluster beside the first.
-    Outgrown(u32),
-}
-
-/// Who belongs to the cluster, and who owns what. All nodes apply the same [`Command`]s to it, in one order.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Registry {
-    /// The nodes of the cluster, by id.
-    peers: VecMap<u32, Peer>,
-    /// The number of changes of the voters so far.
-    pub(crate) epoch: u64,
-    /// The voters that have reported the end of all their grants from before the present epoch.
-    pub(crate) epoch_confirmed_by: BTreeSet<u32>,
-    /// The voters whose disks have changed since the last epoch was confirmed. Their reports say nothing about the grants of their old
-    /// disks.
-    replaced: BTreeSet<u32>,
-    /// The program's replicas.
-    replicas: Replicas,
-    /// The processes, by number. A process that was given up and joins again gets a new number.
-    pub(crate) processes: VecMap<u64, Process>,
-    /// The leaderships and the sets of shards, by name.
-    pub(crate) groups: VecMap<String, Group>,
-    /// The last fencing token that was given out. The numbers of processes come from the same counter.
-    token: u64,
 }
 
 fn is_majority(nodes: &BTreeSet<u32>, voters: &BTreeSet<u32>) -> bool {
@@ -611,6 +467,8 @@ impl Registry {
 
 #[cfg(test)]
 mod tests {
+    use core::time::Duration;
+
     use super::*;
 
     fn restart(registry: &mut Registry, node: u32, last_listed: u32) {

@@ -5,99 +5,13 @@
 
 use alloc::collections::VecDeque;
 use alloc::string::String;
-use alloc::vec::Vec;
 
-use ringwright_map::VecMap;
-use serde::{Deserialize, Serialize};
+use crate::format::{CreatedReplica, Holding, ReplicaChange, ReplicaKind, Replicas};
 
 /// The most replicas that a cluster remembers.
 pub const REPLICAS_MAX: usize = 4096;
 /// The number of deleted replicas that a cluster remembers. A node that misses more deletions keeps the older replicas' files.
 const DELETED_MAX: usize = 1024;
-
-/// How much a node has of a replica.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Holding {
-    /// The node lacks the data, although the replica may count it as a voter.
-    Nothing,
-    /// The node has caught up, but has no vote.
-    Copy,
-    /// The node has caught up, and votes.
-    Vote,
-}
-
-/// Where a replica keeps its data.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum ReplicaKind {
-    /// Only in memory. It ends with its last process, so it holds up no change of the peers.
-    InMemory,
-    /// On the disks of voters that the program chooses.
-    OwnVoters,
-    /// On the disks of the cluster's voters.
-    ClusterVoters,
-}
-
-/// The record that one of the program's replicas exists.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct CreatedReplica {
-    /// The random number that all logs of the replica share.
-    pub history: u64,
-    /// The replica's first voters, each with the identity of its disk; `None` for a voter that was absent.
-    pub voters: Vec<(u32, Option<u64>)>,
-    /// Where it keeps its data.
-    pub kind: ReplicaKind,
-    /// The nodes that have its data, or that it may count as voters.
-    pub holders: VecMap<u32, Holding>,
-    /// True once a node has reported that it has stored the replica. Only a deletion removes such a record.
-    pub is_final: bool,
-    /// True if an earlier replica of this name may have served.
-    pub is_repeated: bool,
-}
-
-/// A change of one replica's record.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum ReplicaChange {
-    /// The replica exists.
-    Create {
-        /// The history of the record that is replaced, or `None` for a new replica. The change does nothing if that doesn't match.
-        replaces: Option<u64>,
-        /// See [`CreatedReplica::history`].
-        history: u64,
-        /// See [`CreatedReplica::voters`].
-        voters: Vec<(u32, Option<u64>)>,
-        /// See [`CreatedReplica::kind`].
-        kind: ReplicaKind,
-    },
-    /// A peer reports how much it has of the replica.
-    Holds {
-        /// The replica's history.
-        history: u64,
-        /// The peer.
-        node: u32,
-        /// The identity of the peer's disk in the registry.
-        disk: u64,
-        /// How much the peer has.
-        holding: Holding,
-    },
-    /// The replica's committed voters don't include a peer that is leaving.
-    Release {
-        /// The replica's history.
-        history: u64,
-        /// The peer.
-        node: u32,
-    },
-    /// A program deletes the replica.
-    Delete,
-}
-
-/// The records of all replicas.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Replicas {
-    /// The replicas by name.
-    records: VecMap<String, CreatedReplica>,
-    /// The names and histories of the replicas that were deleted last, oldest first.
-    deleted: VecDeque<(String, u64)>,
-}
 
 impl Replicas {
     /// Returns a replica's record.

@@ -8,8 +8,7 @@ use alloc::vec::Vec;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::log::Entry;
-use crate::sessions::{Answer, Sessions};
+use crate::format::stored::{Answer, Entry, Sessions};
 use crate::{CommandExcerpt, Context, Failure, State, Timer};
 
 /// The number of bytes at the start of a command that are kept, to identify the command in a log line.

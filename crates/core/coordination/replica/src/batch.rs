@@ -2,50 +2,11 @@
 
 use alloc::vec::Vec;
 use core::mem::take;
-use core::time::Duration;
 
-use bytes::Bytes;
-use serde::{Deserialize, Serialize};
-
-use crate::RequestId;
+use crate::format::stored::{Batch, Condition};
 
 /// The byte that marks a condition in front of a payload. No encoded payload begins with this byte.
 const CONDITIONAL: u8 = 2;
-
-/// A fencing token, which shows the right to issue commands, such as a leader's right. A command is refused once a command with the same
-/// name and a higher token has been committed.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Fence {
-    /// The name of the leadership or shard. A replica remembers each name permanently.
-    pub name: Vec<u8>,
-    /// A number that is higher for each new holder.
-    pub token: u64,
-}
-
-/// What must hold for a committed command to be applied. All replicas come to the same result, without asking the state.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Condition {
-    /// No command with a higher token of this fence came first. Otherwise the answer is [`Answer::Deposed`](crate::Answer::Deposed).
-    Fence(Fence),
-    /// No command with this id came first. Otherwise the answer is the answer to the first command.
-    Once {
-        /// The id.
-        id: RequestId,
-        /// A digest of the command, which shows if the id is used for another command by mistake.
-        digest: u64,
-    },
-    /// This agreed time has been reached. Otherwise the answer is [`Answer::Unknown`](crate::Answer::Unknown).
-    NotBefore(Duration),
-    /// Both [`Condition::Fence`] and [`Condition::Once`] hold. The fence is checked first.
-    FencedOnce {
-        /// The right to issue the command.
-        fence: Fence,
-        /// The id.
-        id: RequestId,
-        /// A digest of the command.
-        digest: u64,
-    },
-}
 
 /// A client's command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,21 +23,6 @@ pub(crate) struct Command<'a> {
     pub(crate) payload: Option<&'a [u8]>,
     /// What must hold for the command to be applied.
     pub(crate) condition: Option<Condition>,
-}
-
-/// Consecutive commands of one process.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Batch {
-    /// The node of the process that issued the commands.
-    pub(crate) node: u32,
-    /// The random number that identifies the process's session.
-    pub(crate) incarnation: u64,
-    /// Number of the first command.
-    pub(crate) first: u64,
-    /// The number of the first command whose reply the process doesn't have yet.
-    pub(crate) awaited: u64,
-    /// The payloads, as [`push`] encodes them.
-    pub(crate) payloads: Bytes,
 }
 
 /// Appends a payload to those of a batch.
@@ -135,7 +81,7 @@ mod tests {
                 incarnation: 2,
                 first: 7,
                 awaited: 5,
-                payloads: Bytes::copy_from_slice(&payloads[..payloads.len() - missing]),
+                payloads: bytes::Bytes::copy_from_slice(&payloads[..payloads.len() - missing]),
             };
             let commands = batch.commands().map(|it| (it.number, it.payload));
             assert!(commands.eq((7..).zip(all).take(whole)));

@@ -11,7 +11,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::log::Position;
+use crate::format::stored::Position;
 
 /// Agreed time advances by this many percent of what a member's clock measures, because that clock may be 3 % faster than a client's.
 const RATE_PERCENT: u32 = 97;

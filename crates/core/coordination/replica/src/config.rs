@@ -3,7 +3,8 @@
 use alloc::collections::BTreeSet;
 use core::time::Duration;
 
-use crate::founding::{Consent, Creation};
+use crate::format::message::Consent;
+use crate::founding::Creation;
 
 /// The settings of a replica.
 ///

@@ -14,10 +14,10 @@ use core::time::Duration;
 use ringwright_map::VecMap;
 
 use crate::Config;
-use crate::founding::Consent;
-use crate::log::{History, LogCondition, Term};
-use crate::message::{Hello, Proposal};
-use crate::voter::{DiskId, Voters};
+use crate::format::message::Consent;
+use crate::format::message::{Hello, Proposal};
+use crate::format::stored::{History, LogCondition, Term, Voters};
+use crate::voter::DiskId;
 
 /// The reason why a replica is unavailable: why no term can begin with the present members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -8,12 +8,12 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
+use crate::format::message::ReadIndex;
+use crate::format::stored::{Term, Voters};
 use crate::lease::Lease;
-use crate::log::Term;
-use crate::message::ReadIndex;
 use crate::probes::Probes;
 use crate::sequencer::Sequencer;
-use crate::voter::{DiskId, Voters};
+use crate::voter::DiskId;
 
 /// A term that this member follows. The sequencer follows its own term.
 #[derive(Clone, Debug, Default, Hash)]

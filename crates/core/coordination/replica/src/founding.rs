@@ -2,29 +2,11 @@
 //!
 //! An empty log can't tell whether the replica is new, or the disk was wiped. So there are two ways to start:
 //!
-//! * All first voters are present with empty logs, and [consent](Consent).
+//! * All first voters are present with empty logs, and [consent](crate::Consent).
 //! * The caller has agreed on the first voters and their disks elsewhere, and has recorded that [creation](Creation) for good. A majority
 //!   of these disks is then enough, because their empty logs show that nothing was committed.
 
-use serde::{Deserialize, Serialize};
-
-use crate::voter::Voters;
-
-/// Whether a member with an empty log takes part in a first start.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Consent {
-    /// No: it still listens for nodes that know of an earlier first start.
-    Listening,
-    /// No: it was told to restore a backup, and the file is missing.
-    NoBackup,
-    /// Only if a member has [requested](Consent::Requested) the first start.
-    OnRequest,
-    /// Yes.
-    #[default]
-    Given,
-    /// Yes, and an operator has asked this member for the first start.
-    Requested,
-}
+use crate::format::stored::Voters;
 
 /// The agreed record that a replica exists; see [`Config::with_recorded_creation`](crate::Config::with_recorded_creation).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -42,7 +42,6 @@ mod founding;
 mod lease;
 mod links;
 mod log;
-mod message;
 mod output;
 mod probes;
 mod replica;
@@ -57,17 +56,18 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 pub use apply::{Applied, Apply};
-pub use batch::{Condition, Fence};
 pub use clock::Timer;
 pub use config::Config;
 pub use election::UnavailabilityReason;
-pub use founding::{Consent, Creation};
-pub use log::{Log, LogCondition, Record, SnapshotFile};
+pub use format::message::Consent;
+pub use format::stored::{
+    Answer, Condition, Fence, Log, LogCondition, Record, RequestId, SnapshotFile, Voter, Voters,
+};
+pub use founding::Creation;
 pub use output::{CommandExcerpt, Output, Part, Stop};
 pub use replica::{Backup, Compaction, Replica, Status};
-pub use requests::{ParseRequestIdError, RequestId};
-pub use sessions::Answer;
-pub use voter::{DiskId, Generation, Identity, Voter, Voters};
+pub use requests::ParseRequestIdError;
+pub use voter::{DiskId, Generation, Identity};
 
 /// State that is the same on every replica. Its snapshots are the caller's: see [`Output::Compact`] and [`Output::Load`].
 pub trait State {

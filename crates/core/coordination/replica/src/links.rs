@@ -5,37 +5,17 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_map::VecMap;
-use serde::{Deserialize, Serialize};
 
-use crate::message::{Message, Signal, encode};
+use crate::format::message::{Message, Signal, encode};
+use crate::format::packet::{Body, Packet, StreamId};
 use crate::output::Output;
-use crate::stream::{Ack, Incoming, Outgoing, Path, Segment, StreamId};
+use crate::stream::{Incoming, Outgoing, Path};
 
 /// A stream counts as dead after this many retransmissions in a row.
 const TIMEOUTS_MAX: u32 = 8;
 
 /// A message with more bytes is long. The parts of a snapshot and the batches of ordinary commands are shorter.
 const LONG_BYTES: usize = 512 << 10;
-
-/// A datagram between two replicas.
-#[derive(Debug, Serialize, Deserialize)]
-struct Packet {
-    /// An acknowledgement for the stream in the other direction.
-    ack: Option<Ack>,
-    /// The rest of the datagram; `None` for a pure acknowledgement.
-    body: Option<Body>,
-}
-/// The content of a datagram.
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-enum Body {
-    /// A part of the sender's stream.
-    Segment(Segment),
-    /// A message that needs no order or retransmission.
-    Signal(Signal),
-    /// The sender doesn't have the beginning of this stream.
-    Reset(StreamId),
-}
 
 /// What a datagram has brought.
 #[derive(Debug, Default)]
@@ -52,7 +32,7 @@ pub(crate) struct Received {
 /// The connection to one other member.
 
 #[derive(Clone, Debug, Default, Hash)]
-#[cfg_attr(feature = "snapshot", derive(Serialize, Deserialize))]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Link {
     /// The stream to the other member; `None` until it is opened.
     outgoing: Option<Outgoing>,
@@ -73,7 +53,7 @@ impl Link {
 
 /// This member's links, by the other member's node id.
 #[derive(Clone, Debug, Default, Hash)]
-#[cfg_attr(feature = "snapshot", derive(Serialize, Deserialize))]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Links {
     /// The identity of the stream that was opened last.
     last_id: StreamId,

@@ -4,88 +4,21 @@
 //! after a restart.
 
 use alloc::boxed::Box;
-use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
-use crate::batch::{Batch, Command};
-use crate::sessions::Sessions;
-use crate::voter::{DiskId, Generation, Identity, Voters};
-
-/// Raft's term: the period in which one sequencer orders the entries. Later terms are greater, and no two terms are equal.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-pub(crate) struct Term {
-    /// The term's number, which is one more than the highest that its proposer knew.
-    pub(crate) number: u64,
-    /// A random number, in case two members begin a term with the same number.
-    pub(crate) nonce: u64,
-}
-
-/// The identity of all logs that go back to one first start.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct History {
-    /// The random number that was drawn at the first start.
-    pub(crate) id: u64,
-    /// The last term that an operator has forced. A log with this term supersedes all logs whose last forced term is earlier.
-    pub(crate) forced: Term,
-    /// When the replica was last forced or restored, in microseconds since 1970; `None` in its first epoch.
-    pub(crate) epoch_began: Option<u64>,
-}
+use crate::batch::Command;
+use crate::format::stored::{
+    Batch, Change, Entry, EntryKind, History, Log, LogCondition, Position, Record, Snapshot,
+    SnapshotFile, Voters,
+};
+use crate::voter::{Generation, Identity};
 
 impl History {
     /// Returns the generation of a change of the voters that follows the entry with this index.
     pub(crate) fn generation_after(self, index: u64) -> Generation {
         Generation::from(self.forced.number) << 64 | Generation::from(index + 1)
     }
-}
-
-/// The position of an entry. A log whose last entry has a greater position is more complete. The default precedes the first entry.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-pub(crate) struct Position {
-    /// The term in which the entry was appended.
-    pub(crate) term: Term,
-    /// The entry's index in the log, from 1.
-    pub(crate) index: u64,
-}
-
-/// Whether a log still has everything that its replica has acknowledged.
-///
-/// A log that isn't sound when it is opened gets a new identity, and so loses its vote. A log that is damaged while its replica runs keeps
-/// its vote, but can't testify to what was committed. Each log becomes sound again once it has stored the beginning of a term that sound
-/// logs have agreed on.
-///
-/// Source: Alagappan and others, "Protocol-Aware Recovery for Consensus-Based Storage", 2018.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-#[non_exhaustive]
-pub enum LogCondition {
-    /// A part of the log is lost.
-    Damaged,
-    /// The log is new, or its disk was wiped.
-    #[default]
-    Blank,
-    /// Another program has written the log's file, which may be an old backup.
-    Copied,
-    /// The log has everything.
-    Sound,
-}
-
-/// One entry of the log.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Entry {
-    /// The term in which the entry was appended.
-    pub(crate) term: Term,
-    /// The [agreed time](crate::clock) at which the entry was appended.
-    pub(crate) time: Duration,
-    /// The entry's content.
-    pub(crate) kind: EntryKind,
 }
 
 impl Entry {
@@ -113,100 +46,6 @@ impl Entry {
             _ => None,
         }
     }
-}
-
-/// The content of an entry.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum EntryKind {
-    /// Commands for the state.
-    Commands(Batch),
-    /// The set of voters from this entry on.
-    Voters(Voters),
-    /// The command with this index, in an earlier entry, is not applied, because it has panicked and an operator has given it up.
-    Skip(u64),
-    /// The first entry of a term, with the term's voters and history. A history that was forced or restored begins a new epoch here.
-    Start(Voters, History),
-    /// The members compare the digests of their states after this entry.
-    Compare,
-    /// A new version of the state is in force from this entry on.
-    Version {
-        /// The new version.
-        version: u32,
-        /// The index of the snapshot that all members have migrated.
-        base: u64,
-    },
-}
-
-/// Describes the file of a snapshot. The caller keeps the bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct SnapshotFile {
-    /// The file's length in bytes.
-    pub len: u64,
-    /// The checksum of the file's bytes.
-    pub sum: u64,
-    /// The [version](crate::Config::with_version) of the state in the file.
-    pub version: u32,
-}
-
-/// The state after an entry, which replaces all entries up to there.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Snapshot {
-    /// The position of the last entry that the snapshot includes.
-    pub(crate) last: Position,
-    /// The voters at that entry.
-    pub(crate) voters: Voters,
-    /// The client sessions at that entry.
-    pub(crate) sessions: Sessions,
-    /// The file with the program's state; `None` if the state's own store has the state.
-    pub(crate) file: Option<SnapshotFile>,
-}
-
-/// The stored part of a replica, from which it resumes after a restart.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Log {
-    /// The identity of this log's disk; `None` until a replica has drawn one.
-    pub(crate) disk: Option<DiskId>,
-    /// When this disk last got a vote, by any entry that the log has ever had.
-    pub(crate) generation: Option<Generation>,
-    /// The first start that this log goes back to.
-    pub(crate) history: History,
-    /// The term that this replica has promised to follow. It follows no earlier term.
-    pub(crate) promised: Term,
-    /// Whether the log still has everything that it has acknowledged.
-    pub(crate) condition: LogCondition,
-    /// The snapshot that the entries follow. It is `None` until the replica has its history's first state or a later state, and there are
-    /// no entries until then.
-    pub(crate) base: Option<Snapshot>,
-    /// The entries after the snapshot.
-    entries: VecDeque<Entry>,
-    /// The entries up to this index are known to be committed. The index may lag. It only serves to notice that the other members have lost
-    /// committed entries.
-    pub(crate) committed: u64,
-    /// The sum of the entries' sizes.
-    bytes: usize,
-}
-
-/// A change of a [`Log`]. Storing all records in order stores the log.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Record(pub(crate) Change);
-
-/// The kinds of [`Record`].
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum Change {
-    /// The log has this identity.
-    Disk(DiskId),
-    /// A promise not to follow any term that is earlier than the given term.
-    Promise(Term),
-    /// The log now belongs to this history, and is in this condition.
-    Condition(History, LogCondition),
-    /// Drop the entries after this index.
-    Truncate(u64),
-    /// Append this entry.
-    Append(Entry),
-    /// The entries up to this index are committed.
-    Committed(u64),
-    /// Replace the whole log.
-    All(Box<Log>),
 }
 
 impl Record {
@@ -470,6 +309,7 @@ pub(crate) fn to_usize(count: u64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::format::stored::Term;
 
     fn at(number: u64, index: u64) -> Position {
         let term = Term { number, nonce: 0 };

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 #[cfg(doc)]
 use crate::Replica;
-use crate::log::{Record, Snapshot, SnapshotFile};
+use crate::format::stored::{Record, Snapshot, SnapshotFile};
 use crate::{Answer, Apply, Compaction, Failure, Voters};
 
 /// Something that the caller must do, in order. The caller keeps each [`SnapshotFile`] as long as [`Replica::files`] lists it.

@@ -10,7 +10,7 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
-use crate::voter::Voters;
+use crate::format::stored::Voters;
 
 /// The shortest time between two rounds. It is longer on a slow path, and for more than [`VOTERS_MAX`] voters.
 const PERIOD: Duration = Duration::from_millis(10);

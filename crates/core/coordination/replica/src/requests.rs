@@ -4,32 +4,18 @@
 //! forgotten id can be told from a new id, and is refused (as in Lee and others, "Implementing Linearizability at Large Scale and Low
 //! Latency", 2015).
 
-use alloc::collections::BTreeMap;
 use core::fmt;
 use core::str::FromStr;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use crate::Answer;
+use crate::format::stored::{FirstUse, RequestId, Requests};
 
 /// The number of ids that are remembered. All replicas must use the same number, because it decides whether a command is applied.
 const IDS_MAX: usize = 1 << 16;
 /// The total size of the remembered replies, in bytes. A single reply may be larger.
 const REPLY_BYTES_MAX: usize = 4 << 20;
-
-/// Identifies a command that may be sent more than once. It is valid on all nodes and across restarts.
-///
-/// It can be stored or sent with serde, or as text such as `1207-9f3c2a61d04b77e8`.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-pub struct RequestId {
-    /// The number of commands that had been committed when the id was made.
-    after: u64,
-    /// Tells the ids of the same age apart.
-    random: u64,
-}
 
 impl RequestId {
     /// Creates an id from the number of commands that are known to be committed, and a random number.
@@ -70,29 +56,6 @@ impl FromStr for RequestId {
         };
         parse().ok_or(ParseRequestIdError)
     }
-}
-
-/// What is remembered of the first command under an id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct FirstUse {
-    /// The caller's digest of the command.
-    digest: u64,
-    /// True if the command has panicked, and was skipped.
-    has_panicked: bool,
-}
-
-/// The ids that were used, and their replies.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Requests {
-    /// Every used id from `oldest` on. This table is the same on all replicas.
-    used: BTreeMap<RequestId, FirstUse>,
-    /// Lower ids may have been forgotten.
-    oldest: RequestId,
-    /// The replies under the highest ids. This table may differ between the replicas: after a restart, a state with a store of its own
-    /// already has some commands, and may not know their replies. So the sizes of replies must never decide which ids are forgotten.
-    replies: BTreeMap<RequestId, Bytes>,
-    /// The total size of those replies, in bytes.
-    reply_bytes: usize,
 }
 
 impl Requests {

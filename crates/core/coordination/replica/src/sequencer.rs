@@ -6,8 +6,8 @@ use core::time::Duration;
 use ringwright_map::VecMap;
 
 use crate::clock::Reading;
+use crate::format::message::Proposal;
 use crate::lease::Grants;
-use crate::message::Proposal;
 use crate::tail::Tail;
 use crate::voter::DiskId;
 
@@ -28,7 +28,7 @@ pub(crate) struct Follower {
     pub(crate) queue: Tail,
     /// The committed index that it was last told.
     pub(crate) committed: u64,
-    /// True if it lacks the latest [`Roster`](crate::message::Roster).
+    /// True if it lacks the latest [`Roster`](crate::format::message::Roster).
     pub(crate) needs_roster: bool,
 }
 

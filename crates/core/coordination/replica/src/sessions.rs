@@ -2,16 +2,10 @@
 //! issued the command has it. The sessions are part of the replicated state, and also hold the highest fencing token of each fence,
 //! the request ids and the agreed time.
 
-use alloc::collections::{BTreeSet, VecDeque};
-use alloc::vec::Vec;
-use core::time::Duration;
+use alloc::collections::BTreeSet;
 
-use ringwright_map::VecMap;
-use serde::{Deserialize, Serialize};
-
-use crate::batch::{Command, Condition};
-use crate::log::{Entry, EntryKind, History};
-use crate::requests::Requests;
+use crate::batch::Command;
+use crate::format::stored::{Answer, Condition, Entry, EntryKind, Session, Sessions};
 use crate::{Config, Context, Failure, State};
 
 /// The number of skipped commands that are remembered.
@@ -31,63 +25,6 @@ fn next_epoch(last: u64, micros: u64) -> u64 {
         // The clock is behind. Its reading still tells two restores of one backup apart.
         last + EPOCH_GAP + micros % EPOCH_GAP
     }
-}
-
-/// What has come of a command.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Answer {
-    /// The command was applied, and this is the result of [`State::apply`].
-    Reply(Vec<u8>),
-    /// The command has panicked, and all replicas have skipped it.
-    Panicked,
-    /// The command wasn't applied, because a command with a higher [fencing token](crate::Fence) came first.
-    Deposed,
-    /// The command wasn't applied now, because its [request id](crate::RequestId) is too old to tell whether it was applied before.
-    RequestExpired,
-    /// The command wasn't applied, because another command has used its request id.
-    RequestReused,
-    /// The command was applied before under its request id, but this replica doesn't have the reply.
-    ReplyForgotten,
-    /// There is no reply: the command had no payload, or the replica has lost track of it. It may have been applied.
-    Unknown,
-}
-
-/// The sessions of all nodes, and the rest of the replicated bookkeeping beside the program's state.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Sessions {
-    /// The current process of each node.
-    processes: VecMap<u32, Session>,
-    /// The index of the last command, or the epoch if no command has followed its beginning.
-    pub(crate) commands: u64,
-    /// The index of the last command that the state was given.
-    pub(crate) executed: u64,
-    /// The history of the last term.
-    history: History,
-    /// The [epoch](crate::Status::epoch).
-    pub(crate) epoch: u64,
-    /// The index of the last command that this epoch has kept of the earlier epoch.
-    pub(crate) before_epoch: u64,
-    /// The [version in force](crate::Status::version).
-    pub(crate) version: u32,
-    /// The indices of the latest commands that were skipped.
-    skipped: BTreeSet<u64>,
-    /// The highest token of each fence.
-    fences: VecMap<Vec<u8>, u64>,
-    /// The request ids that were used.
-    requests: Requests,
-    /// The agreed time of the last entry.
-    pub(crate) time: Duration,
-}
-
-/// The session of one process.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Session {
-    /// The random number that identifies the process.
-    incarnation: u64,
-    /// Number of the last command that was applied.
-    last: u64,
-    /// The answers that the process may not have yet, in the order of their numbers.
-    answers: VecDeque<(u64, Answer)>,
 }
 
 impl Session {
@@ -254,6 +191,7 @@ impl Sessions {
 mod tests {
     use super::*;
     use alloc::vec;
+    use alloc::vec::Vec;
 
     impl State for u8 {
         fn apply(&mut self, _: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {

@@ -10,8 +10,8 @@ use core::mem::take;
 use core::time::Duration;
 
 use bytes::{Buf, Bytes};
-use serde::{Deserialize, Serialize};
 
+use crate::format::packet::{Ack, Segment, StreamId};
 use crate::log::to_usize;
 
 /// The most bytes in a segment. With all headers and encryption, its datagram fits into one Ethernet frame.
@@ -35,50 +35,10 @@ const ROUND_TRIP_FIRST: Duration = Duration::from_millis(20);
 /// The time between two retransmissions doubles up to this limit, unless the path itself is slower.
 const RETRANSMIT_MAX: Duration = Duration::from_millis(500);
 
-/// The identity of a stream.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct StreamId {
-    /// The random number of the sending process.
-    pub(crate) process: u64,
-    /// Counts the streams of that process.
-    pub(crate) number: u64,
-}
-
-/// A piece of a stream.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Segment {
-    /// The stream.
-    pub(crate) stream: StreamId,
-    /// The segment's place in the stream, from 0.
-    number: u64,
-    /// The number of segments that the sender knows to have arrived.
-    acknowledged: u64,
-    /// When this copy was sent, by the sender's clock.
-    sent: Duration,
-    /// True if the sender's window depends on a prompt acknowledgement.
-    is_urgent: bool,
-    /// The next bytes of the stream, in which each message follows its length.
-    bytes: Bytes,
-}
-
-/// Says which segments of a stream have arrived.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Ack {
-    /// The stream.
-    pub(crate) stream: StreamId,
-    /// The number of the first segment that is missing.
-    next: u64,
-    /// One bit for each segment from `next` on, lowest bit first: set if the segment has arrived.
-    arrived: Vec<u8>,
-    /// When the segment that arrived last was sent, by its sender's clock.
-    echo: Duration,
-    /// The time from the arrival of that segment until this acknowledgement.
-    delay: Duration,
-}
 /// What the sender knows about a segment that it has sent.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "snapshot", derive(Serialize, Deserialize))]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum SegmentState {
     /// The segment is in flight.
     UnderWay,
@@ -90,7 +50,7 @@ enum SegmentState {
 
 /// A segment that the sender keeps until all segments up to it are acknowledged.
 #[derive(Clone, Debug, Hash)]
-#[cfg_attr(feature = "snapshot", derive(Serialize, Deserialize))]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct SentSegment {
     /// Its content.
     bytes: Bytes,
@@ -102,7 +62,7 @@ struct SentSegment {
 
 /// What the sender has learnt about the path to a member. It outlasts the streams on that path.
 #[derive(Clone, Debug, Hash)]
-#[cfg_attr(feature = "snapshot", derive(Serialize, Deserialize))]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Path {
     /// The congestion window: the number of bytes that may be in flight.
     window: usize,
@@ -169,7 +129,7 @@ impl Path {
 
 /// The sending end of a stream.
 #[derive(Clone, Debug, Default, Hash)]
-#[cfg_attr(feature = "snapshot", derive(Serialize, Deserialize))]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Outgoing {
     /// The stream.
     pub(crate) id: StreamId,
@@ -335,7 +295,7 @@ impl Outgoing {
 
 /// The receiving end of a stream.
 #[derive(Clone, Debug, Default, Hash)]
-#[cfg_attr(feature = "snapshot", derive(Serialize, Deserialize))]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Incoming {
     /// The stream.
     pub(crate) id: StreamId,

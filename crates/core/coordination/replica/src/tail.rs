@@ -3,7 +3,8 @@
 
 use alloc::collections::VecDeque;
 
-use crate::log::{Entry, Position, to_usize};
+use crate::format::stored::{Entry, Position};
+use crate::log::to_usize;
 
 /// Consecutive entries.
 #[derive(Clone, Debug, Default, Hash)]

@@ -6,27 +6,13 @@
 
 use alloc::collections::BTreeSet;
 
-use ringwright_map::VecMap;
-use serde::{Deserialize, Serialize};
+use crate::format::stored::{Voter, Voters};
 
 /// The identity of a log: a random number that is drawn when the log is created, or when it turns out to be a copy or damaged.
 pub type DiskId = u64;
 
 /// Dates a change of the voters. Later changes have greater generations, even after an operator has forced a shorter log to go on.
 pub type Generation = u128;
-
-/// The vote of one node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Voter {
-    /// The disk that has the vote; `None` while no disk has it. The node then still counts towards the size of a majority.
-    pub disk: Option<DiskId>,
-    /// When `disk` was last changed.
-    pub generation: Generation,
-}
-
-/// The nodes of which a majority must store a command, with their disks.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Voters(VecMap<u32, Voter>);
 
 impl Voters {
     /// Creates the voters of a replica that has no log yet.

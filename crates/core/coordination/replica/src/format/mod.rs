@@ -6,6 +6,9 @@
 
 pub mod backup;
 pub mod log_file;
+pub(crate) mod message;
+pub(crate) mod packet;
+pub(crate) mod stored;
 
 use core::fmt;
 
@@ -92,5 +95,47 @@ impl FileKind {
         (format == FORMAT)
             .then_some(content)
             .ok_or(Unreadable::Format(format))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_reflection::{Tracer, TracerConfig};
+
+    use super::*;
+
+    /// A new enum has to be listed here, or the tracer reports it as incomplete.
+    #[test]
+    fn the_types_have_their_recorded_layout() {
+        let mut tracer = Tracer::new(TracerConfig::default());
+        tracer.trace_simple_type::<stored::LogCondition>().unwrap();
+        tracer.trace_simple_type::<stored::EntryKind>().unwrap();
+        tracer.trace_simple_type::<stored::Change>().unwrap();
+        tracer.trace_simple_type::<stored::Condition>().unwrap();
+        tracer.trace_simple_type::<stored::Answer>().unwrap();
+        tracer.trace_simple_type::<message::Message>().unwrap();
+        tracer.trace_simple_type::<message::Request>().unwrap();
+        tracer.trace_simple_type::<message::TermMessage>().unwrap();
+        tracer.trace_simple_type::<message::SignalKind>().unwrap();
+        tracer.trace_simple_type::<message::Purpose>().unwrap();
+        tracer.trace_simple_type::<message::Consent>().unwrap();
+        tracer.trace_simple_type::<packet::Body>().unwrap();
+        tracer.trace_simple_type::<stored::Record>().unwrap();
+        tracer.trace_simple_type::<packet::Packet>().unwrap();
+        tracer.trace_simple_type::<backup::Manifest>().unwrap();
+        let lines = tracer
+            .registry()
+            .unwrap()
+            .into_iter()
+            .map(|(name, layout)| std::format!("{name}: {layout:?}"));
+        let layout = lines
+            .collect::<std::vec::Vec<_>>()
+            .join("\n")
+            .replace("Named { name: ", "{ ")
+            .replace(", value:", "");
+        assert!(
+            layout == include_str!("layout-1.txt").trim_end(),
+            "anything but a new name needs a new format:\n{layout}"
+        );
     }
 }

@@ -12,10 +12,12 @@ use core::time::Duration;
 
 use super::{Phase, Replica};
 use crate::apply::{Applied, Apply};
-use crate::log::{Entry, EntryKind, Log, LogCondition, Snapshot, SnapshotFile, to_usize};
-use crate::message::Request;
+use crate::format::message::Request;
+use crate::format::stored::{
+    Entry, EntryKind, Log, LogCondition, Sessions, Snapshot, SnapshotFile,
+};
+use crate::log::to_usize;
 use crate::output::{CommandExcerpt, Output};
-use crate::sessions::Sessions;
 use crate::tail::Tail;
 use crate::{Config, Failure, State};
 

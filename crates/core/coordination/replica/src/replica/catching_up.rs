@@ -9,8 +9,9 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::{Phase, Replica};
-use crate::log::{Change, Entry, Position, Snapshot, SnapshotFile, to_usize};
-use crate::message::{Fetch, Message, TermMessage};
+use crate::format::message::{Fetch, Message, TermMessage};
+use crate::format::stored::{Change, Entry, Position, Snapshot, SnapshotFile};
+use crate::log::to_usize;
 use crate::output::{Output, Part, Stop};
 
 /// The time for a donor's answer, after which another donor is asked. It doubles with each failure.

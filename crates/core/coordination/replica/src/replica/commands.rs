@@ -8,12 +8,12 @@ use core::time::Duration;
 use super::{Phase, Replica};
 use crate::Failure;
 use crate::apply::OwnCommands;
-use crate::batch::{self, Batch, Condition};
+use crate::batch::{self};
 use crate::following::Following;
+use crate::format::message::Request;
+use crate::format::stored::{Answer, Batch, Condition};
 use crate::log::to_usize;
-use crate::message::Request;
 use crate::output::Output;
-use crate::sessions::Answer;
 
 /// Payload bytes that fill a message.
 const MESSAGE_BYTES: usize = 32 << 10;

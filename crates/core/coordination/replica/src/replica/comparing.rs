@@ -12,8 +12,8 @@ use core::time::Duration;
 use ringwright_map::VecMap;
 
 use super::{Compaction, Replica};
-use crate::log::EntryKind;
-use crate::message::{Request, TermMessage};
+use crate::format::message::{Request, TermMessage};
+use crate::format::stored::EntryKind;
 use crate::output::{CommandExcerpt, Output};
 
 /// The pause between two comparisons is this many times as long as the last digest has taken, so digests take 2 % of one core.

@@ -11,8 +11,8 @@ use ringwright_map::VecMap;
 
 use super::Replica;
 use crate::apply::Effect;
+use crate::format::message::{Digests, Signal, SignalKind};
 use crate::log::to_usize;
-use crate::message::{Digests, Signal, SignalKind};
 use crate::output::{CommandExcerpt, Output};
 
 /// Time from a command to the message with its digest.

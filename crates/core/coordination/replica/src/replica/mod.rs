@@ -24,13 +24,16 @@ use crate::Config;
 use crate::clock::Clock;
 use crate::election::Ballot;
 use crate::following::Following;
+use crate::format::message::{Hello, Message, TermMessage};
+use crate::format::stored::{
+    Change, Log, LogCondition, Record, Snapshot, SnapshotFile, Term, Voters,
+};
 use crate::links::Links;
-use crate::log::{Change, Log, LogCondition, Record, Snapshot, SnapshotFile, Term, to_usize};
-use crate::message::{Hello, Message, TermMessage};
+use crate::log::to_usize;
 use crate::output::{Output, Stop};
 use crate::probes::Damping;
 use crate::tail::Tail;
-use crate::voter::{DiskId, Voters};
+use crate::voter::DiskId;
 use applying::Applier;
 pub use applying::{Backup, Compaction};
 use catching_up::Fetching;

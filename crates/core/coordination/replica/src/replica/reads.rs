@@ -11,8 +11,8 @@ use core::time::Duration;
 
 use super::Replica;
 use crate::following::{Following, ReadBarrier};
+use crate::format::message::{Probe, Purpose, ReadIndex, Signal, SignalKind};
 use crate::lease::Lease;
-use crate::message::{Probe, Purpose, ReadIndex, Signal, SignalKind};
 use crate::output::Output;
 use crate::voter::DiskId;
 

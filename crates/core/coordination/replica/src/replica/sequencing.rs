@@ -12,8 +12,9 @@ use core::time::Duration;
 
 use super::{Phase, Replica};
 use crate::following::Following;
-use crate::log::{Entry, EntryKind, Position, to_usize};
-use crate::message::{Admission, Hello, Message, Proposal, Request, Roster, TermMessage};
+use crate::format::message::{Admission, Hello, Message, Proposal, Request, Roster, TermMessage};
+use crate::format::stored::{Entry, EntryKind, Position};
+use crate::log::to_usize;
 use crate::sequencer::{Follower, Handover, Sequencer, Writers};
 
 /// A message with entries ends with the entry that exceeds this many bytes.

@@ -6,7 +6,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use super::{Phase, Replica};
 use crate::Failure;
 use crate::election::UnavailabilityReason;
-use crate::log::LogCondition;
+use crate::format::stored::LogCondition;
 use crate::output::CommandExcerpt;
 
 /// The condition of one replica. Indices count the entries of the log, each of which may hold many commands.

@@ -13,11 +13,12 @@ use core::time::Duration;
 use super::{Phase, Replica};
 use crate::election::{Ballot, Election, UnavailabilityReason, members_of};
 use crate::following::Following;
-use crate::founding::{Consent, Creation};
-use crate::log::{Change, LogCondition, Term};
-use crate::message::{Admission, Hello, Message, Proposal};
+use crate::format::message::Consent;
+use crate::format::message::{Admission, Hello, Message, Proposal};
+use crate::format::stored::{Change, LogCondition, Term, Voters};
+use crate::founding::Creation;
 use crate::output::{Output, Stop};
-use crate::voter::{DiskId, Voters};
+use crate::voter::DiskId;
 
 /// How long a proposer waits for the hellos of all members. After that, the hellos of a majority suffice.
 const GRACE: Duration = Duration::from_millis(100);

@@ -12,7 +12,7 @@
 use alloc::vec::Vec;
 
 use super::Replica;
-use crate::log::{EntryKind, Snapshot};
+use crate::format::stored::{EntryKind, Snapshot};
 use crate::output::Stop;
 
 impl Replica {

@@ -8,10 +8,10 @@ use core::time::Duration;
 
 use super::{Phase, Replica};
 use crate::following::Following;
-use crate::log::{EntryKind, LogCondition};
-use crate::message::Request;
+use crate::format::message::Request;
+use crate::format::stored::{EntryKind, LogCondition, Voter, Voters};
 use crate::output::{Output, Stop};
-use crate::voter::{Identity, Voter, Voters};
+use crate::voter::Identity;
 
 impl Replica {
     /// Adds or removes a voter: [`Output::Voters`] reports when the change is committed. It waits while too few of the new voters have

@@ -10,12 +10,12 @@ use bytes::Bytes;
 use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
-use crate::batch::Batch;
-use crate::founding::Consent;
-use crate::log::{Entry, History, LogCondition, Position, Snapshot, SnapshotFile, Term};
-use crate::voter::{DiskId, Generation, Voters};
-/// A message in a reliable stream.
+use crate::format::stored::{
+    Batch, Entry, History, LogCondition, Position, Snapshot, SnapshotFile, Term, Voters,
+};
+use crate::voter::{DiskId, Generation};
 
+/// A message in a reliable stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Message {
     /// Each stream begins with a hello, and has another one whenever its sender follows a new term.
@@ -83,8 +83,8 @@ pub(crate) enum Request {
     /// The sender is giving its state to another member, and wants the states compared now.
     Compare,
 }
-/// A message between the members of one term.
 
+/// A message between the members of one term.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum TermMessage {
     /// The sequencer's next entries, if any. The receiver has to fetch what it lacks up to `after`.
@@ -155,8 +155,8 @@ pub(crate) struct Signal {
     /// The signal's content.
     pub(crate) kind: SignalKind,
 }
-/// The content of a [`Signal`].
 
+/// The content of a [`Signal`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum SignalKind {
     /// Asks whether the receiver still follows the term. Any member may send a probe, not only the sequencer.
@@ -186,8 +186,8 @@ pub(crate) struct Probe {
     /// Why the probe was sent.
     pub(crate) purpose: Purpose,
 }
-/// The reason for a probe.
 
+/// The reason for a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Purpose {
     /// The sender only monitors the other members.
@@ -212,6 +212,22 @@ pub(crate) struct ReadIndex {
     pub(crate) voters: Voters,
     /// The index after which a new lease covers the entries; `None` if no lease is granted.
     pub(crate) lease_after: Option<u64>,
+}
+
+/// Whether a member with an empty log takes part in a first start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Consent {
+    /// No: it still listens for nodes that know of an earlier first start.
+    Listening,
+    /// No: it was told to restore a backup, and the file is missing.
+    NoBackup,
+    /// Only if a member has [requested](Consent::Requested) the first start.
+    OnRequest,
+    /// Yes.
+    #[default]
+    Given,
+    /// Yes, and an operator has asked this member for the first start.
+    Requested,
 }
 
 /// The message with which a member introduces itself and describes its log.
