@@ -31,10 +31,15 @@ impl State for Nothing {
 fn log(data: &[u8]) {
     let (mut bytes, mut at) = (data.to_vec(), 0);
     let _ = log_file::read(&bytes, 1);
-    while let Some(&[magic, len, _]) = bytes.get(at..).and_then(|it| it.as_chunks().0.first_chunk())
+    while let Some(&[magic, len, _]) = bytes
+        .get(at..)
+        .and_then(|it| it.as_chunks().0.first_chunk())
         && let Some(content) = bytes[at + 24..].get(..u64::from_le_bytes(len) as usize)
     {
-        let (sum, next) = (xxh3_64_with_seed(content, u64::from_le_bytes(magic)), at + content.len() + 28);
+        let (sum, next) = (
+            xxh3_64_with_seed(content, u64::from_le_bytes(magic)),
+            at + content.len() + 28,
+        );
         bytes[at + 16..at + 24].copy_from_slice(&sum.to_le_bytes());
         at = next;
     }
@@ -49,14 +54,22 @@ fn backup(data: &[u8]) {
     bytes.resize(504, 0);
     bytes.extend(xxh3_64(&bytes[16..]).to_le_bytes());
     if let Ok(manifest) = Manifest::decode(&bytes) {
-        assert_eq!(Manifest::decode(&[&bytes[..16], &manifest.encode()].concat()), Ok(manifest));
+        assert_eq!(
+            Manifest::decode(&[&bytes[..16], &manifest.encode()].concat()),
+            Ok(manifest)
+        );
     }
 }
 
 fn snapshot(data: &[u8]) {
     let content = FileKind::Snapshot.content(data).unwrap_or(data);
-    let whole = postcard::take_from_bytes::<Registry>(content).ok().filter(|it| it.1.is_empty());
-    assert_eq!(codec::read::<Registry>(&mut &*content).ok(), whole.map(|it| it.0));
+    let whole = postcard::take_from_bytes::<Registry>(content)
+        .ok()
+        .filter(|it| it.1.is_empty());
+    assert_eq!(
+        codec::read::<Registry>(&mut &*content).ok(),
+        whole.map(|it| it.0)
+    );
 }
 
 /// Lets two replicas found a cluster and commit commands. The input chooses one of their datagrams, and the bits to flip in it.
@@ -64,8 +77,11 @@ fn snapshot(data: &[u8]) {
 /// The run ends once that datagram has been handled. Peers have the cluster's key, so the protocol needn't survive a peer that lies.
 fn datagram(mut turn: u8, bits: &[u8]) {
     let mut now = Duration::ZERO;
-    let mut replicas = [0, 1].map(|me| Replica::new(Config::new(me, [0, 1], 7 << me), Log::default(), now));
-    replicas.iter_mut().for_each(|it| it.on_members(now, &[0, 1].into()));
+    let mut replicas =
+        [0, 1].map(|me| Replica::new(Config::new(me, [0, 1], 7 << me), Log::default(), now));
+    replicas
+        .iter_mut()
+        .for_each(|it| it.on_members(now, &[0, 1].into()));
     for round in 0..40 {
         now += Duration::from_millis(10);
         replicas.reverse();
@@ -77,7 +93,10 @@ fn datagram(mut turn: u8, bits: &[u8]) {
             match output {
                 Output::Send { to, mut bytes } if turn == 0 => {
                     bytes.resize(bytes.len().max(bits.len()), 0);
-                    bytes.iter_mut().zip(bits).for_each(|(byte, bits)| *byte ^= bits);
+                    bytes
+                        .iter_mut()
+                        .zip(bits)
+                        .for_each(|(byte, bits)| *byte ^= bits);
                     other.on_datagram(now, 1 - to, &bytes);
                     return;
                 }
@@ -87,7 +106,14 @@ fn datagram(mut turn: u8, bits: &[u8]) {
                 }
                 Output::Save { id, .. } => replica.on_saved(now, id),
                 Output::Apply(batch) => replica.on_applied(now, batch.run(&mut Nothing)),
-                Output::Compact(_) => replica.on_compacted::<()>(now, Ok(Some(SnapshotFile { len: 1, sum: round, version: 0 }))),
+                Output::Compact(_) => replica.on_compacted::<()>(
+                    now,
+                    Ok(Some(SnapshotFile {
+                        len: 1,
+                        sum: round,
+                        version: 0,
+                    })),
+                ),
                 Output::ReadPart(part) => replica.on_part_read(part, vec![0].into()),
                 Output::WritePart { .. } => replica.on_part_written(now, true),
                 Output::Load { .. } => replica.on_loaded(now, true),
@@ -103,6 +129,9 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| match data {
         log(data);
         backup(data);
         snapshot(data);
-        let _ = (postcard::from_bytes::<Command>(data), postcard::from_bytes::<Datagram>(data));
+        let _ = (
+            postcard::from_bytes::<Command>(data),
+            postcard::from_bytes::<Datagram>(data),
+        );
     }
 });

@@ -239,7 +239,7 @@ impl CoordinationRunner for Coordination {
                 "{count} datagram(s) were dropped so far: a node writes format {format}, and this release of ringwright reads format {FORMAT}"
             ),
             Output::Undecodable(count, None) => {
-                warn!("{count} datagram(s) about leases or replicas couldn't be decoded so far")
+                warn!("{count} datagram(s) about leases or replicas couldn't be decoded so far");
             }
             output => {
                 if let Some(publisher) = &mut self.publisher {

@@ -149,7 +149,8 @@ pub enum Ended {
     /// This version of the program can't decode a committed command. The replica keeps its log.
     #[error("{0} was written by another version of this program")]
     UnknownCommand(CommandExcerpt),
-    /// This [version](crate::State::VERSION) of the state is in force, and the program only knows earlier versions. The replica keeps its log.
+    /// This [version](crate::State::VERSION) of the state is in force, and the program only knows earlier versions. The replica keeps its
+    /// log.
     #[error("{}: start the newer release", Stop::Outdated(*.0))]
     Outdated(u32),
     /// This node's [`Storage`](crate::replica::Storage) has commands that the other nodes have lost or skipped. It is left as it is.

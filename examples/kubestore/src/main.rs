@@ -133,6 +133,14 @@ async fn run(options: Options) -> Result<(), Box<dyn Error>> {
         replica: node.replica("keys", WithStorage(store)).await?,
     };
 
+    // With this signal, an operator says that this member's data is right, although another member's data differs.
+    let (mut trusted, replica) = (signal(SignalKind::user_defined1())?, member.replica.clone());
+    tokio::spawn(async move {
+        while trusted.recv().await.is_some() {
+            replica.trust();
+        }
+    });
+
     let serving = member.clone();
     let service = tower::service_fn(move |call| {
         let member = serving.clone();

@@ -354,7 +354,12 @@ impl Snapshot {
     fn hash_visible_data(&self) -> Result<u64> {
         let Counters { revision, compacted, .. } = self.counters;
         let (versions, records) = (self.data.open_table(VERSIONS)?, self.data.open_table(RECORDS)?);
-        let keys = Keys { versions, records, revision, compacted };
+        let keys = Keys {
+            versions,
+            records,
+            revision,
+            compacted,
+        };
         let mut hash = xxhash_rust::xxh3::Xxh3::new();
         hash.update([revision, compacted].map(i64::to_le_bytes).as_flattened());
         for lease in self.data.open_table(LEASES)?.iter()? {
@@ -364,7 +369,9 @@ impl Snapshot {
         for record in keys.records.iter()? {
             let (position, bytes) = record.map(|(position, bytes)| (position.value(), bytes))?;
             let is_visible = position.0 >= compacted
-                || keys.find(&PbKeyValue::decode(bytes.value())?.key, compacted)?.is_some_and(|it| it.0 == position);
+                || keys
+                    .find(&PbKeyValue::decode(bytes.value())?.key, compacted)?
+                    .is_some_and(|it| it.0 == position);
             if is_visible {
                 hash.update(bytes.value());
             }

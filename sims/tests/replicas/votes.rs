@@ -38,7 +38,13 @@ fn a_new_disk_is_no_voter_until_it_has_the_closed_replicas() {
     let mut lab = Lab::new(3, 1);
     write_and_close(&mut lab);
     lab.wipe(3);
-    lab.pass(SECOND * 5);
+    let is_listed = lab.on(3, async |node| {
+        let mut members = node.watch_members().await.unwrap();
+        timeout(SECOND * 5, members.wait_for(|it| it.voters.contains(&3)))
+            .await
+            .is_ok()
+    });
+    assert!(!is_listed);
     let members = lab.members(1);
     assert_eq!(members.voters, [1, 2].into());
     assert!(members.awaited_replicas[&3].contains("list"));

@@ -118,8 +118,8 @@ impl Node {
     /// wrong address can't cost the cluster its majority. If the node is already among [`Members::present`], this call waits until it
     /// votes. Otherwise the call returns at once, and [`Members::voters`] shows when the node votes. Don't rely on its disk before that.
     ///
-    /// The new node has to catch up with **every stored replica of the cluster**, so it and a majority of the voters must open each of them.
-    /// [`Members::awaited_replicas`] names the replicas that are missing.
+    /// The new node has to catch up with **every stored replica of the cluster**, so it and a majority of the voters must open each of
+    /// them. [`Members::awaited_replicas`] names the replicas that are missing.
     ///
     /// If the future is dropped, the peer is added completely or not at all. The call may be repeated.
     ///
@@ -166,8 +166,8 @@ impl Node {
     /// Removes a peer, which may be running or gone for good. Nothing happens if `id` isn't a peer. When this call returns, the removed
     /// node may be stopped.
     ///
-    /// The call waits until every stored replica has given up that node's vote, for which the replica must be open. A replica with voters of
-    /// its own needs [`Replica::remove`](crate::Replica::remove). [`Members::awaited_replicas`] names the replicas that are missing.
+    /// The call waits until every stored replica has given up that node's vote, for which the replica must be open. A replica with voters
+    /// of its own needs [`Replica::remove`](crate::Replica::remove). [`Members::awaited_replicas`] names the replicas that are missing.
     ///
     /// If the node keeps running, it has no vote and owns nothing, but it still receives all replicated state. [Change the
     /// key](Node::change_key) to lock it out.

@@ -205,8 +205,8 @@ impl Publisher {
     fn publish_members(&mut self) {
         let (view, key) = (self.view.borrow(), *self.key.borrow_and_update());
         let mut members = match &self.votequorum {
-            Some((is_quorate, present)) => Members::new(*is_quorate, present, &view, key),
-            None => Members::new(view.is_quorate, &view.members, &view, key),
+            Some((is_quorate, present)) => Members::new(self.me, *is_quorate, present, &view, key),
+            None => Members::new(self.me, view.is_quorate, &view.members, &view, key),
         };
         members.other_keys.remove(&self.me);
         let is_half = |it: &Members| {

@@ -132,6 +132,15 @@ impl PreparedReplica {
         Ok(Arc::new(handle))
     }
 
+    fn description(&self) -> Description {
+        Description {
+            name: self.name.clone(),
+            path: self.opened.file.as_ref().map(|it| it.path().into()),
+            has_own_store: self.opened.state.has_own_store(),
+            version: self.opened.state.format(),
+        }
+    }
+
     /// Splits the replica into its parts. A replica of the program also gets a task that owns its state.
     pub(crate) fn into_parts(
         self,
@@ -140,6 +149,7 @@ impl PreparedReplica {
         voters: BTreeSet<u32>,
         timeout: Duration,
     ) -> Parts {
+        let description = self.description();
         let (name, opened) = (self.name, self.opened);
         let history = watch::Sender::new(History::new(opened.index(), self.history_bytes));
         let config = opened.config(node.me(), voters);
@@ -159,12 +169,6 @@ impl PreparedReplica {
             claim,
             in_flight: Arc::new(Semaphore::new(IN_FLIGHT_KIB_MAX as usize)),
             timeout,
-        };
-        let description = Description {
-            name: name.clone(),
-            path: opened.file.as_ref().map(|it| it.path().into()),
-            has_own_store: opened.state.has_own_store(),
-            version: opened.state.format(),
         };
         let (mut registry, mut worker) = (None, None);
         if id == ReplicaId::REGISTRY {

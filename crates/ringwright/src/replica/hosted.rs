@@ -258,7 +258,7 @@ impl HostedReplica {
                 self.send_work(Work::Snapshot(Box::new(snapshot)));
             }
             Output::Digest(compaction) => {
-                self.send_work(Work::Digest(Box::new(self.files.comparison(*compaction))))
+                self.send_work(Work::Digest(Box::new(self.files.comparison(*compaction))));
             }
             Output::Load { file, commands } if self.worker.is_some() => {
                 self.send_work(Work::Load(self.files.load(file, commands)));

@@ -528,7 +528,7 @@ impl Files {
             }
             JobResult::Digested(digest) => {
                 let digest = digest.inspect_err(|error| {
-                    error!("{name} can't compare its state with the other nodes' states: {error}")
+                    error!("{name} can't compare its state with the other nodes' states: {error}");
                 });
                 tell(ReplicaInput::Digested(digest.unwrap_or(None)));
             }

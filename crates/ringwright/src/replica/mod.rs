@@ -204,7 +204,8 @@ impl<S: Machine> Replication<S> {
     /// replica's state. If the file is missing, this node still joins a running replica, but keeps the other nodes from creating a new one.
     /// After a restore, fencing tokens continue above the tokens of the backup's cluster, even if the clocks are behind.
     ///
-    /// A restore begins a new [epoch](Status::epoch). The backup of a replica with another name is refused, and a [`Storage`] must be empty.
+    /// A restore begins a new [epoch](Status::epoch). The backup of a replica with another name is refused, and a [`Storage`] must be
+    /// empty.
     pub fn restore(mut self, backup: impl AsRef<Path>) -> Self {
         self.settings.backup = Some(backup.as_ref().to_owned());
         self
@@ -500,14 +501,15 @@ impl<S: Machine> Replica<S> {
     /// # Errors
     ///
     /// [`ApplyError::Refused`] if this node hasn't panicked at that command, or knows of a running node that has applied it.
-    /// [`ApplyError::Unknown`] if no majority of the voters has panicked there in time. The request then stays until this replica is closed.
+    /// [`ApplyError::Unknown`] if no majority of the voters has panicked there in time. The request then stays until this replica is
+    /// closed.
     pub async fn skip(&self, index: u64) -> Result<(), ApplyError> {
         self.0.skip(index).await
     }
 
     /// Declares that this node's state is right, although it is [in doubt](Status::is_in_doubt). The node then gives snapshots and makes
-    /// backups again, until it restarts or more nodes share another state. Afterwards, replace the files of the nodes that differ, one node at
-    /// a time.
+    /// backups again, until it restarts or more nodes share another state. Afterwards, replace the files of the nodes that differ, one node
+    /// at a time.
     pub fn trust(&self) {
         self.0.trust();
     }

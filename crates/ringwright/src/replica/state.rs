@@ -113,7 +113,8 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
         None
     }
 
-    /// Converts a state that was stored with an earlier [`State::VERSION`]. Like `apply`, this must be deterministic. It may run several times.
+    /// Converts a state that was stored with an earlier [`State::VERSION`]. Like `apply`, this must be deterministic. It may run several
+    /// times.
     ///
     /// ```
     /// # use serde::{Deserialize, Serialize};

@@ -144,10 +144,10 @@ impl Worker {
                 Work::Apply(batch) => self.apply(*batch),
                 Work::Queries(queries, is_linearizable) => self.query(queries, is_linearizable),
                 Work::Snapshot(snapshot) => {
-                    self.begin_job(|state, stored| snapshot.begin(state, stored))
+                    self.begin_job(|state, stored| snapshot.begin(state, stored));
                 }
                 Work::Digest(comparison) => {
-                    self.begin_job(|state, stored| comparison.begin(state, stored))
+                    self.begin_job(|state, stored| comparison.begin(state, stored));
                 }
                 Work::Diverged => self.history.send_modify(History::discard),
                 Work::Load(load) => {

@@ -427,7 +427,7 @@ impl Trial {
                     K::Wiped => disk.restore(Files::default()),
                     K::LostEnd => disk.lose_end(fault.drawn.seed),
                     K::OldBackup if fault.drawn.seed % 2 == 0 => {
-                        disk.overwrite(backups[name].clone())
+                        disk.overwrite(backups[name].clone());
                     }
                     K::OldBackup => disk.restore(backups[name].clone()),
                     K::ForeignDisk => {

@@ -305,7 +305,7 @@ impl Life {
                 Event::PowerOff => self.sim.crash(name(id)),
                 Event::Heal | Event::Blackout => self.heal(id),
                 Event::SlowDisk => {
-                    disk.set_sync_time(Duration::from_millis(self.rng.range(100, 2000)))
+                    disk.set_sync_time(Duration::from_millis(self.rng.range(100, 2000)));
                 }
                 Event::FullDisk => disk.set_full(true),
                 Event::FailingDisk => disk.set_failing(true),

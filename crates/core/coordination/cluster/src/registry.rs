@@ -231,7 +231,7 @@ impl Registry {
             Command::RemovePeer(node) => self.remove_peer(node)?,
             Command::Force(voters) => self.force(&voters),
             Command::Replica(name, change) if self.accepts(&change) => {
-                self.replicas.apply(name, change)
+                self.replicas.apply(name, change);
             }
             Command::RaiseTokens { above, token_min } => self.raise_tokens(above, token_min),
             Command::Candidacy { .. } | Command::Replica(..) => {}

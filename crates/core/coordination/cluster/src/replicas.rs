@@ -127,8 +127,8 @@ impl Replicas {
         }
     }
 
-    /// Makes a voter that begins to leave wait for all replicas with the cluster's voters. A replica may have given it a vote that it hasn't
-    /// reported yet.
+    /// Makes a voter that begins to leave wait for all replicas with the cluster's voters. A replica may have given it a vote that it
+    /// hasn't reported yet.
     pub(crate) fn on_leaving(&mut self, node: u32) {
         for record in self
             .records

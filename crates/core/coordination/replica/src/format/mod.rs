@@ -1,8 +1,8 @@
 //! Every type that replicas store or send, and the layouts of their files. No other type's layout is a format.
 //!
 //! Values are encoded with postcard, which names neither fields nor variants. So any change of these types needs a new [`FORMAT`]. The same
-//! number covers the module `format` of `ringwright-cluster`, whose types travel in the registry's commands and snapshots. The tests compare
-//! both modules with their recorded layouts.
+//! number covers the module `format` of `ringwright-cluster`, whose types travel in the registry's commands and snapshots. The tests
+//! compare both modules with their recorded layouts.
 
 pub mod backup;
 pub mod log_file;
@@ -35,7 +35,7 @@ impl fmt::Display for Unreadable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Format(0) => {
-                f.write_str("it has no format version, so it is from before ringwright 0.1")?
+                f.write_str("it has no format version, so it is from before ringwright 0.1")?;
             }
             Self::Format(format) => write!(f, "it has format {format}")?,
             Self::Undecodable => f.write_str("it is intact, but has records of another build")?,

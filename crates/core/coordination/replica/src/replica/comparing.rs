@@ -102,7 +102,7 @@ impl Comparisons {
 impl Replica {
     /// Returns when the sequencer appends the next comparison.
     pub(super) fn comparison_timeout(&self) -> Option<Duration> {
-        let (least, last) = (self.config.comparison_pause?, &self.comparisons);
+        let (pause_min, last) = (self.config.comparison_pause?, &self.comparisons);
         let sequencer = self.sequencer().filter(|it| {
             it.handover.is_none() && !it.followers.is_empty() && last.running_since.is_none()
         })?;
@@ -110,7 +110,7 @@ impl Replica {
             return Some(self.now);
         }
         let rested_at = last.ended_at + (last.took * PAUSE_FACTOR).min(PAUSE_MAX);
-        Some(rested_at.max(sequencer.uncompared_since? + least))
+        Some(rested_at.max(sequencer.uncompared_since? + pause_min))
     }
 
     pub(super) fn compare_if_due(&mut self) {
@@ -196,7 +196,8 @@ impl Replica {
                 }
             } else if other != own && (is_news || differing.contains_key(&node)) {
                 let is_right = differing.entry(node).or_default();
-                // A tie keeps the earlier result, because the member that has broken the tie before may be the member that is being repaired.
+                // A tie keeps the earlier result, because the member that has broken the tie before may be the member that is being
+                // repaired.
                 if round.count(own) != round.count(other) {
                     *is_right = round.count(own) > round.count(other);
                 }

@@ -370,7 +370,7 @@ impl World {
             // If the cluster's first start failed, a late hello from a dead process may carry the id of that failed start.
             Output::Unrelated(_) if self.has_disturbed_start => {}
             Output::Differs { .. } | Output::NoDonor(_) | Output::Unrelated(_) => {
-                assert!(self.is_lossy, "{output:?}")
+                assert!(self.is_lossy, "{output:?}");
             }
             Output::Diverged => {
                 assert!(self.is_lossy, "host {at} has diverged");
@@ -459,7 +459,7 @@ impl World {
                 replica.on_compacted::<()>(now, Ok(Some(file)));
             }
             (Output::Digest(_), Some(list)) => {
-                replica.on_digested(now, Some(xxh3_64(&list.save())))
+                replica.on_digested(now, Some(xxh3_64(&list.save())));
             }
             (Output::ReadPart(part), Some(list)) => {
                 let bytes =
