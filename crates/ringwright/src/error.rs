@@ -103,7 +103,9 @@ pub enum Refusal {
     )]
     FollowsCluster,
     /// A majority of the voters is present, so nothing has to be forced.
-    #[error("nothing has to be forced: a majority of the voters is present")]
+    #[error(
+        "nothing has to be forced: a majority of the voters is present. If nodes have only just stopped, try again"
+    )]
     HasMajority,
     /// These nodes were named as the new voters, but aren't running the replica on this ring.
     #[error("the new voters must run their replicas on this ring, but these don't: {}", list(.0))]
@@ -142,7 +144,7 @@ pub enum Ended {
     Retired,
     /// The other nodes were forced to go on without this node's disk.
     #[error(
-        "{}. To join them, move its files away, but keep them: they may have commands that the others lack",
+        "{}. To join them, move its files away (all of the node's files after `force_peers`), but keep them: they may have commands that the others lack",
         Stop::ShutOut
     )]
     ShutOut,

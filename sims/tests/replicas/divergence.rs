@@ -11,8 +11,10 @@ use super::own_store::{Database, text};
 use super::{HostReplica, Lab};
 
 /// Returns three stores with one command, after which the sequencer's store was damaged. The sequencer comes first.
-fn with_damaged_sequencer(lab: &mut Lab) -> [HostReplica<WithStorage<Database>>; 3] {
-    let databases = [(); 3].map(|()| Database::default());
+fn with_damaged_sequencer(
+    lab: &mut Lab,
+    databases: &[Database; 3],
+) -> [HostReplica<WithStorage<Database>>; 3] {
     let mut all = [1, 2, 3].map(|id| lab.open(id, WithStorage(databases[id as usize - 1].clone())));
     lab.add(&all[0], "a").unwrap();
     lab.pass(Duration::from_secs(11));
@@ -31,11 +33,14 @@ fn replace(lab: &mut Lab, id: u32) -> HostReplica<WithStorage<Database>> {
 
 #[test]
 fn a_store_that_the_others_outnumber_gives_no_snapshot_and_no_backup() {
+    let databases = <[Database; 3]>::default();
     let mut lab = Lab::new(3, 1);
-    let [bad, good, third] = with_damaged_sequencer(&mut lab);
+    let [bad, good, third] = with_damaged_sequencer(&mut lab, &databases);
     lab.add(&bad, "b").unwrap();
     lab.pass(Duration::from_secs(11));
     assert!(lab.status(&bad).is_in_doubt && !lab.status(&good).is_in_doubt);
+    lab.reboot(bad.0);
+    let bad = lab.open(bad.0, WithStorage(databases[bad.0 as usize - 1].clone()));
     lab.call(&bad, async |it| it.backup("/backup").await)
         .unwrap_err();
     let _replaced = [third.0, bad.0].map(|id| {
@@ -49,7 +54,7 @@ fn a_store_that_the_others_outnumber_gives_no_snapshot_and_no_backup() {
 #[test]
 fn an_operator_decides_between_two_stores_whose_difference_only_a_replacement_shows() {
     let mut lab = Lab::new(3, 1);
-    let [bad, good, third] = with_damaged_sequencer(&mut lab);
+    let [bad, good, third] = with_damaged_sequencer(&mut lab, &Default::default());
     let new = replace(&mut lab, third.0);
     assert!(
         lab.status(&bad).is_in_doubt && lab.status(&good).is_in_doubt && !lab.status(&new).serves

@@ -24,6 +24,10 @@ struct Tables {
     has_replies: bool,
     /// The epoch of the last command.
     epoch: u64,
+    /// The index of a command that an operator has skipped.
+    skipped: u64,
+    /// True while the program panics on the command `p`.
+    has_bug: bool,
 }
 
 impl Database {
@@ -41,12 +45,17 @@ impl Storage for Database {
     type Checkpoint = View;
 
     fn apply(&mut self, index: u64, text: String) -> io::Result<usize> {
+        let has_bug = self.0.lock().unwrap().has_bug;
+        assert!(!has_bug || text != "p", "a bug");
         let tables = &mut *self.0.lock().unwrap();
         if tables.is_failing {
             return Err(io::ErrorKind::StorageFull.into());
         }
         assert_eq!(
-            std::mem::replace(&mut tables.current.0, index).max(tables.epoch) + 1,
+            std::mem::replace(&mut tables.current.0, index)
+                .max(tables.epoch)
+                .max(tables.skipped)
+                + 1,
             index
         );
         tables.current.1 += &text;
@@ -211,4 +220,38 @@ fn a_store_with_more_commands_than_the_cluster_is_kept_before_it_is_replaced() {
         |(path, bytes)| path.ends_with("replica-list.replaced-1.store")
             && bytes.ends_with(b"precious")
     ));
+}
+
+#[test]
+fn a_restarted_store_gives_a_snapshot_to_the_voter_that_its_term_needs() {
+    let (mut lab, kept) = (Lab::new(2, 1), Database::default());
+    let first = lab.open(1, WithStorage(kept.clone()));
+    let _second = lab.open(2, WithStorage(Database::default()));
+    for _ in 0..6 {
+        lab.add(&first, "a").unwrap();
+    }
+    lab.reboot(1);
+    lab.wipe(2);
+    let _first = lab.open(1, WithStorage(kept));
+    let second = lab.open(2, WithStorage(Database::default()));
+    assert_eq!(text(&mut lab, &second), "aaaaaa");
+}
+
+#[test]
+fn a_corrected_release_does_not_apply_a_command_that_was_skipped_in_its_absence() {
+    let (mut lab, databases) = (Lab::new(3, 1), <[Database; 3]>::default());
+    let all = [1, 2, 3].map(|id| lab.open(id, WithStorage(databases[id as usize - 1].clone())));
+    lab.add(&all[2], "a").unwrap();
+    lab.pass(Duration::from_secs(1));
+    for database in &databases {
+        let tables = &mut *database.0.lock().unwrap();
+        (tables.has_bug, tables.skipped) = (true, 2);
+    }
+    lab.add(&all[0], "p").unwrap_err();
+    lab.reboot(3);
+    lab.skip(&all[0], 2).unwrap();
+    lab.add(&all[0], "b").unwrap();
+    databases[2].0.lock().unwrap().has_bug = false;
+    let third = lab.open(3, WithStorage(databases[2].clone()));
+    assert_eq!(text(&mut lab, &third), "ab");
 }

@@ -419,3 +419,18 @@ fn a_power_failure_after_failed_syncs_is_no_damage() {
         assert_eq!(status.log_condition, LogCondition::Sound, "seed {seed}");
     }
 }
+
+#[test]
+fn a_skip_that_has_timed_out_does_not_take_effect_later() {
+    let mut lab = Lab::new(3, 1);
+    let [first, ..] = &lab.lists::<3>();
+    lab.add(first, "boom").unwrap_err();
+    lab.reboot(2);
+    lab.reboot(3);
+    lab.pass(Duration::from_secs(5));
+    assert!(matches!(lab.skip(first, 1), Err(ApplyError::Unknown(_))));
+    let _others = [2, 3].map(|id| lab.open(id, List::default()));
+    lab.pass(Duration::from_secs(5));
+    assert!(lab.status(first).stall.is_some());
+    lab.skip(first, 1).unwrap();
+}

@@ -325,7 +325,12 @@ impl Handle {
 
     /// Has the command with this index skipped.
     pub(super) async fn skip(&self, index: u64) -> Result<(), ApplyError> {
-        self.ask(|reply| Message::Skip(index, reply)).await?
+        self.ask(|reply| Message::Skip(index, reply)).await??;
+        tracing::warn!(
+            "replica {} has skipped command {index}, as the program has asked",
+            self.name
+        );
+        Ok(())
     }
 
     pub(super) fn trust(&self) {

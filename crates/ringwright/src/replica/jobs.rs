@@ -150,7 +150,7 @@ impl Snapshot {
         let last = last.filter(|_| !state.has_own_store());
         let (save, format, check) = (
             state.begin_snapshot(last.is_some()),
-            state.format(),
+            state.snapshot_format(),
             state.snapshot_check(),
         );
         Box::new(move || {
@@ -259,7 +259,7 @@ pub(super) fn replace_state(
                 &mut writer,
             )?;
             writer
-                .finish(state.format())
+                .finish(state.snapshot_format())
                 .and_then(|_| files::sync_name(&aside))
         };
         write().inspect_err(|_| drop(files::remove(&aside)))?;

@@ -501,8 +501,8 @@ impl<S: Machine> Replica<S> {
     /// # Errors
     ///
     /// [`ApplyError::Refused`] if this node hasn't panicked at that command, or knows of a running node that has applied it.
-    /// [`ApplyError::Unknown`] if no majority of the voters has panicked there in time. The request then stays until this replica is
-    /// closed.
+    /// [`ApplyError::Unknown`] if no majority of the voters has panicked there in time. The request is then withdrawn, but may have
+    /// arrived.
     pub async fn skip(&self, index: u64) -> Result<(), ApplyError> {
         self.0.skip(index).await
     }

@@ -269,6 +269,7 @@ impl OpenedReplica {
             .with_volatile_log(self.file.is_none())
             .with_consent(consent)
             .with_commands(self.commands)
+            .with_stored(self.stored)
             .with_time(self.time)
             .with_time_of_day(host::since_1970())
     }

@@ -229,6 +229,14 @@ pub trait Storage: Send + 'static {
     /// schema in the first `apply` under a new version, and not at the start of the program. Default: ignores it.
     fn set_version(&mut self, _version: u32) {}
 
+    /// Returns the version of the bytes that a checkpoint would write now. Default: [`Storage::VERSION`].
+    ///
+    /// Write and return the earlier version until the store has changed its schema. Otherwise a node with the earlier release can't take a
+    /// snapshot or a backup from this node, and ends with [`Ended::Outdated`](crate::Ended::Outdated) if it has no other donor.
+    fn snapshot_version(&self) -> u32 {
+        Self::VERSION
+    }
+
     /// Receives the epoch just before each call of [`Storage::apply`]; see [`State::set_epoch`]. Default: ignores it.
     fn set_epoch(&mut self, _epoch: u64) {}
 
@@ -349,6 +357,12 @@ pub trait Machine: sealed::Sealed + Send + Sized + 'static {
     const FORMAT: u32;
     #[doc(hidden)]
     const HAS_OWN_STORE: bool;
+
+    /// Returns the version of a snapshot that is made now.
+    #[doc(hidden)]
+    fn written_format(&self) -> u32 {
+        Self::FORMAT
+    }
 
     #[doc(hidden)]
     fn execute(
@@ -479,6 +493,10 @@ impl<S: Storage> Machine for WithStorage<S> {
     const FORMAT: u32 = S::VERSION;
     const HAS_OWN_STORE: bool = true;
 
+    fn written_format(&self) -> u32 {
+        self.0.snapshot_version()
+    }
+
     fn execute(
         &mut self,
         index: u64,
@@ -536,8 +554,11 @@ impl<S: Storage> Machine for WithStorage<S> {
 /// The code that runs a replica uses only this trait. So that code is compiled once, in this crate, and not for each type of state in the
 /// program.
 pub(crate) trait DynMachine: Any + Send {
-    /// Returns the version of its snapshots.
+    /// Returns the newest version of the state that the program knows.
     fn format(&self) -> u32;
+
+    /// See [`Machine::written_format`].
+    fn snapshot_format(&self) -> u32;
 
     /// Returns true for a [`Storage`], and false for a [`State`].
     fn has_own_store(&self) -> bool;
@@ -580,6 +601,10 @@ pub(crate) trait DynMachine: Any + Send {
 impl<S: Machine> DynMachine for S {
     fn format(&self) -> u32 {
         S::FORMAT
+    }
+
+    fn snapshot_format(&self) -> u32 {
+        self.written_format()
     }
 
     fn has_own_store(&self) -> bool {

@@ -42,6 +42,8 @@ pub struct Config {
     pub(crate) has_own_store: bool,
     /// See [`Config::with_commands`].
     pub(crate) commands: Option<u64>,
+    /// See [`Config::with_stored`].
+    pub(crate) stored: u64,
     /// See [`Config::with_time_of_day`].
     pub(crate) since_1970: Duration,
     /// See [`Config::with_comparisons`].
@@ -75,6 +77,7 @@ impl Config {
             is_volatile: false,
             has_own_store: false,
             commands: None,
+            stored: 0,
             since_1970: Duration::ZERO,
             comparison_pause: None,
             time: Duration::ZERO,
@@ -171,6 +174,13 @@ impl Config {
     #[must_use]
     pub fn with_commands(mut self, commands: Option<u64>) -> Self {
         self.commands = commands;
+        self
+    }
+
+    /// Sets the index of the last command that the state's own store has at the start. Default: 0.
+    #[must_use]
+    pub fn with_stored(mut self, index: u64) -> Self {
+        self.stored = index;
         self
     }
 

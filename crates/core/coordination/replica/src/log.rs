@@ -79,6 +79,7 @@ impl Log {
             }
             Change::Committed(index) => self.committed = index,
             Change::All(log) => *self = *log,
+            Change::Doubt(is_in_doubt) => self.is_in_doubt = is_in_doubt,
         }
     }
 

@@ -126,6 +126,8 @@ impl Calls {
             report(Report::Call(change.call, Outcome::Unknown(awaited)));
         }
         for (call, ..) in self.skips.extract_if(.., |it| it.1 <= now) {
+            // The operator may go on in another way now, so the request must not take effect much later.
+            replica.cancel_skip();
             report(Report::Call(call, Outcome::Unknown(None)));
         }
         for force in self.forces.extract_if(.., |it| it.deadline <= now) {

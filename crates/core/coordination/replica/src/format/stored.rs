@@ -145,6 +145,8 @@ pub struct Log {
     /// The entries up to this index are known to be committed. The index may lag. It only serves to notice that the other members have lost
     /// committed entries.
     pub(crate) committed: u64,
+    /// True while the state is [in doubt](crate::Status::is_in_doubt).
+    pub(crate) is_in_doubt: bool,
     /// The sum of the entries' sizes.
     pub(crate) bytes: usize,
 }
@@ -170,6 +172,8 @@ pub(crate) enum Change {
     Committed(u64),
     /// Replace the whole log.
     All(Box<Log>),
+    /// The state is now in doubt (true), or no longer is.
+    Doubt(bool),
 }
 
 /// The vote of one node.

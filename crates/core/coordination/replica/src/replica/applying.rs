@@ -177,6 +177,39 @@ impl Compaction {
 }
 
 impl Replica {
+    /// Returns the index up to which the state may apply the log now; 0 if there is no news.
+    pub(super) fn applicable_index(&self) -> u64 {
+        let (applier, last) = (&self.applier, self.log.last().index);
+        let Some(following) = self.phase.following().filter(|it| it.is_matched) else {
+            return 0;
+        };
+        if !following.is_established() {
+            // The term may need a member that waits for a snapshot, which a store can't give while it is ahead of the applied entries. But
+            // the store has only taken committed commands, so the next entry is committed.
+            let is_proven =
+                applier.commands < self.config.stored && !applier.snapshot_requesters.is_empty();
+            return if is_proven {
+                (applier.applied + 1)
+                    .min(following.first_index - 1)
+                    .min(last)
+            } else {
+                0
+            };
+        }
+        // An entry that is still to be fetched may skip one of the commands that the log already has.
+        let is_catching_up = last < following.admission_index
+            && self.unapplied_bytes() < 2 * self.config.buffer_bytes;
+        if is_catching_up {
+            0
+        } else {
+            following.commit_index.min(last)
+        }
+    }
+
+    pub(super) fn unapplied_bytes(&self) -> usize {
+        self.log.bytes().saturating_sub(self.applier.applied_bytes)
+    }
+
     /// Lets the state apply the entries up to the index `until`, which are committed and in the log.
     pub(super) fn on_committed(&mut self, until: u64) {
         let applier = &mut self.applier;
@@ -317,8 +350,18 @@ impl Replica {
         has_panicked
     }
 
+    /// Withdraws [`Replica::skip`]. The command may have been skipped nevertheless.
+    pub fn cancel_skip(&mut self) {
+        let index = take(&mut self.applier.given_up);
+        if self.applier.commands < index {
+            self.report_panic(index);
+        }
+    }
+
     /// Counts a member's panic, as the sequencer.
     pub(super) fn on_panicked(&mut self, from: u32, index: u64, may_skip: bool) {
+        // The operator's node may not have known of a member that has applied the command.
+        let is_applied = self.applier.commands >= index || !self.members_past(index).is_empty();
         let Some(following) = self.phase.following_mut() else {
             return;
         };
@@ -326,7 +369,10 @@ impl Replica {
             return;
         };
         sequencer.panicked.insert(from, (index, may_skip));
-        let is_given_up = sequencer.panicked.values().any(|it| *it == (index, true));
+        let is_given_up = sequencer
+            .panicked
+            .iter()
+            .any(|(node, it)| *it == (index, true) && following.stored.contains_key(node));
         let agrees = |node, disk| {
             sequencer
                 .panicked
@@ -334,7 +380,7 @@ impl Replica {
                 .is_some_and(|it| it.0 == index)
                 && following.stored.get(&node).is_some_and(|it| it.0 == disk)
         };
-        if is_given_up && self.voters.is_majority(agrees) {
+        if is_given_up && !is_applied && self.voters.is_majority(agrees) {
             sequencer.panicked.retain(|_, it| it.0 != index);
             self.append(EntryKind::Skip(index));
         }
@@ -343,6 +389,7 @@ impl Replica {
     /// Has the state replaced by the log's snapshot.
     pub(super) fn load(&mut self) {
         self.applier.reset(&self.log, &self.config);
+        self.config.stored = 0;
         self.digests.clear();
         self.comparisons.forget_running();
         // A snapshot that ends meanwhile would be ahead of the state.
@@ -398,6 +445,7 @@ impl Replica {
 
     /// Empties the log, and forgets the snapshots that are in progress.
     pub(super) fn drop_log(&mut self) {
+        self.comparisons.was_in_doubt = false;
         self.rebase(None);
         self.applier.reset(&self.log, &self.config);
         self.applier.compacted = None;

@@ -13,7 +13,7 @@ use ringwright_map::VecMap;
 
 use super::{Compaction, Replica};
 use crate::format::message::{Request, TermMessage};
-use crate::format::stored::EntryKind;
+use crate::format::stored::{Change, EntryKind};
 use crate::output::{CommandExcerpt, Output};
 
 /// The pause between two comparisons is this many times as long as the last digest has taken, so digests take 2 % of one core.
@@ -69,6 +69,8 @@ pub(super) struct Comparisons {
     equal: VecMap<u32, u64>,
     /// The members whose states differ from this member's state. The value is true once this member's state counts as the right one.
     differing: VecMap<u32, bool>,
+    /// True if the state was in doubt before a restart, and has neither been confirmed nor replaced since.
+    pub(super) was_in_doubt: bool,
     /// For each member that fetches a snapshot from here, the index of the log's last entry and the time when it first asked.
     transfers: VecMap<u32, (u64, Duration)>,
 }
@@ -178,6 +180,7 @@ impl Replica {
         let (Some(own), Some(command)) = (round.digest_of(self.config.me), &round.command) else {
             return;
         };
+        self.comparisons.was_in_doubt &= round.count(own) < 2;
         let digests: Vec<_> = round
             .digests
             .iter()
@@ -209,10 +212,19 @@ impl Replica {
 
     /// Returns true if this member's state differs from another member's state, and isn't known to be the right one.
     pub(super) fn is_in_doubt(&self) -> bool {
-        self.comparisons
-            .differing
-            .values()
-            .any(|is_right| !is_right)
+        self.comparisons.was_in_doubt
+            || self
+                .comparisons
+                .differing
+                .values()
+                .any(|is_right| !is_right)
+    }
+
+    /// Stores whether the state is in doubt, so that a restart doesn't make this member a donor again.
+    pub(super) fn save_doubt(&mut self) {
+        if self.log.is_in_doubt != self.is_in_doubt() {
+            self.save(Change::Doubt(self.is_in_doubt()));
+        }
     }
 
     /// Declares that this member's state is right, and that the states which differ from it now are wrong.
@@ -221,6 +233,8 @@ impl Replica {
             .differing
             .values_mut()
             .for_each(|is_right| *is_right = true);
+        self.comparisons.was_in_doubt = false;
+        self.save_doubt();
     }
 
     /// Notes a member's request for a snapshot, and asks for a comparison at its first request. Returns false if this member is no donor.

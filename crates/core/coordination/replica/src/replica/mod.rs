@@ -232,6 +232,7 @@ impl Replica {
             has_stopped: false,
             outputs: VecDeque::new(),
         };
+        replica.comparisons.was_in_doubt = replica.log.is_in_doubt && !replica.log.is_empty();
         replica.voters = replica.logged_voters();
         if replica.log.disk.is_none() {
             replica.disk = replica.random();
@@ -505,16 +506,17 @@ impl Replica {
         self.fill_log();
         self.report_stored();
         self.commit();
-        let following = self.phase.following().filter(|it| it.is_established());
-        if following.is_some() {
+        if self
+            .phase
+            .following()
+            .is_some_and(Following::is_established)
+        {
             self.failed_attempts = 0;
         }
         // Even without news, a state that was loaded meanwhile has to get the entries that were committed before.
-        let committed = following
-            .filter(|it| it.is_matched)
-            .map_or(0, |it| it.commit_index);
-        self.on_committed(committed.min(self.log.last().index));
+        self.on_committed(self.applicable_index());
         self.propose_voters();
+        self.save_doubt();
         self.compare_if_due();
         self.upgrade_if_ready();
         // The sequencer may just have appended an entry.
@@ -540,8 +542,7 @@ impl Replica {
     /// Returns true if the program is so slow that the entries that wait for it have used up their share of the memory.
     fn waits_for_state(&self) -> bool {
         let applier = &self.applier;
-        let unapplied = self.log.bytes().saturating_sub(applier.applied_bytes);
-        unapplied > self.config.buffer_bytes * UNAPPLIED_BUFFERS
+        self.unapplied_bytes() > self.config.buffer_bytes * UNAPPLIED_BUFFERS
             && applier.applied < applier.apply_limit
             && applier.stall.is_none()
     }
