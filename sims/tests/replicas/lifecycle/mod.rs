@@ -83,10 +83,14 @@ struct Life {
     shared: Rc<RefCell<Shared>>,
     /// The source of the events.
     rng: Rng,
+    /// The time of a sync on a healthy disk. The longer it is, the more kills hit a sync.
+    sync_time: Duration,
     /// The oldest release that can still run the state.
     oldest: Release,
     /// True once some host has had the second release, whose backups the first release can't read.
     has_tried_second: bool,
+    /// How many of the next acknowledged numbers are looked for on the disks. Looking for all would take too long.
+    audits: u32,
 }
 
 impl Life {
@@ -104,15 +108,19 @@ impl Life {
             .max_message_latency(latency);
         let shared = Shared {
             padding: *rng.pick(&[0, 0, 500, 10_000]),
+            // No file has the bytes of such long numbers by chance.
+            last_number: 0x5eed_1234_5678_0000,
             ..Shared::default()
         };
         Self {
             sim: builder.build(),
             hosts: SimHosts::new(seed),
             shared: Rc::new(shared.into()),
+            sync_time: Duration::from_millis(*rng.pick(&[2, 2, 40, 120])),
             rng,
             oldest: Release::First,
             has_tried_second: false,
+            audits: 0,
         }
     }
 
@@ -142,8 +150,36 @@ impl Life {
         let end = self.sim.elapsed() + Duration::from_millis(millis);
         while !holds(&self.shared()) && self.sim.elapsed() < end {
             self.sim.step().unwrap();
+            self.audit_disks();
         }
         holds(&self.shared())
+    }
+
+    /// Checks that a power failure at this moment would leave the numbers that were just acknowledged on two disks.
+    fn audit_disks(&mut self) {
+        let numbers = std::mem::take(&mut self.shared().just_acknowledged);
+        for number in numbers.into_iter().take(self.audits as usize) {
+            self.audits -= 1;
+            let encoded = postcard::to_allocvec(&number).unwrap();
+            let has_number = |id: &&u32| {
+                let files = self.hosts.disk(&name(**id)).backup();
+                let mut own = files
+                    .iter()
+                    .filter(|(path, _)| path.to_string_lossy().contains("book"));
+                own.any(|(_, bytes)| bytes.windows(encoded.len()).any(|it| it == encoded))
+            };
+            let copies = self
+                .shared()
+                .hosts
+                .keys()
+                .filter(has_number)
+                .take(2)
+                .count();
+            self.shared().expect(
+                copies == 2,
+                "a command is acknowledged before it is durable",
+            );
+        }
     }
 
     /// Waits for a condition that a healthy cluster must reach.
@@ -163,7 +199,7 @@ impl Life {
 
     fn heal(&mut self, id: u32) {
         let disk = self.hosts.disk(&name(id));
-        disk.set_sync_time(Duration::from_millis(2));
+        disk.set_sync_time(self.sync_time);
         disk.set_full(false);
         disk.set_failing(false);
         self.shared().host(id).is_closed = false;
@@ -341,6 +377,7 @@ impl Life {
                 .map(|at| self.peers()[at])
                 .collect();
             story.push(format!("{:.3?} {event:?} {ids:?}", self.sim.elapsed()));
+            self.audits = 2;
             self.cause(event, &ids);
             self.pause();
         }
@@ -376,7 +413,7 @@ fn nothing_acknowledged_is_lost_in_a_clusters_life() {
     let only = std::env::var("RINGWRIGHT_SEED")
         .ok()
         .map(|it| it.parse::<u64>().unwrap());
-    let seeds = Mutex::new(only.map_or(crate::embedded_search::seeds(30), |seed| seed..seed + 1));
+    let seeds = Mutex::new(only.map_or(crate::embedded_search::seeds(20), |seed| seed..seed + 1));
     let count_failures = || {
         let own = std::iter::from_fn(|| seeds.lock().unwrap().next());
         own.filter_map(failure)

@@ -101,6 +101,8 @@ pub(super) struct Shared {
     pub(super) last_number: u64,
     /// Each acknowledged number, by its position in the list.
     pub(super) acknowledged: BTreeMap<usize, u64>,
+    /// The numbers that were acknowledged in the present step of the simulation.
+    pub(super) just_acknowledged: Vec<u64>,
     /// The last number of the list at each index that a read has returned. A restore doesn't clear this table.
     pub(super) indexed: BTreeMap<u64, Option<u64>>,
     /// The host of the last backup, and the highest position that was acknowledged before that backup began.
@@ -233,6 +235,7 @@ impl Program {
             };
             if let Some(position) = self.checked(book.apply((number, padding)).await) {
                 let mut shared = self.shared.borrow_mut();
+                shared.just_acknowledged.push(number);
                 let is_free = shared.acknowledged.insert(position, number).is_none();
                 shared.expect(is_free, "an acknowledged command is lost");
             }
