@@ -3,38 +3,14 @@
 //! Files are only removed if their log has the history that the registry lists as deleted. So a later replica of the same name is safe.
 
 use std::collections::VecDeque;
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use ringwright_replica::format::log_file;
 use ringwright_runtime::{files, host};
 use ringwright_stack::coordination::View;
 use tokio::sync::watch;
 use tracing::warn;
 
-use super::open::{BUSY, CLAIM_ATTEMPTS, LOCK_PAUSE, STOPPED, log_path};
-use super::{log, snapshots};
-
-/// Removes a replica's files if its log has one of these histories. The caller holds the writers' lock.
-pub(super) fn remove_if_deleted(log: &Path, deleted: &[u64]) -> io::Result<()> {
-    if deleted.is_empty() {
-        return Ok(());
-    }
-    let bytes = files::read(log)?.unwrap_or_default();
-    let history = log_file::read(&bytes, 0)
-        .ok()
-        .and_then(|it| it.log.identity().history);
-    if history.is_some_and(|it| deleted.contains(&it)) {
-        // The log goes last, so that an interrupted removal is repeated.
-        let others =
-            snapshots::paths(log).chain([STOPPED, log::TRIPWIRE].map(|it| log.with_extension(it)));
-        others
-            .chain([log.to_owned()])
-            .try_for_each(|path| files::remove(&path))?;
-        files::sync_name(log)?;
-    }
-    Ok(())
-}
+use super::open::{BUSY, CLAIM_ATTEMPTS, LOCK_PAUSE, log_path, remove_if_deleted};
 
 /// Removes the files of a deleted replica once its last writes have ended. It gives up if the files stay locked, as they do if the name is
 /// in use again. Each start of the node tries once more.

@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ringwright_replica::format::backup::Manifest;
-use ringwright_replica::format::{FileKind, Unreadable};
+use ringwright_replica::format::{FileKind, Unreadable, log_file};
 use ringwright_replica::{Config, Consent, Log, LogCondition};
 use ringwright_runtime::files::{self, Lock};
 use ringwright_runtime::host;
@@ -17,11 +17,10 @@ use tokio::time::sleep;
 use tracing::{error, info, warn};
 
 use super::backup::Backup;
-use super::deletion::remove_if_deleted;
 use super::error::{OpenError, unreadable};
 use super::jobs::{replace_state, rescue};
-use super::log::LogFile;
-use super::snapshots::Snapshots;
+use super::log::{LogFile, TRIPWIRE};
+use super::snapshots::{self, Snapshots};
 use super::state::{DynMachine, Job, check_version};
 use crate::error::Ended;
 
@@ -39,7 +38,7 @@ const STORE_COMPARISON_PAUSE: Duration = Duration::from_secs(10);
 pub(super) const BUSY: &str = "busy";
 /// The extension of the marker file that says why a log was permanently excluded from the voters. Without that file, such a log would wait
 /// for a majority after each restart, and only learn the reason when it meets the other nodes again.
-pub(super) const STOPPED: &str = "stopped";
+const STOPPED: &str = "stopped";
 /// The contents of that marker file for each reason.
 const REASONS: [(&str, Ended); 3] = [
     ("diverged\n", Ended::Diverged),
@@ -76,6 +75,27 @@ fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Ended>> {
         return files::remove(&mark).map(|()| None);
     }
     Ok(found.map(|(_, why)| why))
+}
+
+/// Removes a replica's files if its log has one of these histories. The caller holds the writers' lock.
+pub(super) fn remove_if_deleted(log: &Path, deleted: &[u64]) -> io::Result<()> {
+    if deleted.is_empty() {
+        return Ok(());
+    }
+    let bytes = files::read(log)?.unwrap_or_default();
+    let history = log_file::read(&bytes, 0)
+        .ok()
+        .and_then(|it| it.log.identity().history);
+    if history.is_some_and(|it| deleted.contains(&it)) {
+        // The log goes last, so that an interrupted removal is repeated.
+        let others =
+            snapshots::paths(log).chain([STOPPED, TRIPWIRE].map(|it| log.with_extension(it)));
+        others
+            .chain([log.to_owned()])
+            .try_for_each(|path| files::remove(&path))?;
+        files::sync_name(log)?;
+    }
+    Ok(())
 }
 
 /// The lock that marks a replica as in use. It is released as soon as the replica ends.

@@ -6,13 +6,8 @@
 
 use alloc::collections::BTreeSet;
 
+pub use crate::format::stored::{DiskId, Generation};
 use crate::format::stored::{Voter, Voters};
-
-/// The identity of a log: a random number that is drawn when the log is created, or when it turns out to be a copy or damaged.
-pub type DiskId = u64;
-
-/// Dates a change of the voters. Later changes have greater generations, even after an operator has forced a shorter log to go on.
-pub type Generation = u128;
 
 impl Voters {
     /// Creates the voters of a replica that has no log yet.

@@ -9,7 +9,11 @@ use bytes::Bytes;
 use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
-use crate::voter::{DiskId, Generation};
+/// The identity of a log: a random number that is drawn when the log is created, or when it turns out to be a copy or damaged.
+pub type DiskId = u64;
+
+/// Dates a change of the voters. Later changes have greater generations, even after an operator has forced a shorter log to go on.
+pub type Generation = u128;
 
 /// Raft's term: the period in which one sequencer orders the entries. Later terms are greater, and no two terms are equal.
 #[derive(
