@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::format::stored::{
     Batch, Entry, History, LogCondition, Position, Snapshot, SnapshotFile, Term, Voters,
 };
-use crate::voter::{DiskId, Generation};
+use crate::format::stored::{DiskId, Generation};
 
 /// A message in a reliable stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
