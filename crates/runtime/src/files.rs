@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::host::{self, Disk};
+use crate::host::{self, Disk, FileMetadata};
 use crate::platform;
 use crate::private_files::{self, ignore_missing, with_path};
 
@@ -100,17 +100,6 @@ impl File {
             Self::Simulated(disk, path) => disk.metadata(path).is_some(),
         }
     }
-}
-
-/// A file's length, identity and last change, as the file system reports them.
-#[derive(Clone, Copy, Debug)]
-pub struct FileMetadata {
-    /// The length in bytes.
-    pub len: u64,
-    /// A number that identifies this file, and that a copy of the file doesn't share.
-    pub identity: u64,
-    /// When the file was last written, as the time since 1970.
-    pub modified: Option<std::time::Duration>,
 }
 
 /// A file lock, which keeps other processes out until it is dropped.

@@ -21,7 +21,6 @@ use tokio::task::JoinHandle;
 use tracing::Instrument;
 
 use crate::BoxFuture;
-use crate::files::FileMetadata;
 
 /// How many bytes are kept of the original datagram that an ICMP error quotes.
 pub const QUOTED_LEN: usize = 16;
@@ -83,6 +82,17 @@ pub enum Report {
     TooLong(IpAddr, u32),
     /// Any other error from the network. It is ignored, because anybody can forge it and a real fault also shows as silence.
     Other,
+}
+
+/// A file's length, identity and last change, as the file system reports them.
+#[derive(Clone, Copy, Debug)]
+pub struct FileMetadata {
+    /// The length in bytes.
+    pub len: u64,
+    /// A number that identifies this file, and that a copy of the file doesn't share.
+    pub identity: u64,
+    /// When the file was last written, as the time since 1970.
+    pub modified: Option<Duration>,
 }
 
 /// A simulated disk. Calls take effect at once for this process. The time that they would take is spent in [`Disk::finish`].

@@ -11,8 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use ringwright_faults::Rng;
-use ringwright_runtime::files::FileMetadata;
-use ringwright_runtime::host;
+use ringwright_runtime::host::{self, FileMetadata};
 
 /// The files on a disk, as [`Disk::backup`] returns them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
