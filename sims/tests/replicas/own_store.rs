@@ -255,3 +255,95 @@ fn a_corrected_release_does_not_apply_a_command_that_was_skipped_in_its_absence(
     let third = lab.open(3, WithStorage(databases[2].clone()));
     assert_eq!(text(&mut lab, &third), "ab");
 }
+
+/// The database's next release, which hasn't changed the schema yet. The number is the version that it gives its snapshots.
+struct Upgraded(Database, u32);
+
+impl Storage for Upgraded {
+    type Command = String;
+    type Reply = usize;
+    type Checkpoint = View;
+    const VERSION: u32 = Database::VERSION + 1;
+
+    fn snapshot_version(&self) -> u32 {
+        self.1
+    }
+
+    fn apply(&mut self, index: u64, text: String) -> io::Result<usize> {
+        self.0.apply(index, text)
+    }
+
+    fn applied(&self) -> io::Result<u64> {
+        self.0.applied()
+    }
+
+    fn checkpoint(&mut self) -> io::Result<View> {
+        self.0.checkpoint()
+    }
+
+    fn restore(&mut self, index: u64, version: u32, snapshot: &mut dyn Read) -> io::Result<()> {
+        self.0.restore(index, version, snapshot)
+    }
+}
+
+/// Writes `a` to `N` stores, and reboots all hosts. Then it starts a bare majority with the next release, and writes `b`.
+fn upgrade_majority<const N: usize>(
+    lab: &mut Lab,
+    databases: &[Database; N],
+    snapshot_version: u32,
+) -> Vec<HostReplica<WithStorage<Upgraded>>> {
+    let hosts = || (1..).zip(databases.clone());
+    let old: Vec<_> = hosts()
+        .map(|(id, it)| lab.open(id, WithStorage(it)))
+        .collect();
+    lab.add(&old[0], "a").unwrap();
+    lab.pass(Duration::from_secs(1));
+    hosts().for_each(|(id, _)| lab.reboot(id));
+    let majority = hosts().take(N / 2 + 1);
+    let new: Vec<_> = majority
+        .map(|(id, it)| lab.open(id, WithStorage(Upgraded(it, snapshot_version))))
+        .collect();
+    lab.add(&new[0], "b").unwrap();
+    new
+}
+
+#[test]
+fn two_lagging_members_with_the_earlier_release_catch_up_from_upgraded_members() {
+    let (mut lab, databases) = (Lab::new(5, 1), <[Database; 5]>::default());
+    let _new = upgrade_majority(&mut lab, &databases, Upgraded::VERSION);
+    // The two meet each other before they meet the majority.
+    let paths = ["n1", "n2", "n3"]
+        .map(|new| [(new, "n4"), (new, "n5")])
+        .concat();
+    for &(new, old) in &paths {
+        lab.sim.partition(new, old);
+    }
+    let lagging = [4, 5].map(|id| lab.open(id, WithStorage(databases[id as usize - 1].clone())));
+    lab.pass(Duration::from_secs(2));
+    for &(new, old) in &paths {
+        lab.sim.repair(new, old);
+    }
+    for replica in &lagging {
+        assert_eq!(text(&mut lab, replica), "ab");
+    }
+}
+
+#[test]
+fn the_earlier_release_takes_an_upgraded_stores_snapshot_only_in_its_own_version() {
+    for version in [Database::VERSION, Upgraded::VERSION] {
+        let (mut lab, empty) = (Lab::new(3, 1), Database::default());
+        let _new = upgrade_majority(&mut lab, &<[Database; 3]>::default(), version);
+        lab.wipe(3);
+        let third = lab.open(3, WithStorage(empty.clone()));
+        let read = lab.call(&third, async |it| it.read(|_| ()).await);
+        let data = empty.0.lock().unwrap().current.1.clone();
+        if version == Database::VERSION {
+            assert_eq!((read, &*data), (Ok(()), "ab"));
+        } else {
+            assert!(
+                format!("{read:?}").contains("Outdated") && data.is_empty(),
+                "{read:?}"
+            );
+        }
+    }
+}

@@ -16,8 +16,7 @@ use ringwright_map::VecMap;
 use crate::Config;
 use crate::format::message::Consent;
 use crate::format::message::{Hello, Proposal};
-use crate::format::stored::{History, LogCondition, Term, Voters};
-use crate::voter::DiskId;
+use crate::format::stored::{DiskId, History, LogCondition, Term, Voters};
 
 /// The reason why a replica is unavailable: why no term can begin with the present members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

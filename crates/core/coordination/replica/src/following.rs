@@ -9,11 +9,10 @@ use core::time::Duration;
 use ringwright_map::VecMap;
 
 use crate::format::message::ReadIndex;
-use crate::format::stored::{Term, Voters};
+use crate::format::stored::{DiskId, Term, Voters};
 use crate::lease::Lease;
 use crate::probes::Probes;
 use crate::sequencer::Sequencer;
-use crate::voter::DiskId;
 
 /// A term that this member follows. The sequencer follows its own term.
 #[derive(Clone, Debug, Default, Hash)]

@@ -9,7 +9,7 @@
 use alloc::collections::VecDeque;
 use core::time::Duration;
 
-use crate::voter::DiskId;
+use crate::format::stored::DiskId;
 
 /// The most grants that the sequencer keeps. A read without a lease still has its answer after a round trip.
 const GRANTS_MAX: usize = 256;

@@ -61,13 +61,14 @@ pub use config::Config;
 pub use election::UnavailabilityReason;
 pub use format::message::Consent;
 pub use format::stored::{
-    Answer, Condition, Fence, Log, LogCondition, Record, RequestId, SnapshotFile, Voter, Voters,
+    Answer, Condition, DiskId, Fence, Generation, Log, LogCondition, Record, RequestId,
+    SnapshotFile, Voter, Voters,
 };
 pub use founding::Creation;
 pub use output::{CommandExcerpt, Output, Part, Stop};
 pub use replica::{Backup, Compaction, Replica, Status};
 pub use requests::ParseRequestIdError;
-pub use voter::{DiskId, Generation, Identity};
+pub use voter::Identity;
 
 /// State that is the same on every replica. Its snapshots are the caller's: see [`Output::Compact`] and [`Output::Load`].
 pub trait State {

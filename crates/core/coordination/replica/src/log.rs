@@ -9,10 +9,10 @@ use core::time::Duration;
 
 use crate::batch::Command;
 use crate::format::stored::{
-    Batch, Change, Entry, EntryKind, History, Log, LogCondition, Position, Record, Snapshot,
-    SnapshotFile, Voters,
+    Batch, Change, Entry, EntryKind, Generation, History, Log, LogCondition, Position, Record,
+    Snapshot, SnapshotFile, Voters,
 };
-use crate::voter::{Generation, Identity};
+use crate::voter::Identity;
 
 impl History {
     /// Returns the generation of a change of the voters that follows the entry with this index.

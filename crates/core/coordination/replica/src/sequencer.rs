@@ -7,9 +7,9 @@ use ringwright_map::VecMap;
 
 use crate::clock::Reading;
 use crate::format::message::Proposal;
+use crate::format::stored::DiskId;
 use crate::lease::Grants;
 use crate::tail::Tail;
-use crate::voter::DiskId;
 
 /// A node counts as the only writer once no other node has issued a command or a read for this long.
 const SOLE_WRITER_TIME: Duration = Duration::from_secs(1);

@@ -6,8 +6,7 @@
 
 use alloc::collections::BTreeSet;
 
-pub use crate::format::stored::{DiskId, Generation};
-use crate::format::stored::{Voter, Voters};
+use crate::format::stored::{DiskId, Generation, Voter, Voters};
 
 impl Voters {
     /// Creates the voters of a replica that has no log yet.

@@ -11,9 +11,9 @@ use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
 use crate::format::stored::{
-    Batch, Entry, History, LogCondition, Position, Snapshot, SnapshotFile, Term, Voters,
+    Batch, DiskId, Entry, Generation, History, LogCondition, Position, Snapshot, SnapshotFile,
+    Term, Voters,
 };
-use crate::format::stored::{DiskId, Generation};
 
 /// A message in a reliable stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

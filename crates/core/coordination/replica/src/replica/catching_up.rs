@@ -182,9 +182,14 @@ impl Replica {
                 .get(node)
                 .is_none_or(|it| it.version <= self.config.version)
         };
-        // A donor that is still catching up itself is better than a donor whose snapshot this replica couldn't read.
-        let has_log = |node: &u32| {
-            *node != self.config.me && self.hellos.get(node).is_some_and(|it| it.id().is_some())
+        // A donor that is still catching up itself is better than a donor whose snapshot this replica couldn't read. But its log must be
+        // later than ours, or two such members would wait for each other.
+        let has_later_log = |node: &u32| {
+            *node != self.config.me
+                && self
+                    .hellos
+                    .get(node)
+                    .is_some_and(|it| it.last > self.log.last())
         };
         if donors.iter().any(is_readable) {
             donors.retain(is_readable);
@@ -197,7 +202,7 @@ impl Replica {
                 .members
                 .iter()
                 .copied()
-                .filter(|node| has_log(node) && is_readable(node));
+                .filter(|node| has_later_log(node) && is_readable(node));
             donors = Some(older.collect::<Vec<_>>())
                 .filter(|it| !it.is_empty())
                 .unwrap_or(donors);

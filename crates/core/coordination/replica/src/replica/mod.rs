@@ -26,14 +26,13 @@ use crate::election::Ballot;
 use crate::following::Following;
 use crate::format::message::{Hello, Message, TermMessage};
 use crate::format::stored::{
-    Change, Log, LogCondition, Record, Snapshot, SnapshotFile, Term, Voters,
+    Change, DiskId, Log, LogCondition, Record, Snapshot, SnapshotFile, Term, Voters,
 };
 use crate::links::Links;
 use crate::log::to_usize;
 use crate::output::{Output, Stop};
 use crate::probes::Damping;
 use crate::tail::Tail;
-use crate::voter::DiskId;
 use applying::Applier;
 pub use applying::{Backup, Compaction};
 use catching_up::Fetching;

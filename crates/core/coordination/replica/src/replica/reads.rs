@@ -12,9 +12,9 @@ use core::time::Duration;
 use super::Replica;
 use crate::following::{Following, ReadBarrier};
 use crate::format::message::{Probe, Purpose, ReadIndex, Signal, SignalKind};
+use crate::format::stored::DiskId;
 use crate::lease::Lease;
 use crate::output::Output;
-use crate::voter::DiskId;
 
 impl Replica {
     /// Requests [`Output::Read`] with this number once the state has everything that is committed now.

@@ -15,10 +15,9 @@ use crate::election::{Ballot, Election, UnavailabilityReason, members_of};
 use crate::following::Following;
 use crate::format::message::Consent;
 use crate::format::message::{Admission, Hello, Message, Proposal};
-use crate::format::stored::{Change, LogCondition, Term, Voters};
+use crate::format::stored::{Change, DiskId, LogCondition, Term, Voters};
 use crate::founding::Creation;
 use crate::output::{Output, Stop};
-use crate::voter::DiskId;
 
 /// How long a proposer waits for the hellos of all members. After that, the hellos of a majority suffice.
 const GRACE: Duration = Duration::from_millis(100);
