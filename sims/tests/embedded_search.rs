@@ -2,22 +2,20 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::replica::OpenError;
 use ringwright::{ClusterError, Node, Replica};
-use ringwright_turmoil::{FaultKind, Roster, Search, Trial};
+use ringwright_turmoil::{FaultKind, Roster, Search, Trial, shutdown_signal};
 use tokio::time::{sleep, timeout};
-use tracing_subscriber::EnvFilter;
-use tracing_subscriber::fmt::format::Writer;
-use tracing_subscriber::util::SubscriberInitExt;
 use turmoil::Sim;
 
 use crate::ledger::{Audit, Command, Ledger, now};
 
+/// The real time for one seed. Our tests are hardly optimised, and may share a processor with several builds.
+pub(crate) const TIME_LIMIT: Duration = Duration::from_mins(20);
 /// The longest time without progress on a healthy host, if the network and the disks are fast.
 const STANDSTILL_MAX: Duration = Duration::from_secs(12);
 /// The token rotations that are added to that limit, enough for two new rings and terms.
@@ -78,6 +76,10 @@ impl Program {
             if let Ok(node) = builder.start().await {
                 tokio::select! {
                     biased;
+                    () = shutdown_signal() => {
+                        node.leave().await;
+                        return Ok(());
+                    }
                     () = self.use_ledger(&node) => {}
                     _ = self.own(&node) => {}
                     _ = self.operate(&node) => {}
@@ -279,29 +281,11 @@ impl Observations {
     }
 }
 
-/// Prints the nodes' logs with the simulated time until the result is dropped, if `RUST_LOG` is set.
-pub(crate) fn show_logs() -> Option<impl Sized> {
-    EnvFilter::try_from_default_env().ok().map(|filter| {
-        let time: fn(&mut Writer<'_>) -> fmt::Result = |out| {
-            write!(
-                out,
-                "{:8.3}",
-                turmoil::sim_elapsed().unwrap_or_default().as_secs_f64()
-            )
-        };
-        let log = tracing_subscriber::fmt()
-            .with_timer(time)
-            .with_target(false);
-        log.with_env_filter(filter).set_default()
-    })
-}
-
 fn trial(trial: &mut Trial) -> turmoil::Result {
     let (mut sim, notes) = (
         trial.builder().build(),
         Rc::<RefCell<Observations>>::default(),
     );
-    let _log = show_logs();
     let hosts = if trial.seed() % 4 == 1 { 5 } else { 3 };
     let names: Vec<String> = (1..=hosts).map(|id| format!("n{id}")).collect();
     let is_large = trial.seed() % 16 == 2 && trial.latency() < Duration::from_millis(10);
@@ -425,5 +409,8 @@ fn a_program_keeps_its_promises_under_all_faults() {
         FaultKind::REPLACEMENTS,
     ]
     .concat();
-    Search::new(seeds(5)).faults(&kinds).run(trial);
+    let search = Search::new(seeds(5)).faults(&kinds).time_limit(TIME_LIMIT);
+    let summary = search.try_run(trial).unwrap();
+    println!("{summary}");
+    assert_eq!(summary.difference, None);
 }

@@ -8,7 +8,7 @@ struct Worker(Option<JoinHandle<()>>);
 
 impl Agent for Worker {
     async fn start(&mut self, guard: Guard) -> Result {
-        self.0 = Some(ringwright::spawn(async move {
+        self.0 = Some(tokio::spawn(async move {
             println!("the worker has started with token {}", guard.token());
             guard.ending().await; // real work checks `guard.is_valid()` before each action
             println!("the worker has stopped");

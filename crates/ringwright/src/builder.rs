@@ -14,6 +14,7 @@ use ringwright_knet::NODES_MAX;
 use ringwright_map::VecMap;
 use ringwright_runtime::{
     BoundKnet, BoxFuture, Driver, FileStore, MemoryStore, NodeThread, StartError, Store, host,
+    observer,
 };
 use ringwright_stack::api::quorum::{self, Quorum};
 use ringwright_stack::quorum::Options;
@@ -349,6 +350,7 @@ impl Builder {
     fn launch_boxed(self) -> BoxFuture<'static, Result<Node, BuildError>> {
         let span = info_span!("node", id = self.me);
         let start = async move {
+            observer::tell(observer::Event::NodeStarts);
             let thread = NodeThread::start(self.me).map_err(BuildError::Thread)?;
             let places = self.parse_peers().map_err(BuildError::Invalid)?;
             let event_loop = EventLoop {

@@ -49,7 +49,7 @@
 //! # Testing
 //! [`Builder::socket`] starts real nodes on ports that the system chooses.
 //!
-//! The crate `ringwright-turmoil` runs your program unchanged on simulated hosts. Start its tasks with [`spawn`].
+//! The crate `ringwright-turmoil` runs your program unchanged on simulated hosts. The marks in [`simulation`] help it to aim its faults.
 
 #![warn(clippy::missing_errors_doc)]
 
@@ -68,6 +68,13 @@ pub mod replica;
 #[cfg(feature = "resources")]
 pub mod resource;
 mod secret;
+pub mod simulation;
+
+/// The receiver with which a program watches members, placement and replicas.
+pub mod watch {
+    #[doc(inline)]
+    pub use ringwright_runtime::watch::{Closed, Receiver};
+}
 
 pub use address::Address;
 pub use builder::{BuildError, Builder};
@@ -91,9 +98,6 @@ pub use ringwright_stack::ring::FailureDetection;
 pub use secret::key_file;
 
 /// Spawns a task on tokio's current runtime, like [`tokio::spawn`], within the current `tracing` span.
-///
-/// On a real machine there is no other difference. On a host of `ringwright-turmoil`, the task also stops while its process is paused,
-/// and its panic fails the test. A task from `tokio::spawn` would keep running, and tokio would only print its panic.
 ///
 /// ```
 /// # tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {

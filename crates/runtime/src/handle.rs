@@ -13,7 +13,7 @@ use ringwright_stack::{
     Config, Event, GroupName, Input, Instant, KillReason, Node as Core, NodeId, QuorumCall,
     Rejected,
 };
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 
 use crate::clock::Clock;
 use crate::feed::{NodeEvent, Reader, Source};
@@ -65,7 +65,7 @@ pub struct NodeHandle {
     /// The directory for stored state, which is also the default directory for replicas.
     pub(crate) directory: Option<Arc<std::path::Path>>,
     /// Becomes `Some` when the node has ended.
-    pub(crate) ended: watch::Receiver<Option<Ended>>,
+    pub(crate) ended: crate::watch::Receiver<Option<Ended>>,
 }
 
 impl NodeHandle {

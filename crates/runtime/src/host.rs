@@ -26,7 +26,7 @@ use crate::BoxFuture;
 pub const QUOTED_LEN: usize = 16;
 
 /// A simulated machine.
-pub trait SimulatedMachine: Debug + Send + Sync {
+pub trait SimulatedMachine: Any + Debug + Send + Sync {
     /// Opens a UDP socket, or a socket for pings if the port is 0. Unless `may_fragment` is true, a datagram that exceeds the MTU causes a
     /// [`Report::TooLong`].
     ///
@@ -52,6 +52,9 @@ pub trait SimulatedMachine: Debug + Send + Sync {
 
     /// Returns `Pending` while the process is paused, and wakes the task when it resumes.
     fn poll_running(&self, cx: &mut Context<'_>) -> Poll<()>;
+
+    /// Counts a task from [`spawn`] until the result is dropped. A pause is much cheaper if the process has no other tasks.
+    fn count_task(&self) -> Arc<()>;
 
     /// Called when a task has panicked. tokio would only print the panic, but a simulation has to fail.
     fn on_panic(&self);
@@ -246,7 +249,12 @@ pub async fn in_process<T>(task: impl Future<Output = T>) -> T {
 pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
     // With a box, tokio's machinery for tasks is compiled once for each type of result, not once for each task.
     let task: BoxFuture<'static, T> = Box::pin(task);
-    tokio::spawn(in_process(task).in_current_span())
+    let counted = simulated().map(|host| host.count_task());
+    tokio::spawn(run_counted(task, counted).in_current_span())
+}
+
+async fn run_counted<T>(task: BoxFuture<'static, T>, _counted: Option<Arc<()>>) -> T {
+    in_process(task).await
 }
 
 /// Runs blocking file operations without blocking the runtime's other tasks.

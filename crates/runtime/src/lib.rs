@@ -37,6 +37,7 @@ mod knet;
 mod log;
 #[cfg(feature = "corosync-conf")]
 mod network;
+pub mod observer;
 mod optional;
 pub mod platform;
 pub mod private_files;
@@ -50,6 +51,7 @@ mod socket;
 mod statistics;
 mod store;
 mod udp;
+pub mod watch;
 
 pub use driver::{Driver, NodeThread, StartError};
 pub use ended::Ended;

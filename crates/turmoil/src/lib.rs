@@ -5,24 +5,37 @@
 //! | to | use |
 //! |---|---|
 //! | look for faults that make your program fail | [`Search`] |
+//! | test orderly stops and rolling upgrades | [`shutdown_signal`], [`is_upgraded`] |
 //! | cause faults by hand | [`SimHosts`], and each host's [`Disk`] |
 //! | run any test with many seeds, and replay the seed that fails | [`seeds()`] |
 //!
-//! Your tests also depend on `turmoil = "0.7"`. Start your program's tasks with `ringwright::spawn`. The guide
+//! Your tests also depend on `turmoil = "0.7"`. The guide
 //! `docs/simulating/your-program.md` has a complete example, and the rules that keep a run deterministic.
+//!
+//! On Linux, the default feature `seeded-getrandom` defines the C function `getrandom`, so that hash order follows from the seed. Threads
+//! outside a search still get the kernel's numbers. Turn the feature off if another crate defines the same function.
 
 #![warn(clippy::missing_errors_doc)]
 
 mod disk;
+mod entropy;
 mod hosts;
+mod logs;
+mod panics;
+mod pause;
+mod process;
+mod recorder;
 mod search;
 mod seeds;
 mod system;
+mod timeline;
+mod tunnel;
 
 pub use disk::{Disk, Files};
 pub use hosts::SimHosts;
+pub use process::{is_upgraded, shutdown_signal};
 pub use ringwright_faults::FaultKind;
-pub use search::{Failure, Fault, Roster, Search, Trial};
+pub use search::{Failure, Fault, Roster, Search, Summary, Trial};
 pub use seeds::seeds;
 
 /// The parts that ringwright's own simulations share with this crate. Any release may change them.

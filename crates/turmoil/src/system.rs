@@ -3,6 +3,7 @@
 //! [`System`] implements the interface that the production code calls instead of the real kernel. It has no network of its own: the
 //! simulator takes the packets that it sends, and hands it the packets that arrive.
 
+use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -12,16 +13,17 @@ use std::time::Duration;
 
 use ringwright_faults::Rng;
 use ringwright_runtime::host::{self, Endpoint, QUOTED_LEN, Report};
-use tokio::sync::watch;
+use ringwright_runtime::watch;
 
 use crate::disk::Disk;
+use crate::pause::{Pause, TaskBlocker};
 
 /// The longest IP packet that an interface sends.
 const MTU: u32 = 1500;
 /// How many bytes may wait in a socket before further datagrams are dropped.
 const BUFFER: usize = 4 << 20;
 /// The time of day at which simulations begin.
-const EPOCH: Duration = Duration::from_secs(1_700_000_000);
+pub(crate) const EPOCH: Duration = Duration::from_secs(1_700_000_000);
 
 /// An event that the machine passes to the simulator's network.
 #[derive(Debug)]
@@ -87,8 +89,10 @@ struct State {
     network: Option<Waker>,
     /// The tasks that wait while the process is paused; `None` while it runs.
     paused: Option<Vec<Waker>>,
-    /// True if a task of the process has panicked.
-    has_panicked: bool,
+    /// Pauses the tasks that don't come from ringwright; `None` while the machine is off.
+    blocker: Option<Arc<TaskBlocker>>,
+    /// The first panic of a task of the process.
+    panic: Option<String>,
     /// True while the process is being killed, which leaves the page cache as it is.
     keeps_power: bool,
     /// Host names that resolve to another address than the turmoil host of that name.
@@ -112,7 +116,11 @@ const CLOCK_STEP_SECONDS: u64 = 7;
 const CLOCK_STEP_SECONDS_MAX: u64 = 86_400;
 
 /// The conditions that a search changes on a machine while it runs.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug, Default)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the conditions are independent"
+)]
 pub(crate) struct Conditions {
     /// How many bytes per second the machine's link carries, if it is narrow.
     pub(crate) rate: Option<u32>,
@@ -120,6 +128,25 @@ pub(crate) struct Conditions {
     pub(crate) filters_pings: bool,
     /// True while a second process of the program runs beside the first.
     pub(crate) is_started_twice: bool,
+    /// True if the machine boots without starting its program.
+    pub(crate) is_idle: bool,
+    /// True if the program runs its next release.
+    pub(crate) is_upgraded: bool,
+    /// The hosts that get none of this machine's packets.
+    pub(crate) unreachable: Vec<IpAddr>,
+    /// The progress of an orderly stop.
+    pub(crate) process: Shutdown,
+}
+
+/// How far a process is in an orderly stop.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Shutdown {
+    /// True if the program has asked for the signal.
+    pub(crate) handles_signal: bool,
+    /// True once the signal has been sent.
+    pub(crate) has_signal: bool,
+    /// True once the program has returned after the signal.
+    pub(crate) has_exited: bool,
 }
 
 /// A handle to a machine's operating system, which outlives the machine's processes.
@@ -130,7 +157,9 @@ pub struct System {
     /// The machine's disk.
     pub disk: Arc<Disk>,
     /// The current conditions, which tasks can watch.
-    pub(crate) conditions: watch::Sender<Conditions>,
+    pub(crate) conditions: Arc<watch::Sender<Conditions>>,
+    /// The name of the host.
+    pub(crate) name: Arc<str>,
     /// The only address that sockets may have; `None` for any.
     address: Option<IpAddr>,
     /// How much faster than the simulation's clock this machine's clock runs, in parts per million.
@@ -153,7 +182,8 @@ impl System {
             outgoing: Vec::new(),
             network: None,
             paused: None,
-            has_panicked: false,
+            blocker: None,
+            panic: None,
             keeps_power: false,
             aliases: BTreeMap::new(),
             rng,
@@ -161,7 +191,8 @@ impl System {
         Self {
             state: Arc::new(Mutex::new(state)),
             disk: Arc::default(),
-            conditions: watch::Sender::default(),
+            conditions: Arc::default(),
+            name: Arc::default(),
             address,
             clock_error: i32::try_from(drawn).expect("the error is small"),
             clock_steps: None,
@@ -177,6 +208,22 @@ impl System {
         host::install(Arc::new(self.clone()))
     }
 
+    /// Returns the machine that is installed on the current runtime.
+    pub(crate) fn current() -> Option<Self> {
+        let machine: Arc<dyn Any + Send + Sync> = host::simulated()?;
+        machine.downcast_ref().cloned()
+    }
+
+    /// Prepares a new process on the current runtime. The caller has to run the result.
+    pub(crate) fn boot(&self) -> Arc<TaskBlocker> {
+        self.conditions
+            .send_modify(|it| it.process = Shutdown::default());
+        self.state()
+            .blocker
+            .insert(Arc::new(TaskBlocker::new()))
+            .clone()
+    }
+
     /// Returns what the machine has sent since the last call, oldest first.
     pub fn take_outgoing(&self) -> Vec<Outgoing> {
         std::mem::take(&mut self.state().outgoing)
@@ -185,7 +232,7 @@ impl System {
     /// Returns `Pending` until something is outgoing, or a task has panicked.
     pub(crate) fn poll_outgoing(&self, cx: &Context<'_>) -> Poll<()> {
         let mut state = self.state();
-        if state.outgoing.is_empty() && !state.has_panicked {
+        if state.outgoing.is_empty() && state.panic.is_none() {
             state.network = Some(cx.waker().clone());
             return Poll::Pending;
         }
@@ -227,7 +274,15 @@ impl System {
         self.state().aliases.insert(name.to_owned(), address);
     }
 
-    /// Stops the process's tasks, or lets them run again.
+    /// Stops all tasks of the process, or lets them run again.
+    pub(crate) fn set_pause(&self, pause: Option<Pause>) {
+        self.set_paused(pause.is_some());
+        if let Some(blocker) = &self.state().blocker {
+            blocker.set(pause);
+        }
+    }
+
+    /// Stops the tasks that run within [`host::in_process`], or lets them run again.
     pub fn set_paused(&self, is_paused: bool) {
         let mut state = self.state();
         if is_paused {
@@ -244,7 +299,25 @@ impl System {
 
     /// Returns true if a task of the process has panicked.
     pub fn has_panicked(&self) -> bool {
-        self.state().has_panicked
+        self.state().panic.is_some()
+    }
+
+    /// Describes the first panic.
+    pub(crate) fn panic_message(&self) -> String {
+        format!(
+            "a task on {} {}",
+            self.name,
+            self.state().panic.as_deref().unwrap_or_default()
+        )
+    }
+
+    /// Notes a panic, which ends the simulation.
+    pub(crate) fn note_panic(&self, description: &str) {
+        // The code that panics may hold the lock.
+        if let Ok(mut state) = self.state.try_lock() {
+            state.panic.get_or_insert_with(|| description.to_owned());
+            state.network.take().into_iter().for_each(Waker::wake);
+        }
     }
 
     /// Sets whether the machine keeps its power, and so its page cache, when its process ends.
@@ -255,7 +328,7 @@ impl System {
     /// Simulates a power failure after the process has ended, unless the process was only killed.
     pub fn switch_off(&self) {
         let mut state = self.state();
-        state.paused = None;
+        (state.paused, state.blocker) = (None, None);
         state.outgoing.clear();
         if state.keeps_power {
             self.disk.end_process(&mut state.rng);
@@ -325,10 +398,17 @@ impl host::SimulatedMachine for System {
         Poll::Pending
     }
 
+    fn count_task(&self) -> Arc<()> {
+        self.state()
+            .blocker
+            .as_ref()
+            .map(|it| it.own_tasks.clone())
+            .unwrap_or_default()
+    }
+
     fn on_panic(&self) {
-        let mut state = self.state();
-        state.has_panicked = true;
-        state.network.take().into_iter().for_each(Waker::wake);
+        self.state.clear_poison();
+        self.note_panic("panicked; the test's output has its message");
     }
 }
 

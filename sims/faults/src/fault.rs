@@ -75,7 +75,8 @@ impl Fault {
             .collect()
     }
 
-    /// Returns true if the fault affects the packets from host `from` to host `to`.
+    /// Returns true if the fault affects the packets from host `from` to host `to`. Only the caller knows which hosts are outside the
+    /// cluster, so the kinds that depend on that affect all paths of their host here.
     #[must_use]
     pub fn hits(&self, from: u32, to: u32) -> bool {
         use FaultKind as K;
@@ -94,6 +95,9 @@ impl Fault {
                 K::ShortQueue => host == if self.is_outbound() { from } else { to },
                 K::UnreliableNetwork => true,
                 K::Cut
+                | K::CutFromCluster
+                | K::CutFromOutside
+                | K::LostConnections
                 | K::OneLink
                 | K::Loss
                 | K::Unreliable

@@ -31,7 +31,6 @@ catalogue! {
     /// The host's process hardly gets the processor. In a search, it runs for 10 ms in every 50.
     Busy => "the process on {host} hardly gets the processor",
     /// The process is killed, and started again at the end. Its host refuses datagrams meanwhile.
-    #[doc(hidden)]
     Kill => "the process on {host} is killed",
     /// The process is killed, and started again at once.
     #[doc(hidden)]
@@ -57,8 +56,14 @@ catalogue! {
 
     // Networks.
 
-    /// The host is cut off from the other hosts, but not from clients.
+    /// The host is cut off from all other hosts. In a search, these include clients and databases.
     Cut => "{host} is cut off from the other hosts",
+    /// The host is cut off from the cluster's other nodes, but not from clients and databases.
+    CutFromCluster => "{host} is cut off from the other nodes only",
+    /// The host is cut off from clients and databases, but not from the cluster's other nodes.
+    CutFromOutside => "{host} is cut off from all but the other nodes",
+    /// A firewall forgets the host's open TCP connections, and silently drops their packets from then on. New connections work.
+    LostConnections => "a firewall forgets the TCP connections of {host}",
     /// The host is cut off from one other host.
     CutFromOne => "{host} is cut off from {other}",
     /// The host can send to the other hosts, but receives nothing from them.
@@ -90,8 +95,7 @@ catalogue! {
     /// One of the host's redundant knet links is cut.
     #[doc(hidden)]
     OneLink => "one link of {host} is cut",
-    /// A share of the host's packets is lost, in both directions.
-    #[doc(hidden)]
+    /// A share of the host's packets is lost, in both directions: 2, 10 or 30 %.
     Loss => "{host} loses packets",
     /// Most packets from the host to one other host are lost.
     #[doc(hidden)]
@@ -108,8 +112,7 @@ catalogue! {
     /// A share of all packets is lost, repeated or reordered.
     #[doc(hidden)]
     UnreliableNetwork => "all packets are lost, repeated and reordered",
-    /// The host's packets take longer, in both directions.
-    #[doc(hidden)]
+    /// The host's packets take longer, in both directions. In a search, they take up to 2 s longer.
     Delay => "the packets of {host} are delayed",
     /// Other traffic fills a queue on the way to the host.
     #[doc(hidden)]
@@ -117,9 +120,9 @@ catalogue! {
     /// All of the host's paths in one direction share a narrow link, whose queue drops the end of each burst.
     #[doc(hidden)]
     ShortQueue => "the packets of {host} pass a short queue",
-    /// A packet scanner delays the host's short datagrams by a millisecond, and its long datagrams by a second.
-    #[doc(hidden)]
-    LatePackets => "the long packets of {host} are late",
+    /// Some of the host's packets are overtaken by later packets. In a search, up to 30 % of them wait until the fault ends.
+    // In ringwright's other tests, a packet scanner delays short datagrams by a millisecond, and long datagrams by a second.
+    LatePackets => "some packets of {host} are late",
 
     // Disks.
 
@@ -160,9 +163,11 @@ catalogue! {
     /// The host is replaced by a machine from a clone of the whole cluster.
     #[doc(hidden)]
     Cloned => "a machine of a cloned cluster replaces {host}",
-    /// The process is shut down cleanly, and started again at the end.
-    #[doc(hidden)]
+    /// The process is shut down cleanly, and started again at the end. In a search, the program has 5 s after `shutdown_signal`.
     Stop => "the process on {host} is stopped",
+    /// One node after another is stopped, and started with the next release, for which `is_upgraded` is true. In half of these faults,
+    /// one node is upgraded and rolled back first.
+    Upgrade => "the nodes are upgraded one after another",
     /// The host runs corosync instead of ringwright.
     #[doc(hidden)]
     Corosync => "{host} runs corosync",
@@ -178,18 +183,27 @@ catalogue! {
 }
 
 impl FaultKind {
-    /// The faults of machines and networks that a search draws by default: crashes, pauses, busy hosts, cuts, narrow links, filtered pings,
-    /// and slow, full or failing disks. None of them damages stored data.
+    /// The faults that a search draws by default: power failures, kills, stops, upgrades, pauses, cuts, lost and late packets, lost
+    /// connections, and slow, full or failing disks. None of them damages stored data.
     pub const USUAL: &[Self] = &[
         Self::Crash,
         Self::Blackout,
         Self::Pause,
         Self::Stall,
         Self::Busy,
+        Self::Kill,
+        Self::Stop,
+        Self::Upgrade,
         Self::Cut,
+        Self::CutFromCluster,
+        Self::CutFromOutside,
         Self::CutFromOne,
         Self::SendOnly,
         Self::ReceiveOnly,
+        Self::Loss,
+        Self::Delay,
+        Self::LatePackets,
+        Self::LostConnections,
         Self::NarrowLink,
         Self::FilteredPings,
         Self::SlowDisk,
@@ -264,7 +278,13 @@ impl FaultKind {
         use FaultKind as K;
         matches!(
             self,
-            K::Cut | K::CutFromOne | K::SendOnly | K::ReceiveOnly | K::OneLink
+            K::Cut
+                | K::CutFromCluster
+                | K::CutFromOutside
+                | K::CutFromOne
+                | K::SendOnly
+                | K::ReceiveOnly
+                | K::OneLink
         ) || K::PARTIAL_CUTS.contains(&self)
     }
 
@@ -286,7 +306,10 @@ impl FaultKind {
             self,
             K::CutFromOne | K::LossyPath | K::SmallMtu | K::DuringChange
         );
-        let hits_all = matches!(self, K::Blackout | K::Resize | K::UnreliableNetwork);
+        let hits_all = matches!(
+            self,
+            K::Blackout | K::Resize | K::Upgrade | K::UnreliableNetwork
+        );
         !hits_pair && !hits_all && !K::PARTIAL_CUTS.contains(&self)
     }
 }

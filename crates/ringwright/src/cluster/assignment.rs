@@ -54,7 +54,7 @@ impl Node {
     /// let mut mine = node.assign("shards", 0..48).await?;
     /// // A real program calls `next` in a loop, for as long as it runs.
     /// let (shard, guard) = mine.next().await?;
-    /// ringwright::spawn(async move {
+    /// tokio::spawn(async move {
     ///     tokio::select! {
     ///         () = guard.ending() => {} // Dropping the guard lets the next owner start.
     ///         () = serve(shard) => {}

@@ -7,7 +7,7 @@ use std::time::Duration;
 use ringwright_map::VecMap;
 use ringwright_replica::Fence;
 use ringwright_runtime::clock::Clock;
-use tokio::sync::watch;
+use ringwright_runtime::{observer, watch};
 use tokio::time::sleep_until;
 
 use super::candidacy::CandidacyHandle;
@@ -45,6 +45,15 @@ pub(super) struct Ownership {
 pub(super) type Ownerships = VecMap<u64, Arc<Ownership>>;
 
 impl Ownership {
+    /// Tells a search that this ownership has begun or ended.
+    pub(super) fn tell_observer(&self, is_held: bool) {
+        observer::tell(observer::Event::Ownership {
+            group: &self.group,
+            key: &self.key,
+            token: is_held.then_some(self.fence.token),
+        });
+    }
+
     /// Returns true if the lease hasn't expired and the item hasn't been lost.
     pub(super) fn is_valid(&self) -> bool {
         self.clock.elapsed() < *self.until.borrow() && *self.phase.borrow() != Phase::Lost

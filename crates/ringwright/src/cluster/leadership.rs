@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_cluster::{Candidacy, Command, Owner, Registry, Shard};
-use tokio::sync::watch;
+use ringwright_runtime::watch;
 
 use super::candidacy::CandidacyHandle;
 use super::error::ClusterError;

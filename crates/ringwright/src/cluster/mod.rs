@@ -19,9 +19,9 @@ use std::time::Duration;
 
 use ringwright_cluster::{Candidacy, Command, Profile, Registry, ReplicaChange};
 use ringwright_map::VecMap;
-use ringwright_runtime::{BoxFuture, host};
+use ringwright_runtime::{BoxFuture, host, watch};
 use ringwright_stack::coordination::{Input, ReplicaId, Start};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 use tracing::Instrument;
 
 pub use assignment::{Assigning, Assignment};

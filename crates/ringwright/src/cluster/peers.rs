@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use ringwright_cluster::Command;
 use ringwright_replica::Voters;
+use ringwright_runtime::watch;
 use ringwright_stack::NodeId;
 use ringwright_stack::coordination::{ClusterInput, View};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::DATA_MAX;

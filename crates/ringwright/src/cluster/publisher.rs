@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use ringwright_cluster::{Loss, Registry};
 use ringwright_runtime::clock::Clock;
-use ringwright_runtime::host;
+use ringwright_runtime::{host, observer, watch};
 use ringwright_stack::coordination::{ClusterInput, Output, View};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use tracing::{error, info, warn};
 
 use super::guard::{Ownership, Ownerships, Phase};
@@ -68,6 +68,7 @@ impl Drop for Publisher {
         let published = self.ownerships.send_replace(Ownerships::new());
         for ownership in published.values() {
             ownership.phase.send_replace(Phase::Lost);
+            ownership.tell_observer(false);
         }
         self.registry.send_replace(None);
         self.members.send_modify(|members| {
@@ -123,6 +124,7 @@ impl Publisher {
                     until,
                     clock: self.clock,
                 };
+                ownership.tell_observer(true);
                 self.ownerships_mut().insert(token, Arc::new(ownership));
             }
             Output::Recalled(token) => {
@@ -138,6 +140,7 @@ impl Publisher {
             Output::Lost(token, why) => {
                 let ownership = self.ownerships_mut().remove(&token).expect("it was won");
                 ownership.phase.send_replace(Phase::Lost);
+                ownership.tell_observer(false);
                 let group = &ownership.group;
                 if why == Loss::Released {
                     info!("{group}: this node has released its ownership (fencing token {token})");
@@ -221,7 +224,12 @@ impl Publisher {
             .members
             .send_if_modified(|known| std::mem::replace(known, members) != *known)
         {
-            self.members.borrow().record(self.me);
+            let members = self.members.borrow();
+            members.record(self.me);
+            observer::tell(observer::Event::Members {
+                present: &members.present,
+                is_quorate: members.is_quorate,
+            });
         }
     }
 

@@ -7,7 +7,7 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::watch;
+use ringwright_runtime::watch;
 
 use super::error::ChangesError;
 use super::state::Machine;

@@ -5,9 +5,8 @@
 use std::collections::VecDeque;
 use std::path::PathBuf;
 
-use ringwright_runtime::{files, host};
+use ringwright_runtime::{files, host, watch};
 use ringwright_stack::coordination::View;
-use tokio::sync::watch;
 use tracing::warn;
 
 use super::open::{BUSY, CLAIM_ATTEMPTS, LOCK_PAUSE, log_path, remove_if_deleted};

@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use ringwright_cluster::Registry;
 use ringwright_replica::{Condition, Identity, Status};
-use ringwright_runtime::{BoxFuture, RequestError};
+use ringwright_runtime::{BoxFuture, RequestError, watch};
 use ringwright_stack::coordination::{Input, Open, ReplicaId, group_name};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::timeout;
 
 use super::callers::{Caller, Callers};

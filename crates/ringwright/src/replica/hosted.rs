@@ -13,11 +13,11 @@ use ringwright_cluster::Registry;
 use ringwright_map::VecMap;
 use ringwright_replica::format::backup::Manifest;
 use ringwright_replica::{Backup, Condition, Failure, Output, Stop, Voters};
-use ringwright_runtime::host;
+use ringwright_runtime::{host, observer, watch};
 use ringwright_stack::coordination::{
     self, Coordinator, Input, Outcome, ReplicaId, ReplicaInput, Report,
 };
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use tracing::{error, info, warn};
 
 use super::callers::{Caller, Callers, Reply};
@@ -226,6 +226,7 @@ impl HostedReplica {
         } = &mut self.gathered;
         let (commands, reads, peeks) = (take(commands), take(reads), take(peeks));
         if !commands.is_empty() {
+            self.tell_observer(observer::Event::CommandsSent);
             inputs.push_back(Input::Replica(id, ReplicaInput::Commands(commands)));
         }
         if !reads.is_empty() {
@@ -241,6 +242,13 @@ impl HostedReplica {
     /// Registers this turn's callers, now that the sans-IO node has numbered their commands. `last` is the number of the last command.
     pub(crate) fn on_commands_issued(&mut self, last: u64) {
         self.callers.add(last, take(&mut self.gathered.callers));
+    }
+
+    /// Tells a search about a replica of the program. The registry is not the program's work.
+    fn tell_observer(&self, event: observer::Event<'_>) {
+        if self.worker.is_some() {
+            observer::tell(event);
+        }
     }
 
     fn send_work(&self, work: Work) {
@@ -333,9 +341,11 @@ impl HostedReplica {
                 } else {
                     format!(", or one before it and after command {equal},")
                 };
-                error!(
+                let text = format!(
                     "{name}: {command}{range} has had another effect on node {node}: `apply` isn't deterministic, or a state is damaged"
                 );
+                error!("{text}");
+                observer::tell(observer::Event::ReplicasDiffer(&text));
             }
             Output::NoDonor(node) => error!(
                 "{name} gives node {node} no snapshot, because its state differs from another node's. If this copy is the right one, call `Replica::trust` here"
@@ -406,7 +416,10 @@ impl HostedReplica {
     /// Handles a report of the coordinator about this replica: a change of its availability, a timeout, or the end of a call.
     pub(crate) fn on_report(&mut self, report: Report, core: &Coordinator) {
         match report {
-            Report::Serves(true) => info!("{} is ready for commands", self.name),
+            Report::Serves(true) => {
+                info!("{} is ready for commands", self.name);
+                self.tell_observer(observer::Event::ReplicaReady);
+            }
             Report::Serves(false) => info!("{} pauses commands", self.name),
             Report::Unavailable => {
                 let waiting = self.waiting_reason(core);

@@ -4,7 +4,7 @@
 //! Each job reports its result to the replica as a [`JobResult`] message.
 
 use std::io::{self, Write};
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use bytes::Bytes;
 use ringwright_replica::format::FileKind;
 use ringwright_replica::format::backup::Manifest;
 use ringwright_replica::{Compaction, Part, Record, Replica, SnapshotFile as Id};
-use ringwright_runtime::{files, host};
+use ringwright_runtime::{files, host, observer};
 use ringwright_stack::coordination::ReplicaInput;
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
@@ -42,7 +42,7 @@ fn panicked() -> Ended {
 
 /// Runs a job, and returns the message that reports its end.
 fn finish(job: FileJob) -> Option<Message> {
-    match catch_unwind(AssertUnwindSafe(job)) {
+    match observer::catch_panic(AssertUnwindSafe(job)) {
         Ok(done) => done.map(|done| Message::Done(Box::new(done))),
         Err(_) => Some(Message::Stop(panicked())),
     }
@@ -105,7 +105,7 @@ impl SnapshotThread {
         &self,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Ended> {
-        let job = || catch_unwind(AssertUnwindSafe(job)).ok();
+        let job = || observer::catch_panic(AssertUnwindSafe(job)).ok();
         let result = if let Some(thread) = self.sender() {
             let (done, result) = oneshot::channel();
             // The thread runs as long as it has a sender, and the caller may be gone.

@@ -27,7 +27,7 @@ use std::fmt;
 use std::future::IntoFuture;
 use std::io;
 use std::marker::PhantomData;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -38,8 +38,8 @@ pub use ringwright_replica::{
     CommandExcerpt, Failure, LogCondition, ParseRequestIdError, RequestId, Status,
     UnavailabilityReason,
 };
-use ringwright_runtime::{BoxFuture, host};
-use tokio::sync::{oneshot, watch};
+use ringwright_runtime::{BoxFuture, host, observer, watch};
+use tokio::sync::oneshot;
 use tracing::Instrument;
 
 pub use crate::error::Waiting;
@@ -562,7 +562,7 @@ impl<S: Machine> Replica<S> {
         let (reply, answer) = oneshot::channel();
         let query = move |state: Result<(u64, &dyn DynMachine), ApplyError>| {
             let result = state.map(|(index, state)| {
-                catch_unwind(AssertUnwindSafe(|| (index, read(state.as_type()))))
+                observer::catch_panic(AssertUnwindSafe(|| (index, read(state.as_type()))))
             });
             // The caller may be gone.
             let _ = reply.send(result);

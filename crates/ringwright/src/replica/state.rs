@@ -7,12 +7,13 @@ use std::any::Any;
 use std::cell::Cell;
 use std::io::{self, Read, Write};
 use std::ops::Deref;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_cluster::{Command, Refusal, Registry};
 use ringwright_replica::{Compaction, Context, Failure, Timer};
+use ringwright_runtime::observer;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -621,7 +622,7 @@ impl<S: Machine> DynMachine for S {
             return None;
         };
         let encode = |reply| postcard::to_allocvec(&reply).unwrap_or_default();
-        Some(catch_unwind(AssertUnwindSafe(|| {
+        Some(observer::catch_panic(AssertUnwindSafe(|| {
             self.execute(index, context, command).map(encode)
         })))
     }
@@ -748,7 +749,7 @@ impl ringwright_replica::State for Applier {
     fn timer(&self) -> Option<Timer> {
         let state = self.state.as_ref()?;
         // The method can't have changed the state. Stopping would stop all replicas, and again after each restart.
-        let timer = catch_unwind(AssertUnwindSafe(|| state.encoded_timer()));
+        let timer = observer::catch_panic(AssertUnwindSafe(|| state.encoded_timer()));
         if !self.has_timer_panicked.replace(timer.is_err()) && timer.is_err() {
             tracing::error!(
                 "the state's method `timer` has panicked, so the state isn't woken until that method succeeds again"

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ringwright_replica::{Apply, Context, Failure, State, Timer};
-use ringwright_runtime::host;
-use tokio::sync::{mpsc, watch};
+use ringwright_runtime::{host, observer, watch};
+use tokio::sync::mpsc;
 
 use super::callers::Callers;
 use super::changes::{EncodedChange, History};
@@ -133,6 +133,7 @@ impl Worker {
             thread: SnapshotThread::default(),
             has_panicked: false,
         };
+        observer::tell(observer::Event::ReplicaOpened);
         host::spawn(worker.run(work));
         sender
     }
@@ -192,6 +193,7 @@ impl Worker {
         } else {
             Message::Applied(Box::new(applied), failure)
         });
+        observer::tell(observer::Event::CommandsAnswered(answers.len()));
         self.callers.answer(answers);
     }
 

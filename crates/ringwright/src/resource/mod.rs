@@ -44,10 +44,10 @@ use ringwright_map::VecMap;
 use ringwright_node::internal::{Declaration, Supervisor, explain};
 #[doc(inline)]
 pub use ringwright_node::{Constraint, Explanation, INFINITY, Placement, Resource};
-use ringwright_runtime::{BoundKnet, Driver, NodeThread, StartError, Store, host};
+use ringwright_runtime::{BoundKnet, Driver, NodeThread, StartError, Store, host, watch};
 use ringwright_stack::Config;
 use ringwright_stack::manager::Settings;
-use tokio::sync::{Mutex, mpsc, oneshot, watch};
+use tokio::sync::{Mutex, mpsc, oneshot};
 
 use crate::address::ParsedAddress;
 use crate::{Builder, ClusterError, Node, Quorum, Refusal};

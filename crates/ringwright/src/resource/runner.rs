@@ -9,9 +9,9 @@ use std::time::Duration;
 use ringwright_node::internal::Supervisor;
 use ringwright_node::{Event, Outcome, Output, Placement, Task, TaskId};
 use ringwright_runtime::clock::Clock;
-use ringwright_runtime::{BoxFuture, ProgramResources, host};
+use ringwright_runtime::{BoxFuture, ProgramResources, host, observer, watch};
 use ringwright_stack::manager::{self, Manager};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tracing::{error, warn};
 
@@ -158,6 +158,11 @@ impl Runner {
             Task::Monitor { resource } => (Call::Monitor, resource),
             Task::Fence { node } => return self.fence(id, node, limit),
         };
+        match &call {
+            Call::Start(guard) => tell_observer(&resource, Some(guard.token)),
+            Call::Stop => tell_observer(&resource, None),
+            Call::Monitor => {}
+        }
         let outcome = match self
             .agents
             .get(&resource)
@@ -248,6 +253,15 @@ impl Drop for Runner {
             placement.standby.clear();
         });
     }
+}
+
+/// Tells a search that a resource starts with this fencing token, or stops.
+fn tell_observer(resource: &str, token: Option<u64>) {
+    observer::tell(observer::Event::Ownership {
+        group: &format!("resource {resource}"),
+        key: &[],
+        token,
+    });
 }
 
 /// Makes the calls of one agent, until the node has ended. Then stops the resource if it is still started.

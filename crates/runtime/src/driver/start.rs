@@ -236,7 +236,8 @@ impl<T: Transport> Driver<T> {
         let me = config.me();
         let (outbox, inbox) = channels();
         let feed = Feed::new();
-        let (ended_tx, ended) = watch::channel(None);
+        let ended_tx = crate::watch::Sender::new(None);
+        let ended = ended_tx.subscribe();
         let clock = Clock::start();
         let handle = NodeHandle {
             me,
@@ -290,7 +291,7 @@ impl<T: Transport> Driver<T> {
     }
 
     /// Runs the event loop on the current runtime, reports its end, and then ends its thread.
-    fn spawn(self, thread: NodeThread, ended: watch::Sender<Option<Ended>>) {
+    fn spawn(self, thread: NodeThread, ended: crate::watch::Sender<Option<Ended>>) {
         host::spawn(async move {
             ended.send_replace(Some(self.run().await));
             drop(thread);

@@ -1,68 +1,46 @@
 //! [`Search`], which runs a test under the random faults of many seeds, on all cores.
 //!
-//! If a seed fails, the search removes one fault after another to find the faults that the failure needs, and prints a command that replays
-//! them.
+//! If a seed fails, the search repeats it (`run`), reduces it (`shrink`), and reports it (`failure`, `page`).
 
+mod failure;
 mod fault;
+mod machines;
+mod network;
+mod page;
+mod run;
+mod schedule;
+mod shrink;
+mod summary;
+mod text;
+mod traffic;
 mod trial;
+mod variant;
 
-use std::collections::BTreeMap;
 use std::ops::Range;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
-use std::{fmt, thread};
+use std::thread;
+use std::time::{Duration, Instant};
 
 use ringwright_faults::FaultKind;
 
-use crate::seeds::{self, SEED};
+use crate::seeds;
+pub use failure::Failure;
 pub use fault::Fault;
-pub use trial::{Roster, Trial};
+pub use machines::Roster;
+use run::{Run, Runner, Test, announce};
+pub use summary::Summary;
+pub use trial::Trial;
+use variant::{FAULTS, Variant};
 
-/// The environment variable that selects some of a seed's faults, by their numbers.
-const FAULTS: &str = "RINGWRIGHT_FAULTS";
-
-/// A seed that fails, reduced to the faults that the failure needs. Its `Display` output ends with the command that replays it.
-#[derive(Clone, Debug, thiserror::Error)]
-pub struct Failure {
-    /// The seed.
-    pub seed: u64,
-    /// The test's error or panic.
-    pub error: String,
-    /// The faults that the failure needs.
-    pub faults: Vec<Fault>,
-    /// The network's latency, and the time that a sync takes.
-    world: [Duration; 2],
-    /// The command that runs the test.
-    command: String,
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { seed, error, .. } = self;
-        let [latency, sync] = self.world.map(|it| it.as_millis());
-        writeln!(f, "seed {seed} fails: {error}")?;
-        let faults = match self.faults.len() {
-            0 => "without any fault".to_owned(),
-            1 => "after this fault:".to_owned(),
-            count => format!("after these {count} faults:"),
-        };
-        writeln!(
-            f,
-            "with a latency of {latency} ms and syncs of {sync} ms, {faults}"
-        )?;
-        for fault in &self.faults {
-            writeln!(f, "  {fault}")?;
-        }
-        let numbers: Vec<_> = self.faults.iter().map(|it| it.number.to_string()).collect();
-        write!(
-            f,
-            "replay: {SEED}={seed} {FAULTS}={} {}",
-            numbers.join(","),
-            self.command
-        )
-    }
-}
+/// The default of [`Search::time_limit`].
+const TIME_LIMIT: Duration = Duration::from_mins(1);
+/// The first so many seeds are run twice.
+const REPEATED_FIRST: u64 = 2;
+/// After them, one seed in so many is run twice.
+const REPEATED_INTERVAL: u64 = 50;
+/// The real time between two reports of progress.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Runs a test once for each seed, on all cores, and injects the faults that the seed selects.
 ///
@@ -96,13 +74,29 @@ pub struct Search {
     seeds: Range<u64>,
     /// The kinds of fault to draw from.
     kinds: Vec<FaultKind>,
+    /// The conditions that some seed has to reach.
+    required: Vec<&'static str>,
+    /// The real time that one run may take.
+    time_limit: Duration,
 }
 
 impl Search {
     /// Searches these seeds, or only the one in the environment variable `RINGWRIGHT_SEED`.
+    ///
+    /// # Panics
+    /// Panics if the range is empty.
     pub fn new(seeds: Range<u64>) -> Self {
+        assert!(
+            !seeds.is_empty(),
+            "a search needs at least one seed, but {seeds:?} has none"
+        );
         let kinds = FaultKind::USUAL.to_vec();
-        Self { seeds, kinds }
+        Self {
+            seeds,
+            kinds,
+            required: Vec::new(),
+            time_limit: TIME_LIMIT,
+        }
     }
 
     /// Sets the kinds of faults. Default: [`FaultKind::USUAL`].
@@ -118,12 +112,26 @@ impl Search {
         self
     }
 
-    /// Runs `test` once for each seed. The test has to build a simulation, add hosts with [`Trial::host`], call [`Trial::run`], and check
-    /// what happened.
+    /// Fails the search unless some seed calls `ringwright::simulation::reached` or `fault_point` with this name. A replay is exempt.
+    pub fn must_reach(mut self, name: &'static str) -> Self {
+        self.required.push(name);
+        self
+    }
+
+    /// Sets the real time that one run may take. Default: 60 s.
+    ///
+    /// A thread can't be stopped, so the search then names the seed, and ends the whole test program with the exit status 101.
+    pub fn time_limit(mut self, limit: Duration) -> Self {
+        self.time_limit = limit;
+        self
+    }
+
+    /// Runs `test` for each seed, and prints a [`Summary`]. The test has to build a simulation, add hosts with [`Trial::host`], call
+    /// [`Trial::run`], and check what happened. It is called several times for some seeds, and each time on a new thread.
     ///
     /// # Panics
-    ///
-    /// Panics with the [`Failure`] of the lowest seed for which `test` returns an error, panics, or doesn't call [`Trial::run`].
+    /// Panics with the [`Failure`] of [`Search::try_run`].
+    #[track_caller]
     pub fn run(&self, test: impl Fn(&mut Trial) -> turmoil::Result + Sync) {
         if let Some(failure) = self.find(test) {
             panic!("{failure}");
@@ -133,95 +141,157 @@ impl Search {
     /// Like [`Search::run`], but returns the failure.
     ///
     /// # Panics
-    /// Panics if `RINGWRIGHT_SEED` or `RINGWRIGHT_FAULTS` holds anything but decimal numbers.
+    /// Panics if `RINGWRIGHT_SEED` or `RINGWRIGHT_FAULTS` isn't as in a report.
     pub fn find(&self, test: impl Fn(&mut Trial) -> turmoil::Result + Sync) -> Option<Failure> {
-        let command = seeds::test_command();
-        let disks_of_other_cluster = |seed| {
-            let mut earlier = Trial::of_other_cluster(seed);
-            // This run only produces the disks of another cluster. If the test fails without faults, it fails again below.
-            let _ = catch_unwind(AssertUnwindSafe(|| test(&mut earlier)));
-            earlier.disks()
+        let show = |summary| {
+            announce(&format!(
+                "search in {}:\n{summary}",
+                thread::current().name().unwrap_or("a thread")
+            ));
         };
-        let mut foreign = BTreeMap::new();
-        if fault::FOREIGN.iter().any(|it| self.kinds.contains(it)) {
-            foreign = disks_of_other_cluster(u64::MAX);
+        self.try_run(test).map(show).err()
+    }
+
+    /// Like [`Search::run`], but returns the summary instead of printing it.
+    ///
+    /// # Errors
+    /// Returns the lowest seed for which `test` returns an error or doesn't call [`Trial::run`], any task panics, or replicas differ. Also
+    /// fails if the cluster has served in no seed, or no seed has reached a condition of [`Search::must_reach`].
+    ///
+    /// # Panics
+    /// Panics if `RINGWRIGHT_SEED` or `RINGWRIGHT_FAULTS` isn't as in a report.
+    pub fn try_run(
+        &self,
+        test: impl Fn(&mut Trial) -> turmoil::Result + Sync,
+    ) -> Result<Summary, Failure> {
+        self.search(&test)
+    }
+
+    fn search(&self, test: Test<'_>) -> Result<Summary, Failure> {
+        let (runner, selected) = (
+            Runner::new(test, &self.kinds, self.time_limit),
+            seeds::selected(),
+        );
+        let variant =
+            selected
+                .and(std::env::var(FAULTS).ok())
+                .map_or_else(Variant::default, |text| {
+                    Variant::parse(&text).unwrap_or_else(|| {
+                        panic!("{FAULTS}={text}: expected a list like `2,5:300ms,fast-net`")
+                    })
+                });
+        let (first, count) = selected.map_or(
+            (self.seeds.start, self.seeds.end - self.seeds.start),
+            |seed| (seed, 1),
+        );
+        let Results {
+            summary,
+            failed,
+            idle,
+        } = run_seeds(&runner, first, count, &variant);
+        if let Some(run) = failed {
+            return Err(explain(&runner, run));
         }
-        let attempt = |seed, only: Option<Vec<usize>>| {
-            let run = |foreign| {
-                let mut trial = Trial::new(seed, &self.kinds);
-                (trial.only, trial.foreign) = (only.clone(), foreign);
-                (catch_unwind(AssertUnwindSafe(|| test(&mut trial))), trial)
-            };
-            let (mut result, mut trial) = run(foreign.clone());
-            // A test may choose its hosts by the seed.
-            if trial.lacks_foreign_disk() {
-                (result, trial) = run(disks_of_other_cluster(seed));
+        if let Some(mut run) = idle.filter(|_| summary.served == 0) {
+            run.error = run
+                .work
+                .lack()
+                .map(|lack| format!("the cluster never served, in any seed: {lack}"));
+            let advice = "Check the peers' names and ports, the keys, and that every node starts and opens the replicas.";
+            return Err(Failure::of_run(&runner, run, Some(advice.into())));
+        }
+        let missed: Vec<_> = self
+            .required
+            .iter()
+            .copied()
+            .filter(|it| !summary.reached.contains_key(*it))
+            .collect();
+        if selected.is_none() && !missed.is_empty() {
+            return Err(Failure::of_search(
+                first,
+                format!("no seed has reached `{}`", missed.join("` or `")),
+                &summary.to_string(),
+            ));
+        }
+        Ok(summary)
+    }
+}
+
+/// The results of the seeds so far.
+#[derive(Default)]
+struct Results {
+    /// What the passing seeds have covered.
+    summary: Summary,
+    /// The lowest seed that has failed.
+    failed: Option<Run>,
+    /// The lowest passing seed whose cluster hasn't served.
+    idle: Option<Run>,
+}
+
+/// Runs `count` seeds on all cores, up to the lowest seed that fails. Which seed that is doesn't depend on the number of cores.
+#[expect(clippy::disallowed_methods, reason = "progress is shown in real time")]
+fn run_seeds(runner: &Runner<'_>, first: u64, count: u64, variant: &Variant) -> Results {
+    let [next, end] = [0, count].map(AtomicU64::new);
+    let shared = Mutex::new((Results::default(), Instant::now()));
+    let work = || {
+        let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        for index in indices.take_while(|index| *index < end.load(Ordering::Relaxed)) {
+            let run = runner.run(first + index, variant, true);
+            let is_sampled = index < REPEATED_FIRST || index.is_multiple_of(REPEATED_INTERVAL);
+            let again =
+                (is_sampled && run.error.is_none()).then(|| runner.run(run.seed, variant, false));
+            let (
+                Results {
+                    summary,
+                    failed,
+                    idle,
+                },
+                reported_at,
+            ) = &mut *shared.lock().expect("runs catch panics");
+            if let Some(again) = &again {
+                summary.repeated += 1;
+                summary.difference = summary.difference.take().or_else(|| run.difference(again));
             }
-            let error = match result {
-                Ok(Ok(())) if !trial.has_run => {
-                    "the test hasn't called `Trial::run`, so it had no faults".into()
+            let run = again.filter(|it| it.error.is_some()).unwrap_or(run);
+            summary.add(&run);
+            if reported_at.elapsed() >= PROGRESS_INTERVAL {
+                *reported_at = Instant::now();
+                announce(&format!(
+                    "search in {}: {} of {count} seeds",
+                    runner.name, summary.seeds
+                ));
+            }
+            let lowest = match (&run.error, run.work.lack()) {
+                (Some(_), _) => {
+                    end.fetch_min(index, Ordering::Relaxed);
+                    failed
                 }
-                Ok(result) => result.err()?.to_string(),
-                Err(panic) => ringwright_faults::panic_text(&*panic).to_owned(),
+                (None, Some(_)) => idle,
+                (None, None) => continue,
             };
-            Some(Failure {
-                seed,
-                error,
-                faults: trial.faults,
-                world: [trial.latency, trial.sync_time],
-                command: command.clone(),
-            })
-        };
-        let first = match seeds::selected() {
-            Some(seed) => match selected_faults() {
-                None => attempt(seed, None),
-                only => return attempt(seed, only),
-            },
-            None => self.lowest_failure(|seed| attempt(seed, None)),
-        };
-        first.map(|failure| shrink(failure, |seed, only| attempt(seed, Some(only))))
-    }
-
-    /// Returns the failure of the lowest seed, whatever the number of cores.
-    fn lowest_failure(&self, attempt: impl Fn(u64) -> Option<Failure> + Sync) -> Option<Failure> {
-        let [next, end] = [self.seeds.start, self.seeds.end].map(AtomicU64::new);
-        let work = || {
-            let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-            let mut seeds = seeds.take_while(|seed| *seed < end.load(Ordering::Relaxed));
-            let failure = seeds.find_map(&attempt)?;
-            end.fetch_min(failure.seed, Ordering::Relaxed);
-            Some(failure)
-        };
-        let cores = thread::available_parallelism().map_or(1, usize::from);
-        thread::scope(|scope| {
-            let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
-            let found = workers
-                .into_iter()
-                .filter_map(|it| it.join().expect("attempts catch panics"));
-            found.min_by_key(|failure| failure.seed)
-        })
-    }
+            *lowest = lowest.take().filter(|it| it.seed < run.seed).or(Some(run));
+        }
+    };
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(work);
+        }
+    });
+    shared.into_inner().expect("runs catch panics").0
 }
 
-/// Returns the numbers of the faults that the environment selects, if it selects any.
-fn selected_faults() -> Option<Vec<usize>> {
-    let list = std::env::var(FAULTS).ok()?;
-    let numbers = list.split_terminator(',').map(str::parse);
-    let numbers = numbers.collect::<Result<_, _>>();
-    Some(numbers.unwrap_or_else(|_| panic!("{FAULTS}={list}: not decimal numbers with commas")))
-}
-
-/// Leaves out one fault after another, and keeps each smaller set with which the test still fails.
-fn shrink(mut failure: Failure, attempt: impl Fn(u64, Vec<usize>) -> Option<Failure>) -> Failure {
-    loop {
-        let before: Vec<usize> = failure.faults.iter().map(|it| it.number).collect();
-        for &spared in &before {
-            let rest = failure.faults.iter().map(|it| it.number);
-            let rest = rest.filter(|it| *it != spared).collect();
-            failure = attempt(failure.seed, rest).unwrap_or(failure);
-        }
-        if failure.faults.len() == before.len() {
-            return failure;
-        }
+/// Repeats and reduces a failed run, and reports it.
+fn explain(runner: &Runner<'_>, run: Run) -> Failure {
+    // The user has selected the faults, and wants to see exactly one run.
+    if run.variant.faults.is_some() {
+        return Failure::of_run(runner, run, None);
+    }
+    let again = runner.run(run.seed, &run.variant, false);
+    let difference = run.difference(&again);
+    if again.fails_like(&run) {
+        Failure::of_run(runner, shrink::shrink(runner, run), difference)
+    } else {
+        let remark = difference.map(|text| format!("{text}\nThe failure didn't recur, so the faults below may have nothing to do with it."));
+        Failure::of_run(runner, run, remark)
     }
 }

@@ -15,6 +15,9 @@ use std::time::Duration;
 use ringwright_faults::{Rng, panic_text};
 use ringwright_runtime::host::Disk as _;
 use ringwright_turmoil::{Files, SimHosts};
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::util::SubscriberInitExt;
 use turmoil::Sim;
 
 use super::name;
@@ -390,13 +393,26 @@ impl Life {
     }
 }
 
+/// Prints the nodes' logs with the simulated time until the result is dropped, if `RUST_LOG` is set.
+fn show_logs() -> Option<impl Sized> {
+    EnvFilter::try_from_default_env().ok().map(|filter| {
+        let time: fn(&mut Writer<'_>) -> std::fmt::Result = |out| {
+            write!(
+                out,
+                "{:8.3}",
+                turmoil::sim_elapsed().unwrap_or_default().as_secs_f64()
+            )
+        };
+        let log = tracing_subscriber::fmt()
+            .with_timer(time)
+            .with_target(false);
+        log.with_env_filter(filter).set_default()
+    })
+}
+
 /// Runs a seed. Returns its violations and its events if it fails.
 fn failure(seed: u64) -> Option<String> {
-    let (_log, mut life, mut story) = (
-        crate::embedded_search::show_logs(),
-        Life::new(seed),
-        Vec::new(),
-    );
+    let (_log, mut life, mut story) = (show_logs(), Life::new(seed), Vec::new());
     let lived = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| life.live(&mut story)));
     let mut mistakes: BTreeSet<&str> = life.shared().mistakes.clone();
     mistakes.extend(lived.as_ref().err().map(|panic| panic_text(&**panic)));

@@ -85,8 +85,8 @@ impl Damping {
         self.avoided.get(&node).is_some_and(|until| *until > now)
     }
 }
-/// One probe to each voter, sent at the same time.
 
+/// One probe to each voter, sent at the same time.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Round {

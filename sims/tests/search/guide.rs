@@ -5,40 +5,13 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::{Node, State};
 use ringwright_turmoil::{FaultKind, Search, SimHosts, Trial};
-use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
-#[derive(Default, Serialize, Deserialize)]
-struct Counter(u64);
-
-impl State for Counter {
-    type Command = ();
-    type Reply = u64;
-
-    fn apply(&mut self, (): ()) -> u64 {
-        self.0 += 1;
-        self.0
-    }
-}
+use super::{Counter, now, start};
 
 /// What the hosts have done: a number, the host, and the time.
 type Notes = Rc<RefCell<Vec<(u64, u32, Duration)>>>;
-
-fn now() -> Duration {
-    turmoil::sim_elapsed().unwrap()
-}
-
-async fn start(me: u32) -> turmoil::Result<Node> {
-    let peers = (1..=3).map(|id| (id, format!("n{id}")));
-    Ok(Node::builder(me)
-        .key([7; 32])
-        .peers(peers)
-        .store("/data")
-        .start()
-        .await?)
-}
 
 /// Issues invoice numbers. Unless it `is_mended`, its replica is only in memory.
 async fn clerk(me: u32, issued: Notes, is_mended: bool) -> turmoil::Result {
@@ -93,7 +66,7 @@ fn the_search_finds_a_planted_bug_and_shrinks_its_faults() {
     let kinds: Vec<_> = failure.faults.iter().map(|fault| fault.kind).collect();
     assert_eq!(kinds, [FaultKind::Blackout], "{failure}");
     let (seed, fault) = (failure.seed, failure.faults[0].number);
-    let line = format!("\nreplay: RINGWRIGHT_SEED={seed} RINGWRIGHT_FAULTS={fault} cargo test");
+    let line = format!("\nreplay: RINGWRIGHT_SEED={seed} RINGWRIGHT_FAULTS={fault}:20ms");
     assert!(failure.to_string().contains(&line), "{failure}");
     println!("{failure}");
 }

@@ -1,0 +1,89 @@
+//! Tells a search what the nodes and the program do, so that it can aim its faults and explain a failure.
+//!
+//! A simulation runs all its hosts on one thread, so the observer belongs to the thread. In production there is no observer.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::panic::{UnwindSafe, catch_unwind};
+use std::time::Duration;
+
+/// Something that has happened on the current host.
+#[derive(Clone, Copy, Debug)]
+pub enum Event<'a> {
+    /// The program tries to start a node.
+    NodeStarts,
+    /// The node sees other members, or has won or lost quorum.
+    Members {
+        /// The present nodes, with their data.
+        present: &'a BTreeMap<u32, Vec<u8>>,
+        /// True if they have quorum.
+        is_quorate: bool,
+    },
+    /// The node has won or lost a leadership, an item of an assignment, or a resource.
+    Ownership {
+        /// The kind and the name of what is owned.
+        group: &'a str,
+        /// The encoded item of an assignment; otherwise empty.
+        key: &'a [u8],
+        /// The fencing token; `None` if the ownership has ended.
+        token: Option<u64>,
+    },
+    /// The program has opened a replica.
+    ReplicaOpened,
+    /// A replica of the program is ready for commands.
+    ReplicaReady,
+    /// The program's commands are on their way to the other replicas.
+    CommandsSent,
+    /// This many of the host's own commands have been applied.
+    CommandsAnswered(usize),
+    /// Two replicas differ, as this text describes.
+    ReplicasDiffer(&'a str),
+    /// The program has reached the condition with this name.
+    Reached(&'a str),
+}
+
+/// Receives the events of all hosts on a thread.
+pub trait Observer {
+    /// Notes an event.
+    fn on_event(&self, event: Event<'_>);
+
+    /// Notes that a task is at a point that the program has marked. Returns how long the task has to wait for a fault that may begin.
+    fn on_fault_point(&self, name: &str) -> Option<Duration>;
+}
+
+thread_local! {
+    /// This thread's observer.
+    static OBSERVER: Cell<Option<&'static dyn Observer>> = const { Cell::new(None) };
+    /// True within [`catch_panic`].
+    static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Sets this thread's observer.
+pub fn install(observer: &'static dyn Observer) {
+    OBSERVER.set(Some(observer));
+}
+
+/// Passes an event to this thread's observer, if there is one.
+pub fn tell(event: Event<'_>) {
+    if let Some(observer) = OBSERVER.get() {
+        observer.on_event(event);
+    }
+}
+
+/// Calls [`Observer::on_fault_point`], if there is an observer.
+pub fn fault_point(name: &str) -> Option<Duration> {
+    OBSERVER.get()?.on_fault_point(name)
+}
+
+/// Like [`catch_unwind`], for a panic of the program's state that the node survives.
+pub fn catch_panic<T>(call: impl FnOnce() -> T + UnwindSafe) -> std::thread::Result<T> {
+    let was_catching = IS_CATCHING.replace(true);
+    let result = catch_unwind(call);
+    IS_CATCHING.set(was_catching);
+    result
+}
+
+/// Returns true if [`catch_panic`] would catch a panic now.
+pub fn is_catching() -> bool {
+    IS_CATCHING.get()
+}

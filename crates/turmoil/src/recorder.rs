@@ -1,0 +1,258 @@
+//! Records what happens on the thread of a run: its timeline, its first failure, its work, and the moments at which faults can aim.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use ringwright_runtime::observer::{self, Observer};
+use tracing::Level;
+
+use crate::system::System;
+use crate::timeline::{Entry, Event, Item};
+
+/// The most entries in a timeline. A longer timeline loses its older half.
+const ENTRIES_MAX: usize = 400_000;
+
+/// A kind of moment at which a fault can aim.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Trigger {
+    /// The host has taken something over from another host.
+    Failover,
+    /// The host has sent a command of a replica.
+    Command,
+    /// The host has written to a TCP connection.
+    Write,
+    /// A task of the host waits at the fault point with this name.
+    Point(String),
+}
+
+/// What the cluster has done in a run.
+#[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
+pub(crate) struct Work {
+    /// The hosts whose programs have tried to start a node.
+    pub(crate) nodes: BTreeSet<Arc<str>>,
+    /// True if a node has had quorum.
+    had_quorum: bool,
+    /// True if the program has opened a replica.
+    has_replica: bool,
+    /// True if a replica has been ready for commands.
+    was_ready: bool,
+    /// True if the program has sent a command.
+    has_sent: bool,
+    /// The number of commands that were answered.
+    pub(crate) commands: usize,
+    /// How often something has moved to another host since the first fault.
+    pub(crate) failovers: usize,
+    /// The conditions that the program has reached.
+    pub(crate) reached: BTreeSet<String>,
+}
+
+impl Work {
+    /// Returns why the cluster hasn't served; `None` if it has, or if there is no cluster.
+    pub(crate) fn lack(&self) -> Option<&'static str> {
+        if !self.nodes.is_empty() && !self.had_quorum {
+            Some("no node has had quorum")
+        } else if self.has_replica && !self.was_ready {
+            Some("no replica has been ready")
+        } else {
+            (self.has_sent && self.commands == 0).then_some("no command has been applied")
+        }
+    }
+}
+
+/// The record of the current run.
+#[derive(Debug, Default)]
+pub(crate) struct Recorder {
+    /// What has happened.
+    pub(crate) timeline: Vec<Entry>,
+    /// The first panic or difference between replicas, with its time.
+    pub(crate) failure: Option<(Duration, String)>,
+    /// The last panic outside the hosts. It only counts if it ends the test.
+    pub(crate) panic_of_test: Option<String>,
+    /// What the cluster has done.
+    pub(crate) work: Work,
+    /// The host that has last won each item.
+    pub(crate) owners: BTreeMap<Item, Arc<str>>,
+    /// The triggers that the schedule hasn't taken yet, with their hosts.
+    pub(crate) triggers: BTreeSet<(Trigger, Arc<str>)>,
+    /// The fault points at which no fault is aimed now.
+    pub(crate) ignored_points: BTreeSet<String>,
+    /// The length of a step while a fault may still aim at a point.
+    pub(crate) aiming_tick: Option<Duration>,
+    /// True once a fault has begun.
+    pub(crate) has_faults: bool,
+    /// True if the user has selected this run, so that panics are printed.
+    pub(crate) is_replay: bool,
+    /// The seed, if this run prints its logs. Repetitions print nothing.
+    pub(crate) logged_seed: Option<u64>,
+    /// The host that turmoil is running, by turmoil's `tracing` span.
+    pub(crate) running: Option<Arc<str>>,
+    /// True between turmoil's steps.
+    pub(crate) is_between_steps: bool,
+    /// The latest simulated time in microseconds, which the thread that enforces the time limit reads too.
+    pub(crate) clock: Arc<AtomicU64>,
+    /// What each node has last seen.
+    pub(crate) members: BTreeMap<Arc<str>, Event>,
+}
+
+thread_local! {
+    /// The recorder, on the thread of a run.
+    static RECORDER: RefCell<Option<Recorder>> = const { RefCell::new(None) };
+}
+
+/// Runs `run`, and records what happens on this thread meanwhile.
+pub(crate) fn record<T>(recorder: Recorder, run: impl FnOnce() -> T) -> (T, Recorder) {
+    observer::install(&ThreadObserver);
+    RECORDER.set(Some(recorder));
+    (run(), RECORDER.take().expect("it was set"))
+}
+
+/// Calls `act` with this thread's recorder. Returns `None` outside a run.
+pub(crate) fn with<T>(act: impl FnOnce(&mut Recorder) -> T) -> Option<T> {
+    // The panic hook may come here while the recorder is borrowed, or while the thread ends.
+    RECORDER
+        .try_with(|it| it.try_borrow_mut().ok()?.as_mut().map(act))
+        .ok()?
+}
+
+/// Adds an event of the search itself.
+pub(crate) fn note(host: &str, event: Event) {
+    with(|it| it.push(host.into(), event));
+}
+
+impl Recorder {
+    pub(crate) fn set_time(&self, time: Duration) {
+        self.clock.store(
+            time.as_micros().try_into().unwrap_or(u64::MAX),
+            Ordering::Relaxed,
+        );
+    }
+
+    /// Returns the simulated time.
+    pub(crate) fn now(&self) -> Duration {
+        // While a host crashes, turmoil would mix in the real time.
+        if !self.is_between_steps
+            && let Some(time) = turmoil::sim_elapsed()
+        {
+            self.set_time(time);
+        }
+        Duration::from_micros(self.clock.load(Ordering::Relaxed))
+    }
+
+    /// Returns the name of the current host. A test with its own subscriber hides turmoil's spans, and only our hosts are known then.
+    pub(crate) fn host(&self) -> Arc<str> {
+        self.running
+            .clone()
+            .or_else(|| Some(System::current()?.name))
+            .unwrap_or_default()
+    }
+
+    /// Returns true while tokio drops the tasks of a dead host. A real process would do nothing then, and tokio's order isn't fixed.
+    pub(crate) fn is_dropping_tasks(&self) -> bool {
+        // Without turmoil's spans, only `in_simulation` shows that the test drops its simulation. It is also false inside turmoil's calls.
+        let is_in_step =
+            self.running.is_some() || !self.is_between_steps && turmoil::in_simulation();
+        tokio::task::try_id().is_some() && !is_in_step
+    }
+
+    pub(crate) fn push(&mut self, host: Arc<str>, event: Event) {
+        if self.timeline.len() == ENTRIES_MAX {
+            self.timeline.drain(..ENTRIES_MAX / 2);
+        }
+        if event == Event::ProcessEnded {
+            self.members.remove(&host);
+        }
+        self.timeline.push(Entry {
+            time: self.now(),
+            host,
+            event,
+        });
+    }
+
+    pub(crate) fn on_panic(&mut self, text: &str) {
+        if tokio::task::try_id().is_none() {
+            self.panic_of_test = Some(format!("the test {text}"));
+        } else if !self.is_dropping_tasks() {
+            self.fail(format!("a task on {} {text}", self.host()));
+        }
+    }
+
+    fn fail(&mut self, text: String) {
+        let now = self.now();
+        self.failure.get_or_insert((now, text));
+    }
+
+    fn on_event(&mut self, event: observer::Event<'_>) {
+        use observer::Event as E;
+        if self.is_dropping_tasks() {
+            return;
+        }
+        let host = self.host();
+        match event {
+            E::NodeStarts if System::current().is_none() => {
+                self.fail(format!("{host} starts a node, so add it with `trial.host` instead of `sim.host` or `sim.client`"));
+            }
+            E::NodeStarts => _ = self.work.nodes.insert(host),
+            E::Members {
+                present,
+                is_quorate,
+            } => {
+                self.work.had_quorum |= is_quorate;
+                let event = Event::Members(present.keys().copied().collect(), is_quorate);
+                if self.members.insert(host.clone(), event.clone()).as_ref() != Some(&event) {
+                    self.push(host, event);
+                }
+            }
+            E::Ownership { group, key, token } => {
+                let item = Item {
+                    group: group.into(),
+                    key: key.into(),
+                };
+                let last = token.and_then(|_| self.owners.insert(item.clone(), host.clone()));
+                if last.is_some_and(|last| last != host) {
+                    self.work.failovers += usize::from(self.has_faults);
+                    self.triggers.insert((Trigger::Failover, host.clone()));
+                }
+                self.push(host, Event::Ownership(item, token));
+            }
+            E::ReplicaOpened => self.work.has_replica = true,
+            E::ReplicaReady => self.work.was_ready = true,
+            E::CommandsSent => {
+                self.work.has_sent = true;
+                self.triggers.insert((Trigger::Command, host));
+            }
+            E::CommandsAnswered(count) => self.work.commands += count,
+            E::ReplicasDiffer(text) => self.fail(format!("replicas differ\n{host}: {text}")),
+            E::Reached(name) => {
+                self.work.reached.insert(name.into());
+                self.push(
+                    host,
+                    Event::Program(Level::DEBUG, format!("reached: {name}")),
+                );
+            }
+        }
+    }
+}
+
+/// Passes the nodes' events to this thread's recorder.
+struct ThreadObserver;
+
+impl Observer for ThreadObserver {
+    fn on_event(&self, event: observer::Event<'_>) {
+        with(|it| it.on_event(event));
+    }
+
+    fn on_fault_point(&self, name: &str) -> Option<Duration> {
+        with(|it| {
+            it.triggers.insert((Trigger::Point(name.into()), it.host()));
+            let tick = it
+                .aiming_tick
+                .filter(|_| !it.ignored_points.contains(name))?;
+            // A fault begins at the end of this step, and the task must not have been woken by then.
+            Some(tick + Duration::from_millis(1))
+        })?
+    }
+}

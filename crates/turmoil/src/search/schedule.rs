@@ -1,0 +1,390 @@
+//! Draws the faults of a run, and decides when and where each fault begins.
+//!
+//! A blind fault begins at its drawn time on its drawn host. An aimed fault waits from that time for a trigger, and hits the trigger's host.
+//! All choices about a fault follow from that fault's own seed, so that they stay the same when shrinking removes other faults.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ringwright_faults::{FaultGenerator, FaultKind as K, Rng, minority};
+
+use super::fault::{EXCHANGES, Fault, HostList};
+use super::variant::{Environment, Variant};
+use crate::recorder::{Recorder, Trigger};
+
+/// The period in which faults are due.
+const FAULT_PERIOD: Duration = Duration::from_secs(8);
+/// The upper limits for a fault's length in milliseconds, of which each fault draws one.
+const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
+/// The longest delay of [`K::Delay`].
+const DELAY_MAX: Duration = Duration::from_secs(2);
+/// The most faults of a run.
+const FAULTS_MAX: u64 = 8;
+/// How many faults in a thousand are aimed, if their kind allows that.
+const AIMED_PERMILLE: u32 = 650;
+/// One fault in so many goes to a host outside the cluster, if its kind allows that. As many have such a host as their second host.
+const OUTSIDE_ONE_IN: u64 = 4;
+/// How many seeds in a thousand spare a majority, if their kinds allow that.
+const SPARING_PERMILLE: u32 = 600;
+/// How many aimed faults in a thousand take a rare trigger before they are due.
+const EAGER_PERMILLE: u32 = 400;
+/// How long a fault waits for its trigger. Then it aims at an owner instead.
+const PATIENCE: Duration = Duration::from_secs(3);
+/// The upper limits for the time from a failover to its fault in milliseconds, of which each fault draws one.
+const FAILOVER_DELAYS: [u64; 3] = [0, 50, 500];
+/// A fault lets fewer triggers than this pass, or it would always hit the first write of each exchange.
+const SKIPPED_MAX: u64 = 4;
+
+/// The kinds besides cuts that can hit any host.
+const OF_NETWORK: &[K] = &[K::Loss, K::Delay, K::LatePackets, K::LostConnections];
+/// The kinds that can hit any host from `Trial::host`.
+const OF_PROCESS: &[K] = &[K::Crash, K::Kill, K::Stop, K::Pause, K::Stall, K::Busy];
+
+/// What a fault waits for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Stage {
+    /// Its time, at which it begins.
+    Fixed,
+    /// Its time, at which it chooses a trigger.
+    Unaimed,
+    /// This trigger, after so many more of the same have passed.
+    Armed(Trigger, u64),
+}
+
+/// A fault that hasn't begun.
+#[derive(Debug)]
+struct Pending {
+    /// The fault, with the earliest time of its beginning.
+    fault: Fault,
+    /// What it waits for.
+    stage: Stage,
+    /// True if it begins before it is due when a rare trigger occurs.
+    is_eager: bool,
+    /// The source of all choices about it.
+    rng: Rng,
+}
+
+/// The faults of a run that haven't begun.
+#[derive(Debug, Default)]
+pub(super) struct Schedule {
+    /// The hosts.
+    hosts: HostList,
+    /// The faults, in the order of their numbers.
+    pending: Vec<Pending>,
+    /// The names of a majority of the nodes that no fault hits; empty if this seed spares none.
+    pub(super) spared: Vec<String>,
+    /// The triggers that have occurred; `None` before the first step.
+    known: Option<BTreeSet<Trigger>>,
+    /// About how long a command is in flight.
+    command_time: Duration,
+    /// When the last fault ends. It includes the faults that shrinking has removed, so that the run doesn't get shorter.
+    pub(super) end: Duration,
+}
+
+impl Schedule {
+    /// Draws faults that are due from `start`. Only a cluster that `is_founded` can do without a minority of its nodes.
+    pub(super) fn draw(
+        rng: &mut Rng,
+        hosts: &HostList,
+        kinds: &[K],
+        (start, is_founded): (Duration, bool),
+        environment: Environment,
+    ) -> Self {
+        let command_time = environment.latency * 4 + environment.sync_time;
+        let mut schedule = Self {
+            hosts: hosts.clone(),
+            command_time,
+            end: start,
+            ..Self::default()
+        };
+        let nodes = u32::try_from(hosts.nodes).expect("few hosts");
+        if nodes == 0 || kinds.is_empty() {
+            return schedule;
+        }
+        let fewest_voters = if kinds.contains(&K::Resize) {
+            Fault::kept_hosts(hosts.nodes)
+        } else {
+            hosts.nodes
+        };
+        let mut generator = FaultGenerator {
+            // No protocol can keep its data if a majority loses its disks, even if only the shrunken cluster's majority does.
+            damaged_max: (fewest_voters.max(3) - 1) / 2,
+            exclusive: &[&[K::Resize, K::Upgrade], EXCHANGES],
+            delay_max: DELAY_MAX,
+            ..FaultGenerator::new(
+                nodes,
+                kinds,
+                start..start + FAULT_PERIOD,
+                &LENGTHS.map(Duration::from_millis),
+            )
+        };
+        if rng.chance(SPARING_PERMILLE)
+            && is_founded
+            && nodes > 2
+            && kinds.iter().all(|it| it.hits_one_host())
+        {
+            generator.victims = minority(rng, nodes);
+            let spared = (1..=nodes).filter(|it| !generator.victims.contains(it));
+            schedule.spared = spared.map(|it| hosts.name(it).clone()).collect();
+        }
+        let count = rng.range(1, FAULTS_MAX);
+        for (number, drawn) in generator.overlapping(rng, count).into_iter().enumerate() {
+            schedule.add(number, drawn);
+        }
+        schedule
+    }
+
+    /// Adds a fault that was drawn for the nodes, and perhaps turns it against another host.
+    fn add(&mut self, number: usize, mut drawn: ringwright_faults::Fault) {
+        let (hosts, kind, mut rng) = (
+            &self.hosts,
+            drawn.kind,
+            Rng::new(drawn.seed.rotate_left(32)),
+        );
+        let reach = match kind {
+            K::CutFromCluster | K::CutFromOutside => hosts.nodes,
+            _ if kind.cuts() || OF_NETWORK.contains(&kind) => hosts.regular,
+            _ if OF_PROCESS.contains(&kind) => hosts.machines,
+            _ => hosts.nodes,
+        };
+        // Spared nodes have to keep their databases and clients too.
+        if reach > hosts.nodes && self.spared.is_empty() {
+            let outside =
+                u32::try_from(rng.range(hosts.nodes as u64 + 1, reach as u64)).expect("few hosts");
+            match rng.below(OUTSIDE_ONE_IN) {
+                0 => drawn.host = outside,
+                1 => drawn.other = outside,
+                _ => {}
+            }
+        }
+        // The generator has chosen the hosts that may lose data.
+        let may_aim = !kind.loses_data()
+            && !matches!(kind, K::Resize | K::Upgrade)
+            && !hosts.is_outside(drawn.host);
+        let stage = if may_aim && rng.chance(AIMED_PERMILLE) {
+            Stage::Unaimed
+        } else {
+            Stage::Fixed
+        };
+        let names = [drawn.host, drawn.other].map(|it| hosts.name(it).clone());
+        let mut fault = Fault {
+            number,
+            kind,
+            hosts: names,
+            time: drawn.time.clone(),
+            aim: None,
+            drawn,
+        };
+        fault.time.end =
+            fault.time.start + fault.fixed_length(hosts.nodes).unwrap_or(fault.length());
+        self.end = self.end.max(fault.time.end);
+        self.pending.push(Pending {
+            fault,
+            stage,
+            is_eager: rng.chance(EAGER_PERMILLE),
+            rng,
+        });
+    }
+
+    /// Removes and shortens faults.
+    pub(super) fn apply(&mut self, variant: &Variant) {
+        let Some(kept) = &variant.faults else { return };
+        self.pending
+            .retain(|it| kept.contains_key(&it.fault.number));
+        for Pending { fault, .. } in &mut self.pending {
+            if let Some(length) = kept[&fault.number]
+                && fault.fixed_length(self.hosts.nodes).is_none()
+            {
+                fault.time.end = fault.time.start + length.max(Duration::from_millis(1));
+            }
+        }
+    }
+
+    pub(super) fn pending(&self) -> impl Iterator<Item = &Fault> {
+        self.pending.iter().map(|it| &it.fault)
+    }
+
+    /// Returns how long the pending faults can prolong a host's pause that would end at `end`.
+    pub(super) fn latest_end_of_pause(&self, host: &str, mut end: Duration) -> Duration {
+        for Pending { fault, stage, .. } in self
+            .pending
+            .iter()
+            .filter(|it| matches!(it.fault.kind, K::Pause | K::Stall))
+        {
+            // A paused host has no triggers, but it may be an owner when a fault gives up its trigger.
+            if fault.time.start <= end && (fault.hosts[0] == host || *stage != Stage::Fixed) {
+                end = end.max(fault.time.end + PATIENCE);
+            }
+        }
+        end
+    }
+
+    /// Takes the triggers of the last step from the recorder, and returns the faults that begin now.
+    pub(super) fn take_due(
+        &mut self,
+        now: Duration,
+        tick: Duration,
+        recorder: &mut Recorder,
+    ) -> Vec<Fault> {
+        let is_first = self.known.is_none();
+        self.known.get_or_insert_default();
+        let has_triggers = !recorder.triggers.is_empty();
+        for (trigger, host) in std::mem::take(&mut recorder.triggers) {
+            if let Some(victim) = self.victim(&host) {
+                let is_new = self.known.get_or_insert_default().insert(trigger.clone());
+                let is_rare = trigger == Trigger::Failover && recorder.has_faults
+                    || is_new && matches!(trigger, Trigger::Point(_));
+                // The triggers of the first call are from the whole time before.
+                self.on_trigger(now, &trigger, victim, is_rare && !is_first);
+            }
+        }
+        if !is_first && !has_triggers && self.pending().all(|it| now < it.time.start) {
+            return Vec::new();
+        }
+        for index in 0..self.pending.len() {
+            self.aim(index, now, recorder);
+        }
+        self.publish_aims(tick, recorder);
+        let due = self.pending.extract_if(.., |it| {
+            it.stage == Stage::Fixed && it.fault.time.start <= now
+        });
+        due.map(|Pending { mut fault, .. }| {
+            fault.time = now..now + fault.length();
+            self.end = self.end.max(fault.time.end);
+            fault
+        })
+        .collect()
+    }
+
+    /// Returns the number of a host, if an aimed fault may hit it.
+    fn victim(&self, host: &str) -> Option<u32> {
+        let number = self.hosts.number(host)?;
+        let reach = if self.spared.is_empty() {
+            self.hosts.machines
+        } else {
+            self.hosts.nodes
+        };
+        (number as usize <= reach && !self.spared.iter().any(|it| it == host)).then_some(number)
+    }
+
+    /// Tells the recorder at which fault points the program has to wait.
+    fn publish_aims(&self, tick: Duration, recorder: &mut Recorder) {
+        let is_awaited = |trigger: &Trigger| {
+            self.pending
+                .iter()
+                .any(|it| matches!(&it.stage, Stage::Armed(awaited, _) if awaited == trigger))
+        };
+        let ignored = self
+            .known
+            .iter()
+            .flatten()
+            .filter_map(|trigger| match trigger {
+                Trigger::Point(name) if !is_awaited(trigger) => Some(name.clone()),
+                _ => None,
+            });
+        recorder.ignored_points = ignored.collect();
+        recorder.aiming_tick = self
+            .pending
+            .iter()
+            .any(|it| it.stage != Stage::Fixed)
+            .then_some(tick);
+    }
+
+    fn on_trigger(&mut self, now: Duration, trigger: &Trigger, victim: u32, is_rare: bool) {
+        let is_outside = self.hosts.is_outside(victim);
+        for pending in &mut self.pending {
+            let kind = pending.fault.kind;
+            if is_outside
+                && !(kind == K::Cut || OF_NETWORK.contains(&kind) || OF_PROCESS.contains(&kind))
+            {
+                continue;
+            }
+            match &mut pending.stage {
+                Stage::Armed(awaited, 0) if awaited == trigger => {}
+                Stage::Armed(awaited, skipped) if awaited == trigger => {
+                    *skipped -= 1;
+                    continue;
+                }
+                // A failover, or a point that only a recovery reaches, may not come again. So it may take a fault that isn't due yet.
+                Stage::Unaimed if is_rare && pending.is_eager => {}
+                _ => continue,
+            }
+            let (delay_max, aim) = match trigger {
+                Trigger::Failover => (
+                    Duration::from_millis(*pending.rng.pick(&FAILOVER_DELAYS)),
+                    "after a failover".into(),
+                ),
+                Trigger::Command => (self.command_time, "during a command".into()),
+                Trigger::Write => (Duration::ZERO, "during a TCP write".into()),
+                Trigger::Point(name) => (Duration::ZERO, format!("at `{name}`")),
+            };
+            let at = now + pending.rng.duration(delay_max);
+            return pending.fix(&self.hosts, victim, at, aim);
+        }
+    }
+
+    /// Lets a fault that is due choose its trigger, or give up its trigger.
+    fn aim(&mut self, index: usize, now: Duration, recorder: &Recorder) {
+        let pending = &mut self.pending[index];
+        let due = pending.fault.time.start;
+        match pending.stage {
+            Stage::Unaimed if due <= now => {
+                if let Some(stage) = choose_trigger(
+                    &mut pending.rng,
+                    self.known.get_or_insert_default(),
+                    !recorder.owners.is_empty(),
+                ) {
+                    pending.stage = stage;
+                    return;
+                }
+            }
+            Stage::Armed(..) if due + PATIENCE <= now => {}
+            _ => return,
+        }
+        // Most nodes have some items of an assignment, so only leaders and resources single out a node.
+        let whole = recorder
+            .owners
+            .iter()
+            .filter(|(item, _)| item.key.is_empty());
+        let owners: Vec<_> = whole
+            .filter_map(|(item, host)| Some((item, self.victim(host)?)))
+            .collect();
+        let pending = &mut self.pending[index];
+        pending.stage = Stage::Fixed;
+        if !owners.is_empty() {
+            let (item, victim) = *pending.rng.pick(&owners);
+            pending.fix(&self.hosts, victim, now, format!("aimed at {}", item.group));
+        }
+    }
+}
+
+/// Chooses among the triggers that can occur in this run. Returns `None` to aim at an owner.
+fn choose_trigger(rng: &mut Rng, known: &BTreeSet<Trigger>, has_owners: bool) -> Option<Stage> {
+    let (points, others): (Vec<_>, Vec<_>) = known
+        .iter()
+        .filter(|it| **it != Trigger::Failover)
+        .partition(|it| matches!(it, Trigger::Point(_)));
+    if rng.chance(400) && !points.is_empty() {
+        Some(Stage::Armed((*rng.pick(&points)).clone(), rng.below(2)))
+    } else if (rng.chance(600) || !has_owners) && !others.is_empty() {
+        Some(Stage::Armed(
+            (*rng.pick(&others)).clone(),
+            rng.below(SKIPPED_MAX),
+        ))
+    } else {
+        (has_owners && rng.chance(500)).then_some(Stage::Armed(Trigger::Failover, 0))
+    }
+}
+
+impl Pending {
+    /// Decides the fault's host and its beginning.
+    fn fix(&mut self, hosts: &HostList, victim: u32, at: Duration, aim: String) {
+        let fault = &mut self.fault;
+        if fault.drawn.other == victim {
+            fault.drawn.other = fault.drawn.host;
+        }
+        fault.drawn.host = victim;
+        fault.hosts = [victim, fault.drawn.other].map(|it| hosts.name(it).clone());
+        (fault.time, fault.aim, self.stage) = (at..at + fault.length(), Some(aim), Stage::Fixed);
+    }
+}

@@ -1,0 +1,89 @@
+//! Looks at the packets that are under way after each step, to aim faults at writes and to compare runs.
+
+use ringwright_faults::Rng;
+use turmoil::{Protocol, Segment, SentRef, Sim};
+
+use crate::recorder::{Recorder, Trigger};
+use crate::timeline::{Event, Packet, PacketKind};
+use crate::tunnel;
+
+/// Describes one of turmoil's messages.
+pub(super) fn identify(sent: &SentRef<'_>) -> Packet {
+    let (from, to) = sent.pair();
+    let (kind, number, len) = match sent.protocol() {
+        Protocol::Udp(datagram) => {
+            let end = datagram
+                .0
+                .last_chunk()
+                .filter(|_| to.port() == tunnel::PORT);
+            (
+                PacketKind::Datagram,
+                end.map_or(0, |it| u64::from_le_bytes(*it)),
+                datagram.0.len(),
+            )
+        }
+        Protocol::Tcp(Segment::Syn(_)) => (PacketKind::Syn, 0, 0),
+        Protocol::Tcp(Segment::Data(number, bytes)) => (PacketKind::Data, *number, bytes.len()),
+        Protocol::Tcp(Segment::Fin(number)) => (PacketKind::Fin, *number, 0),
+        Protocol::Tcp(Segment::Rst) => (PacketKind::Reset, 0, 0),
+    };
+    Packet {
+        from,
+        to,
+        kind,
+        number,
+        len,
+    }
+}
+
+pub(super) fn digest(packet: &Packet) -> u64 {
+    let ports = u64::from(packet.from.port()) << 48 | u64::from(packet.to.port()) << 32;
+    Rng::new(packet.number ^ Rng::new(ports ^ packet.len as u64).bits()).bits()
+}
+
+/// The packets that were under way after the last step.
+#[derive(Debug, Default)]
+pub(super) struct Traffic {
+    /// The TCP segments, in turmoil's order.
+    segments: Vec<Packet>,
+    /// The sum of the datagrams' digests.
+    datagrams: u64,
+}
+
+impl Traffic {
+    /// Records what has changed since the last call.
+    pub(super) fn record(&mut self, sim: &Sim<'_>, recorder: &mut Recorder) {
+        let mut now = Self::default();
+        sim.links(|links| {
+            for packet in links.flatten().map(|it| identify(&it)) {
+                if packet.kind == PacketKind::Datagram {
+                    now.datagrams = now.datagrams.wrapping_add(digest(&packet));
+                } else {
+                    now.segments.push(packet);
+                }
+            }
+        });
+        if now.segments != self.segments {
+            self.segments.sort_unstable();
+            let mut new: Vec<_> = now
+                .segments
+                .iter()
+                .filter(|it| self.segments.binary_search(it).is_err())
+                .collect();
+            new.sort_unstable();
+            for &segment in new {
+                let host = sim.reverse_lookup(segment.from.ip()).unwrap_or_default();
+                if segment.kind == PacketKind::Data {
+                    recorder
+                        .triggers
+                        .insert((Trigger::Write, host.as_str().into()));
+                }
+                recorder.push(host.into(), Event::Segment(segment));
+            }
+        }
+        if now.datagrams != self.datagrams {
+            recorder.push(std::sync::Arc::default(), Event::Datagrams(now.datagrams));
+        }
+        *self = now;
+    }
+}
