@@ -14,8 +14,6 @@ use turmoil::Sim;
 
 use crate::ledger::{Audit, Command, Ledger, now};
 
-/// The real time for one seed. Our tests are hardly optimised, and may share a processor with several builds.
-pub(crate) const TIME_LIMIT: Duration = Duration::from_mins(20);
 /// The longest time without progress on a healthy host, if the network and the disks are fast.
 const STANDSTILL_MAX: Duration = Duration::from_secs(12);
 /// The token rotations that are added to that limit, enough for two new rings and terms.
@@ -409,7 +407,7 @@ fn a_program_keeps_its_promises_under_all_faults() {
         FaultKind::REPLACEMENTS,
     ]
     .concat();
-    let search = Search::new(seeds(5)).faults(&kinds).time_limit(TIME_LIMIT);
+    let search = Search::new(seeds(5)).faults(&kinds);
     let summary = search.try_run(trial).unwrap();
     println!("{summary}");
     assert_eq!(summary.difference, None);

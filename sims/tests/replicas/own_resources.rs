@@ -422,47 +422,45 @@ fn a_damaged_ring_sequence_is_refused_before_it_reaches_a_token() {
 #[test]
 fn no_faults_give_a_resource_two_holders_or_none_for_good() {
     let seeds = std::env::var("RINGWRIGHT_SCHEDULES").map_or(9, |it| it.parse().unwrap());
-    Search::new(0..seeds)
-        .time_limit(crate::embedded_search::TIME_LIMIT)
-        .run(|trial| {
-            let (world, count) = (World::default(), 2 + u32::try_from(trial.seed() % 3)?);
-            let quorum = if count == 3 {
-                Quorum::majority()
-            } else {
-                Quorum::tie_breaker(1)
-            };
-            let mut sim = trial.builder().build();
-            for me in 1..=count {
-                let world = world.clone();
-                trial.host(&mut sim, &name(me), move || {
-                    let builder = world.node(me, count).quorum(quorum);
-                    async move {
-                        // A full or failing disk refuses the start.
-                        let _node = loop {
-                            match builder.clone().start().await {
-                                Ok(node) => break node,
-                                Err(_) => sleep(Duration::from_millis(500)).await,
-                            }
-                        };
-                        std::future::pending().await
-                    }
-                });
-            }
-            trial.run(&mut sim)?;
-            // The merge of two rings, and the four ordered steps of the move back to node 2, take many rotations of the token.
-            let end = sim.elapsed() + trial.latency() * count * 20;
-            while sim.elapsed() < end {
-                sim.step()?;
-            }
-            let calls = world.take_calls();
-            let acts = |(_, node, at): &(u64, u32, Duration)| {
-                *node == 2 && *at + Duration::from_millis(100) > sim.elapsed()
-            };
-            assert_eq!(
-                world.record().actors.values().filter(|it| acts(it)).count(),
-                2,
-                "{calls}"
-            );
-            Ok(())
-        });
+    Search::new(0..seeds).run(|trial| {
+        let (world, count) = (World::default(), 2 + u32::try_from(trial.seed() % 3)?);
+        let quorum = if count == 3 {
+            Quorum::majority()
+        } else {
+            Quorum::tie_breaker(1)
+        };
+        let mut sim = trial.builder().build();
+        for me in 1..=count {
+            let world = world.clone();
+            trial.host(&mut sim, &name(me), move || {
+                let builder = world.node(me, count).quorum(quorum);
+                async move {
+                    // A full or failing disk refuses the start.
+                    let _node = loop {
+                        match builder.clone().start().await {
+                            Ok(node) => break node,
+                            Err(_) => sleep(Duration::from_millis(500)).await,
+                        }
+                    };
+                    std::future::pending().await
+                }
+            });
+        }
+        trial.run(&mut sim)?;
+        // The merge of two rings, and the four ordered steps of the move back to node 2, take many rotations of the token.
+        let end = sim.elapsed() + trial.latency() * count * 20;
+        while sim.elapsed() < end {
+            sim.step()?;
+        }
+        let calls = world.take_calls();
+        let acts = |(_, node, at): &(u64, u32, Duration)| {
+            *node == 2 && *at + Duration::from_millis(100) > sim.elapsed()
+        };
+        assert_eq!(
+            world.record().actors.values().filter(|it| acts(it)).count(),
+            2,
+            "{calls}"
+        );
+        Ok(())
+    });
 }

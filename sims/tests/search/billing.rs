@@ -316,8 +316,7 @@ fn scenario(trial: &mut Trial, bug: Bug) -> turmoil::Result {
 
 #[test]
 fn the_right_service_passes() {
-    let search = Search::new(crate::embedded_search::seeds(2))
-        .time_limit(crate::embedded_search::TIME_LIMIT);
+    let search = Search::new(crate::embedded_search::seeds(2));
     assert_eq!(
         search
             .try_run(|trial| scenario(trial, Bug::None))

@@ -34,7 +34,7 @@ pub use trial::Trial;
 use variant::{FAULTS, Variant};
 
 /// The default of [`Search::time_limit`].
-const TIME_LIMIT: Duration = Duration::from_mins(1);
+const TIME_LIMIT: Duration = Duration::from_secs(30);
 /// The first so many seeds are run twice.
 const REPEATED_FIRST: u64 = 2;
 /// After them, one seed in so many is run twice.
@@ -76,7 +76,7 @@ pub struct Search {
     kinds: Vec<FaultKind>,
     /// The conditions that some seed has to reach.
     required: Vec<&'static str>,
-    /// The real time that one run may take.
+    /// The real time for which the simulated time may stand still.
     time_limit: Duration,
 }
 
@@ -118,7 +118,7 @@ impl Search {
         self
     }
 
-    /// Sets the real time that one run may take. Default: 60 s.
+    /// Sets the real time for which the simulated time may stand still. A whole run may take twenty times as long. Default: 30 s.
     ///
     /// A thread can't be stopped, so the search then names the seed, and ends the whole test program with the exit status 101.
     pub fn time_limit(mut self, limit: Duration) -> Self {

@@ -21,6 +21,8 @@ use crate::{entropy, logs, panics};
 
 /// The stack of a run in bytes, as large as a main thread's. Unoptimised futures need much of it.
 const STACK: usize = 8 << 20;
+/// A run whose simulated time advances may take this many time limits.
+const PERIODS_MAX: u32 = 20;
 /// The exit status of a failed test program.
 const FAILED: i32 = 101;
 
@@ -144,7 +146,7 @@ pub(super) struct Runner<'a> {
     test: Test<'a>,
     /// The kinds of fault to draw from.
     kinds: &'a [FaultKind],
-    /// The real time that one run may take.
+    /// The real time for which the simulated time may stand still.
     time_limit: Duration,
     /// The name of the test.
     pub(super) name: String,
@@ -242,15 +244,21 @@ impl<'a> Runner<'a> {
                 .stack_size(STACK)
                 .spawn_scoped(scope, run)
                 .expect("a thread for the run");
-            match ended.recv_timeout(self.time_limit) {
-                Err(mpsc::RecvTimeoutError::Timeout) => {}
-                result => return result.expect("a run catches panics"),
+            let (mut waited, mut reached) = (Duration::ZERO, 0);
+            for _ in 0..PERIODS_MAX {
+                match ended.recv_timeout(self.time_limit) {
+                    Err(mpsc::RecvTimeoutError::Timeout) => waited += self.time_limit,
+                    result => return result.expect("a run catches panics"),
+                }
+                // A run whose clock advances may only be slow, as in an unoptimised build on a busy machine.
+                if std::mem::replace(&mut reached, clock.load(Ordering::Relaxed)) == reached {
+                    break;
+                }
             }
-            let time = Duration::from_micros(clock.load(Ordering::Relaxed)).as_secs_f64();
+            let time = Duration::from_micros(reached).as_secs_f64();
             announce(&format!(
-                "seed {seed} doesn't end: after {:?} of real time, it is at {time:.3} s of simulated time.\n\
+                "seed {seed} doesn't end: after {waited:?} of real time, it is at {time:.3} s of simulated time.\n\
                  Look for a loop that never waits, or for a blocking call; or raise `Search::time_limit`.\n{}",
-                self.time_limit,
                 self.replay(seed, variant)
             ));
             if !is_replay {

@@ -219,8 +219,8 @@ impl Trial {
 
     /// Returns the names of a majority of the cluster's nodes that no fault has touched, or an empty list. Call this after [`Trial::run`].
     ///
-    /// With the default faults, about a third of the seeds spare such a majority, which should keep serving all the time. These seeds also spare all hosts without a
-    /// node, but the list doesn't name them.
+    /// With the default faults, about a third of the seeds spare such a majority, which should keep serving all the time. These seeds also
+    /// spare all hosts without a node, but the list doesn't name them.
     #[must_use]
     pub fn spared(&self) -> &[String] {
         &self.spared
