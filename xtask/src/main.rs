@@ -77,6 +77,7 @@ const LONG: &[&str] = &[
     "env RINGWRIGHT_SCHEDULES=30000 cargo test --profile sim -p ringwright-sims --test simulations outlast_replaced",
     "env RINGWRIGHT_SCHEDULES=3000 cargo test --profile sim -p ringwright-sims --test simulations two_holders_or_none",
     "env RINGWRIGHT_SCHEDULES=1000 cargo test --profile sim -p ringwright-sims --test simulations the_right_service",
+    "env RUSTFLAGS=--cfg=tokio_unstable cargo test --target-dir target/unstable -p ringwright-sims --test simulations search:: -- --skip by_hand",
     "cargo run --profile sim -p ringwright-model -- 4 0",
     "cargo run --profile sim -p ringwright-model -- 2 1",
     "env RINGWRIGHT_SCHEDULES=10000 cargo test --profile sim -p ringwright-sims --test simulations in_any_rhythm",

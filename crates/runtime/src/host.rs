@@ -56,6 +56,12 @@ pub trait SimulatedMachine: Any + Debug + Send + Sync {
     /// Counts a task from [`spawn`] until the result is dropped. A pause is much cheaper if the process has no other tasks.
     fn count_task(&self) -> Arc<()>;
 
+    /// Called for each task from [`spawn`].
+    fn on_spawn(&self, task: tokio::task::AbortHandle);
+
+    /// Returns true if the tasks from [`spawn`] must not run their destructors.
+    fn leaks_tasks(&self) -> bool;
+
     /// Called when a task has panicked. tokio would only print the panic, but a simulation has to fail.
     fn on_panic(&self);
 }
@@ -249,12 +255,48 @@ pub async fn in_process<T>(task: impl Future<Output = T>) -> T {
 pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
     // With a box, tokio's machinery for tasks is compiled once for each type of result, not once for each task.
     let task: BoxFuture<'static, T> = Box::pin(task);
-    let counted = simulated().map(|host| host.count_task());
-    tokio::spawn(run_counted(task, counted).in_current_span())
+    let host = simulated().map(|host| (host.count_task(), host));
+    let handle = tokio::spawn(
+        Task {
+            future: task,
+            host: host.clone(),
+        }
+        .run()
+        .in_current_span(),
+    );
+    if let Some((_, host)) = host {
+        host.on_spawn(handle.abort_handle());
+    }
+    handle
 }
 
-async fn run_counted<T>(task: BoxFuture<'static, T>, _counted: Option<Arc<()>>) -> T {
-    in_process(task).await
+/// A task from [`spawn`].
+struct Task<T: 'static> {
+    /// The task's work.
+    future: BoxFuture<'static, T>,
+    /// In a simulation, the result of [`SimulatedMachine::count_task`], and the machine.
+    host: Option<(Arc<()>, Arc<dyn SimulatedMachine>)>,
+}
+
+impl<T> Task<T> {
+    async fn run(mut self) -> T {
+        in_process(&mut self.future).await
+    }
+}
+
+impl<T> Drop for Task<T> {
+    fn drop(&mut self) {
+        if self
+            .host
+            .as_ref()
+            .is_some_and(|(_, host)| host.leaks_tasks())
+        {
+            std::mem::forget(std::mem::replace(
+                &mut self.future,
+                Box::pin(std::future::pending()),
+            ));
+        }
+    }
 }
 
 /// Runs blocking file operations without blocking the runtime's other tasks.

@@ -97,7 +97,8 @@ impl SimHosts {
         self.0.borrow_mut().steps_clocks = true;
     }
 
-    /// Adds a host; use this instead of [`Sim::host`]. If any of its tasks panics, [`Sim::step`] returns an error.
+    /// Adds a host; use this instead of [`Sim::host`]. If any of its tasks panics, [`Sim::step`] returns an error; with
+    /// `--cfg tokio_unstable`, it panics too.
     pub fn add<'a, F: Future<Output = turmoil::Result> + 'static>(
         &self,
         sim: &mut Sim<'a>,

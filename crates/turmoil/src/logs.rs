@@ -110,7 +110,8 @@ impl Subscriber for Logs {
             match (is_recorded(metadata), is_of_node(metadata)) {
                 // The timeline has its own entries for members and owners.
                 (true, true)
-                    if text.starts_with("members[") || text.contains("has lost its ownership") => {}
+                    if ["members[", "left["].iter().any(|it| text.starts_with(it))
+                        || text.contains("has lost its ownership") => {}
                 (true, true) => it.push(host, Event::Node(text)),
                 (true, false) => it.push(host, Event::Program(level, text)),
                 (false, _) => {}

@@ -1,12 +1,13 @@
 //! Notices every panic on a simulated host. tokio catches the panic of a task and only prints it, so this needs the panic hook.
 
+use std::io::{Write, stderr};
 use std::panic::{self, PanicHookInfo};
 use std::sync::Once;
 
 use ringwright_runtime::observer;
 
 use crate::recorder;
-use crate::system::System;
+use crate::system::{PANIC_ENDS_RUNTIME, System};
 
 /// Adds our hook in front of the process's panic hook, once.
 pub(crate) fn install_hook() {
@@ -21,6 +22,17 @@ pub(crate) fn install_hook() {
             }
             // A search repeats a failure dozens of times, and its report has the message.
             let is_quiet = recorder::with(|it| {
+                // If tokio itself panics in a task after the failure, the process may abort before the report.
+                if let Some((_, failure)) = &it.failure
+                    && PANIC_ENDS_RUNTIME
+                    && tokio::task::try_id().is_some()
+                    && info
+                        .location()
+                        .is_some_and(|it| it.file().contains("scheduler"))
+                    && let Some(replay) = it.replay.take()
+                {
+                    let _ = writeln!(stderr(), "{failure}\n{replay}");
+                }
                 it.on_panic(&text);
                 !it.is_replay
             });

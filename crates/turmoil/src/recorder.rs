@@ -86,6 +86,8 @@ pub(crate) struct Recorder {
     pub(crate) has_faults: bool,
     /// True if the user has selected this run, so that panics are printed.
     pub(crate) is_replay: bool,
+    /// The command that replays this run, until it has been printed.
+    pub(crate) replay: Option<String>,
     /// The seed, if this run prints its logs. Repetitions print nothing.
     pub(crate) logged_seed: Option<u64>,
     /// The host that turmoil is running, by turmoil's `tracing` span.

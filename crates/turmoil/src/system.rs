@@ -14,9 +14,14 @@ use std::time::Duration;
 use ringwright_faults::Rng;
 use ringwright_runtime::host::{self, Endpoint, QUOTED_LEN, Report};
 use ringwright_runtime::watch;
+use tokio::task::AbortHandle;
 
 use crate::disk::Disk;
 use crate::pause::{Pause, TaskBlocker};
+
+/// True if turmoil tells tokio to end a host's runtime when a task panics. tokio can abort the process while it does so, unless the other
+/// tasks leave each other alone. So after a panic, our tasks are cancelled in advance, and leaked instead of dropped.
+pub(crate) const PANIC_ENDS_RUNTIME: bool = cfg!(tokio_unstable);
 
 /// The longest IP packet that an interface sends.
 const MTU: u32 = 1500;
@@ -93,6 +98,8 @@ struct State {
     blocker: Option<Arc<TaskBlocker>>,
     /// The first panic of a task of the process.
     panic: Option<String>,
+    /// The tasks from `ringwright::spawn`; see [`PANIC_ENDS_RUNTIME`].
+    tasks: Vec<AbortHandle>,
     /// True while the process is being killed, which leaves the page cache as it is.
     keeps_power: bool,
     /// Host names that resolve to another address than the turmoil host of that name.
@@ -184,6 +191,7 @@ impl System {
             paused: None,
             blocker: None,
             panic: None,
+            tasks: Vec::new(),
             keeps_power: false,
             aliases: BTreeMap::new(),
             rng,
@@ -316,6 +324,7 @@ impl System {
         // The code that panics may hold the lock.
         if let Ok(mut state) = self.state.try_lock() {
             state.panic.get_or_insert_with(|| description.to_owned());
+            state.tasks.drain(..).for_each(|it| it.abort());
             state.network.take().into_iter().for_each(Waker::wake);
         }
     }
@@ -404,6 +413,20 @@ impl host::SimulatedMachine for System {
             .as_ref()
             .map(|it| it.own_tasks.clone())
             .unwrap_or_default()
+    }
+
+    fn on_spawn(&self, task: AbortHandle) {
+        if PANIC_ENDS_RUNTIME {
+            let tasks = &mut self.state().tasks;
+            if tasks.len() == tasks.capacity() {
+                tasks.retain(|it| !it.is_finished());
+            }
+            tasks.push(task);
+        }
+    }
+
+    fn leaks_tasks(&self) -> bool {
+        PANIC_ENDS_RUNTIME && self.state.try_lock().is_ok_and(|it| it.panic.is_some())
     }
 
     fn on_panic(&self) {

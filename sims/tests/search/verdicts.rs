@@ -63,6 +63,35 @@ fn a_panic_in_any_task_on_any_host_is_reported_with_its_time_and_the_programs_ev
     }
 }
 
+/// `cargo xtask long` also runs this with `--cfg tokio_unstable`, with which a panic ends the host's whole runtime.
+#[test]
+fn a_panic_in_a_task_beside_a_node_is_reported() {
+    let failure = without_faults().find(|trial| {
+        three(trial, |me| async move {
+            let _node = start(me).await?;
+            panic_in_a_task().await
+        })
+    });
+    assert_has(&failure.unwrap().error, &["an assertion"]);
+}
+
+#[test]
+fn the_short_timeline_has_the_events_that_the_error_names() {
+    let failure = without_faults().find(|trial| {
+        let mut sim = trial.builder().build();
+        trial.host(&mut sim, "web", || super::idle(0));
+        sim.client("audit", async {
+            for order in 0..100 {
+                tracing::info!("ships {order}");
+            }
+            Ok(())
+        });
+        trial.run(&mut sim)?;
+        Err("order 17 was shipped twice".into())
+    });
+    assert_has(&failure.unwrap(), &["ships 17"]);
+}
+
 #[test]
 fn a_panic_also_ends_a_simulation_by_hand() {
     let mut sim = turmoil::Builder::new().build();

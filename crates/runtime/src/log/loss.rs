@@ -52,8 +52,12 @@ pub(super) struct LossMeter {
     rotations: Rotations,
     /// The number of tokens that the node had forwarded at the last call.
     forwarded: u64,
-    /// The highest number so far of duplicate tokens received plus messages sent again.
-    repeated: u64,
+    /// The number of duplicate tokens so far.
+    duplicates: u64,
+    /// The number of duplicate tokens in the previous rotation.
+    last_duplicates: u64,
+    /// The number of messages that the node had sent again at the last call.
+    resent: u64,
 }
 
 impl LossMeter {
@@ -66,9 +70,15 @@ impl LossMeter {
         self.forwarded = stats.orf_token_tx;
         // A token that was received but not forwarded is a duplicate: the previous node sent it again, because it didn't come back in time.
         // That happens wherever in the ring the token was lost, so these counters don't show which link is at fault.
-        let repeated = stats.orf_token_rx.saturating_sub(stats.orf_token_tx) + stats.mcast_retx;
-        self.rotations.disturbed += u64::from(repeated > self.repeated);
-        self.repeated = self.repeated.max(repeated);
+        let duplicates = stats
+            .orf_token_rx
+            .saturating_sub(stats.orf_token_tx)
+            .saturating_sub(self.duplicates);
+        self.duplicates += duplicates;
+        // Between distant hosts, the token is always sent again before it can be back, and about equally often in each rotation.
+        let before = std::mem::replace(&mut self.last_duplicates, duplicates);
+        let has_resent = std::mem::replace(&mut self.resent, stats.mcast_retx) < stats.mcast_retx;
+        self.rotations.disturbed += u64::from(duplicates > before * 2 || has_resent);
 
         self.rotations.time = now - *self.since.get_or_insert(now);
         let Rotations {
@@ -110,6 +120,15 @@ mod tests {
             time: PERIOD.0,
         };
         assert_eq!((reports.len(), &reports[0]), (5, &expected));
+    }
+
+    #[test]
+    fn the_duplicates_of_a_distant_ring_are_no_loss() {
+        assert_eq!(reports(|rotation| 1 + rotation % 2), []);
+        assert_eq!(
+            reports(|rotation| if rotation % 4 == 0 { 3 } else { 1 }).len(),
+            5
+        );
     }
 
     #[test]

@@ -14,6 +14,8 @@ use crate::timeline::{Entry, Event};
 const SAME_MOMENT: Duration = Duration::from_millis(300);
 /// The most lines of a short timeline that show members, owners, the program's events, and the nodes' warnings.
 const LINES_MAX: [usize; 4] = [5, 8, 10, 2];
+/// The most numbers of an error that are looked for in the program's events.
+const NUMBERS_MAX: usize = 4;
 
 /// A seed that fails, reduced to what the failure needs. Its `Display` output has a short timeline, and ends with the command for a replay.
 #[derive(Clone, thiserror::Error)]
@@ -149,6 +151,12 @@ fn merge_equal_events(timeline: &[Entry]) -> Vec<Line<'_>> {
     lines
 }
 
+/// Returns the words of a text that contain a digit.
+fn numbers(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|it: char| !it.is_alphanumeric())
+        .filter(|word| word.contains(|it: char| it.is_ascii_digit()))
+}
+
 /// Returns the short timeline. Of each topic, it has the lines that are nearest to the failure, or to the beginning or end of a fault.
 fn excerpt(run: &Run) -> Vec<String> {
     let lines = merge_equal_events(&run.timeline);
@@ -159,8 +167,25 @@ fn excerpt(run: &Run) -> Vec<String> {
     };
     let faults = of_topic(None);
     let mut shown = faults.clone();
+    // The program's events with a rare number from the error, such as an order's id, come first.
+    let mentions = |number| {
+        of_topic(Some(2))
+            .into_iter()
+            .filter(|at| numbers(&lines[*at].text).any(|it| it == number))
+            .collect::<Vec<_>>()
+    };
+    let evidence: BTreeSet<_> = numbers(run.error.as_deref().unwrap_or_default())
+        .take(NUMBERS_MAX)
+        .map(mentions)
+        .filter(|it| it.len() < LINES_MAX[2])
+        .flatten()
+        .collect();
     for (topic, count) in LINES_MAX.into_iter().enumerate() {
-        let own = of_topic(Some(topic));
+        let mut own = of_topic(Some(topic));
+        // Nodes also warn during an ordinary first start.
+        own.retain(|at| {
+            !matches!(lines[*at].first.event, Event::Node(_)) || faults.first() < Some(at)
+        });
         let anchors: Vec<_> = faults
             .iter()
             .map(|at| own.partition_point(|it| it < at))
@@ -177,7 +202,7 @@ fn excerpt(run: &Run) -> Vec<String> {
             to_faults.chain([own.len() - 1 - rank]).min()
         };
         let mut ranks: Vec<_> = (0..own.len()).rev().collect();
-        ranks.sort_by_key(|rank| distance(*rank));
+        ranks.sort_by_key(|rank| (!evidence.contains(&own[*rank]), distance(*rank)));
         shown.extend(ranks.into_iter().take(count).map(|rank| own[rank]));
     }
     shown.sort_unstable();

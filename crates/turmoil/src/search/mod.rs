@@ -286,6 +286,10 @@ fn explain(runner: &Runner<'_>, run: Run) -> Failure {
     if run.variant.faults.is_some() {
         return Failure::of_run(runner, run, None);
     }
+    announce(&format!(
+        "search in {}: seed {} fails; reducing its faults",
+        runner.name, run.seed
+    ));
     let again = runner.run(run.seed, &run.variant, false);
     let difference = run.difference(&again);
     if again.fails_like(&run) {

@@ -123,6 +123,10 @@ fn likely_causes() -> impl Iterator<Item = &'static str> {
             "the order of a `HashMap`, or the system's random numbers: this build can't seed them",
         ),
         (
+            entropy::IS_SEEDED,
+            "random numbers from `rand` before 0.9 or `getrandom` before 0.3: use `trial.seed()`",
+        ),
+        (
             true,
             "the real time: `std::time::Instant` or `SystemTime`, also in a log event",
         ),
@@ -229,6 +233,7 @@ impl<'a> Runner<'a> {
         let recorder = Recorder {
             clock: clock.clone(),
             is_replay,
+            replay: is_first.then(|| self.replay(seed, variant)),
             logged_seed: is_first.then_some(seed),
             ..Recorder::default()
         };
@@ -278,13 +283,26 @@ impl<'a> Runner<'a> {
             catch_unwind(AssertUnwindSafe(|| (self.test)(&mut trial)))
         });
         let error = match result {
-            Ok(Ok(())) => (!trial.has_run).then(|| "the test hasn't called `Trial::run`, so it had no faults".into()),
+            Ok(Ok(())) => (!trial.has_run)
+                .then(|| "the test hasn't called `Trial::run`, so it had no faults".into()),
             // turmoil's message names neither clients nor the simulated time.
             Ok(Err(error)) if error.to_string().starts_with("Ran for duration") => {
-                Some("a client hasn't ended within turmoil's `simulation_duration`; does it lack a timeout?".into())
+                let hosts = if trial.running.is_empty() {
+                    String::new()
+                } else {
+                    format!("\nstill running: {}", trial.running.join(", "))
+                };
+                Some(format!(
+                    "a client hasn't ended within turmoil's `simulation_duration`; does it lack a timeout?{hosts}"
+                ))
             }
             Ok(Err(error)) => Some(error.to_string()),
-            Err(panic) => Some(recorder.panic_of_test.take().unwrap_or_else(|| panic_text(&*panic).into())),
+            Err(panic) => Some(
+                recorder
+                    .panic_of_test
+                    .take()
+                    .unwrap_or_else(|| panic_text(&*panic).into()),
+            ),
         };
         let (time, error) = recorder
             .failure

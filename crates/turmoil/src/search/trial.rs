@@ -58,6 +58,8 @@ pub struct Trial {
     inventory: Inventory,
     /// The faults that have begun.
     pub(super) faults: Vec<Fault>,
+    /// The hosts from `Sim::client` and `Sim::host` that were running when [`Trial::run`] failed.
+    pub(super) running: Vec<String>,
     /// True once the test has called [`Trial::run`].
     pub(super) has_run: bool,
     /// True if a fault needs the disk of a host that the other cluster doesn't have. An empty disk would be a different fault.
@@ -116,6 +118,7 @@ impl Trial {
             },
             faults: Vec::new(),
             has_run: false,
+            running: Vec::new(),
             lacks_foreign_disk: false,
             spared: Vec::new(),
             names: Vec::new(),
@@ -249,6 +252,14 @@ impl Trial {
             .warm_up(sim)
             .and_then(|is_founded| self.run_faults(sim, is_founded));
         with_recorder(|it| (it.is_between_steps, it.aiming_tick) = (false, None));
+        if result.is_err() {
+            let list = self.list_hosts(sim);
+            self.running = list.names[list.machines..list.regular]
+                .iter()
+                .filter(|it| sim.is_host_running(it.as_str()))
+                .cloned()
+                .collect();
+        }
         result
     }
 
