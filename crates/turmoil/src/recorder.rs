@@ -24,6 +24,8 @@ pub(crate) enum Trigger {
     Command,
     /// The host has written to a TCP connection.
     Write,
+    /// A leader or a resource's holder has written to a TCP connection that it has opened itself, as to its database.
+    OwnersRequest,
     /// A task of the host waits at the fault point with this name.
     Point(String),
 }

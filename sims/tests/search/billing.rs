@@ -345,3 +345,16 @@ fn long_each_planted_bug_is_found_within_a_hundred_seeds() {
         println!("{bug:?}: seed {}", failure.seed);
     }
 }
+
+/// Even without a planted bug, a write that has timed out can arrive after the same owner's later writes.
+#[test]
+#[ignore = "takes minutes"]
+fn long_a_retry_overtakes_its_request_if_connections_are_reordered() {
+    let failure = Search::new(0..100)
+        .faults(&[ringwright_turmoil::FaultKind::LatePackets])
+        .find(|trial| {
+            trial.reorder_connections();
+            scenario(trial, Bug::None)
+        });
+    assert!(failure.unwrap().error.contains("goes back"));
+}

@@ -146,7 +146,7 @@ impl Link {
     }
 
     /// Releases the packets that have arrived by `now`.
-    fn release(&mut self, mut packets: LinkIter<'_>, now: Duration) {
+    fn release(&mut self, mut packets: LinkIter<'_>, now: Duration, reorders_connections: bool) {
         let has_arrived = |it: &Held| {
             matches!(it.progress, Progress::Arrives(at) if at <= now) && !self.paths[0].is_stalled
         };
@@ -157,8 +157,18 @@ impl Link {
             .filter(|it| it.is_from_kill && has_arrived(it))
             .map(|it| it.packet)
             .min();
+        // The hosts that have earlier data under way.
+        let mut delayed_senders = BTreeSet::new();
         self.held.retain_mut(|held| {
             let (sent, packet) = (packets.next().expect("the lists are in line"), held.packet);
+            if packet.kind == PacketKind::Data
+                && held.progress != Progress::Lost
+                && !reorders_connections
+                && (!has_arrived(held) || delayed_senders.contains(&packet.from.ip()))
+            {
+                delayed_senders.insert(packet.from.ip());
+                return true;
+            }
             if !has_arrived(held) || held.is_from_kill && next_from_kill != Some(packet) {
                 return true;
             }
@@ -188,14 +198,22 @@ pub(super) struct Network {
     links: BTreeMap<(IpAddr, IpAddr), Link>,
     /// The time that a packet takes on a healthy link.
     latency: Duration,
+    /// See [`Trial::reorder_connections`](super::Trial::reorder_connections).
+    reorders_connections: bool,
 }
 
 impl Network {
-    pub(super) fn new(sim: &Sim<'_>, hosts: &HostList, latency: Duration) -> Self {
+    pub(super) fn new(
+        sim: &Sim<'_>,
+        hosts: &HostList,
+        latency: Duration,
+        reorders_connections: bool,
+    ) -> Self {
         Self {
             addresses: hosts.names.iter().map(|it| sim.lookup(&**it)).collect(),
             links: BTreeMap::new(),
             latency,
+            reorders_connections,
         }
     }
 
@@ -322,7 +340,8 @@ impl Network {
             }
             is_needed
         });
-        self.each_link(sim, |link, packets| link.release(packets, now));
+        let reorders = self.reorders_connections;
+        self.each_link(sim, |link, packets| link.release(packets, now, reorders));
     }
 
     /// Hands all links back to turmoil, so that the test can go on stepping. The lost packets stay held.

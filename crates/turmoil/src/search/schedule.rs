@@ -22,6 +22,10 @@ const DELAY_MAX: Duration = Duration::from_secs(2);
 const FAULTS_MAX: u64 = 8;
 /// How many faults in a thousand are aimed, if their kind allows that.
 const AIMED_PERMILLE: u32 = 650;
+/// The time in which a successor takes over from an owner, and does some work.
+const FAILOVER_TIME: Duration = Duration::from_secs(5);
+/// How many aimed faults in a thousand last at least [`FAILOVER_TIME`].
+const LENGTHENED_PERMILLE: u32 = 400;
 /// One fault in so many goes to a host outside the cluster, if its kind allows that. As many have such a host as their second host.
 const OUTSIDE_ONE_IN: u64 = 4;
 /// How many seeds in a thousand spare a majority, if their kinds allow that.
@@ -166,6 +170,9 @@ impl Schedule {
         } else {
             Stage::Fixed
         };
+        if stage == Stage::Unaimed && rng.chance(LENGTHENED_PERMILLE) {
+            drawn.time.end = drawn.time.end.max(drawn.time.start + FAILOVER_TIME);
+        }
         let names = [drawn.host, drawn.other].map(|it| hosts.name(it).clone());
         let mut fault = Fault {
             number,
@@ -316,6 +323,7 @@ impl Schedule {
                 ),
                 Trigger::Command => (self.command_time, "during a command".into()),
                 Trigger::Write => (Duration::ZERO, "during a TCP write".into()),
+                Trigger::OwnersRequest => (Duration::ZERO, "during its request as an owner".into()),
                 Trigger::Point(name) => (Duration::ZERO, format!("at `{name}`")),
             };
             let at = now + pending.rng.duration(delay_max);
@@ -366,6 +374,8 @@ fn choose_trigger(rng: &mut Rng, known: &BTreeSet<Trigger>, has_owners: bool) ->
         .partition(|it| matches!(it, Trigger::Point(_)));
     if rng.chance(400) && !points.is_empty() {
         Some(Stage::Armed((*rng.pick(&points)).clone(), rng.below(2)))
+    } else if rng.chance(400) && known.contains(&Trigger::OwnersRequest) {
+        Some(Stage::Armed(Trigger::OwnersRequest, rng.below(SKIPPED_MAX)))
     } else if (rng.chance(600) || !has_owners) && !others.is_empty() {
         Some(Stage::Armed(
             (*rng.pick(&others)).clone(),

@@ -77,6 +77,18 @@ impl Traffic {
                     recorder
                         .triggers
                         .insert((Trigger::Write, host.as_str().into()));
+                    let is_owner = || {
+                        recorder
+                            .owners
+                            .iter()
+                            .any(|(item, owner)| item.key.is_empty() && **owner == *host)
+                    };
+                    // turmoil gives the opening side a port from 49152 upwards, which is above a server's port.
+                    if segment.from.port() > segment.to.port() && is_owner() {
+                        recorder
+                            .triggers
+                            .insert((Trigger::OwnersRequest, host.as_str().into()));
+                    }
                 }
                 recorder.push(host.into(), Event::Segment(segment));
             }

@@ -60,6 +60,8 @@ pub struct Trial {
     pub(super) faults: Vec<Fault>,
     /// The hosts from `Sim::client` and `Sim::host` that were running when [`Trial::run`] failed.
     pub(super) running: Vec<String>,
+    /// See [`Trial::reorder_connections`].
+    reorders_connections: bool,
     /// True once the test has called [`Trial::run`].
     pub(super) has_run: bool,
     /// True if a fault needs the disk of a host that the other cluster doesn't have. An empty disk would be a different fault.
@@ -118,6 +120,7 @@ impl Trial {
             },
             faults: Vec::new(),
             has_run: false,
+            reorders_connections: false,
             running: Vec::new(),
             lacks_foreign_disk: false,
             spared: Vec::new(),
@@ -212,6 +215,14 @@ impl Trial {
         hosts.disk(name).set_sync_time(*sync_time);
         self.names.push(name.to_owned());
         roster.0.borrow_mut().push(name.to_owned());
+    }
+
+    /// Lets a host's TCP data overtake its earlier data to the same host on another connection. Call this before [`Trial::run`].
+    ///
+    /// A request that has timed out can then arrive after its retry. That happens on real networks, and fencing tokens don't prevent it,
+    /// because both requests have the same token. By default, faults keep the order of all TCP data from one host to another.
+    pub fn reorder_connections(&mut self) {
+        self.reorders_connections = true;
     }
 
     /// Returns the list of members. A program only has to read it if it is tested with [`FaultKind::Resize`].
@@ -324,7 +335,7 @@ impl Trial {
         let mut machines = Machines::new(
             &inventory,
             &list,
-            Network::new(sim, &list, self.latency()),
+            Network::new(sim, &list, self.latency(), self.reorders_connections),
             self.disks(),
         );
         loop {
