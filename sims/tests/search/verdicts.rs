@@ -79,7 +79,7 @@ fn a_panic_in_a_task_beside_a_node_is_reported() {
 fn the_short_timeline_has_the_events_that_the_error_names() {
     let failure = without_faults().find(|trial| {
         let mut sim = trial.builder().build();
-        trial.host(&mut sim, "web", || super::idle(0));
+        trial.host(&mut sim, "web", || idle(0));
         sim.client("audit", async {
             for order in 0..100 {
                 tracing::info!("ships {order}");
