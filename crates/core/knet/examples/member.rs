@@ -180,6 +180,7 @@ impl Member {
                     Output::Relayed(_)
                     | Output::SlowReassembly(_)
                     | Output::Gone(_)
+                    | Output::PortReported(_)
                     | Output::Restarted(_) => {}
                     Output::Event(event) => println!("{now}: {event:?}"),
                 }

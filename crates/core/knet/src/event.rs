@@ -118,6 +118,8 @@ pub enum Output {
     /// The given node's process has ended: its port is reported closed, no link to it is left, and it hasn't answered for at least
     /// [`LinkHint::CHECK_TIME`](ringwright_totem::ring::LinkHint::CHECK_TIME).
     Gone(NodeId),
+    /// The node's host has reported a closed port. [`Output::Gone`] follows, unless the node answers.
+    PortReported(NodeId),
     /// A new process of the given node has answered, and hasn't sent a message yet. So the node's previous process has ended.
     Restarted(NodeId),
     /// Something to log.

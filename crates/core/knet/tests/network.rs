@@ -234,7 +234,7 @@ impl Network {
                     self.delivered.push((self.now, node, text));
                 }
                 Output::Relayed(other) => self.alive.push((node, other)),
-                Output::SlowReassembly(_) => {}
+                Output::SlowReassembly(_) | Output::PortReported(_) => {}
                 Output::Gone(other) => self.gone.push((self.now, node, other)),
                 Output::Restarted(other) => self.restarted.push((node, other)),
                 Output::Event(event) => self.events.push((self.now, node, event)),

@@ -97,6 +97,7 @@ impl Links {
                 knet::Output::Relayed(node) => break LinkHint::Relayed(node),
                 knet::Output::SlowReassembly(node) => break LinkHint::SlowReassembly(node),
                 knet::Output::Gone(node) => break LinkHint::ProcessGone(node),
+                knet::Output::PortReported(node) => break LinkHint::PortReported(node),
                 knet::Output::Restarted(node) => break LinkHint::Restarted(node),
                 knet::Output::Event(knet::Event::LinkUp { node, .. }) => {
                     break LinkHint::ProcessUp(node);

@@ -169,6 +169,7 @@ impl Layer {
                     self.hints.push_back(LinkHint::SlowReassembly(node));
                 }
                 Output::Gone(node) => self.hints.push_back(LinkHint::ProcessGone(node)),
+                Output::PortReported(node) => self.hints.push_back(LinkHint::PortReported(node)),
                 Output::Restarted(node) => self.hints.push_back(LinkHint::Restarted(node)),
                 Output::Event(Event::Caller { node, has_cluster }) => {
                     let node = node.0;

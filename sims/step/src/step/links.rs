@@ -129,6 +129,7 @@ impl Step {
                 Output::Relayed(peer) => inputs.push(hint(LinkHint::Relayed(peer))),
                 Output::SlowReassembly(peer) => inputs.push(hint(LinkHint::SlowReassembly(peer))),
                 Output::Gone(peer) => inputs.push(hint(LinkHint::ProcessGone(peer))),
+                Output::PortReported(peer) => inputs.push(hint(LinkHint::PortReported(peer))),
                 Output::Restarted(peer) => inputs.push(hint(LinkHint::Restarted(peer))),
                 Output::Event(ringwright_knet::Event::LinkUp { node, .. }) => {
                     inputs.push(hint(LinkHint::ProcessUp(node)));

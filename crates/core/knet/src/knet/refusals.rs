@@ -32,6 +32,7 @@ impl Knet {
             if !link.is_some_and(|link| link.on_refusal(now)) {
                 continue;
             }
+            self.outbox.outputs.push_back(Output::PortReported(host.id));
             // A process that is gone has closed its other ports too.
             let needs_ping = |link: &&mut Link| {
                 link.pongs() > 0 && (link.number == number || link.refused_at().is_none())

@@ -137,6 +137,7 @@ fn answer(knet: &mut Knet, now: Instant, answers: u8) {
                 | Output::Relayed(_)
                 | Output::SlowReassembly(_)
                 | Output::Gone(_)
+                | Output::PortReported(_)
                 | Output::Restarted(_),
             ) => {}
         }

@@ -110,6 +110,13 @@ impl Peers {
             LinkHint::ProcessGone(node) => {
                 signs::on_refusal(self, view, node, LinkHint::CHECK_TIME);
             }
+            LinkHint::PortReported(node) => {
+                return self
+                    .monitored
+                    .get_mut(&node)
+                    .into_iter()
+                    .for_each(|host| host.is_refusing = true);
+            }
             LinkHint::LinkDown => signs::on_unplugged(self, view),
             LinkHint::Restarted(node) if node != view.me && view.lists.is_candidate(node) => {
                 signs::on_departure(self, node);
@@ -135,7 +142,7 @@ impl Peers {
         if cancel.extension == Extension::Isolated && view.nodes.contains(&from) {
             isolation::on_isolated(self, view, from);
         } else if let Some(host) = self.monitored.get_mut(&from) {
-            host.has_spoken = true;
+            host.spoke = Some(view.now);
         }
     }
 

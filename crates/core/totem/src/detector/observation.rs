@@ -36,6 +36,8 @@ pub enum LinkHint {
     Restarted(NodeId),
     /// Full fragments of a long message are arriving from the peer, but slowly. The path to the peer is narrow, not broken.
     SlowReassembly(NodeId),
+    /// The peer's host has reported a closed port, which the transport is still checking. By itself, this changes no ring.
+    PortReported(NodeId),
 }
 
 impl LinkHint {

@@ -32,6 +32,8 @@ pub(crate) struct Peers {
     pub(super) token_lost_since: Option<Instant>,
     /// When the token became overdue; `None` while it circulates.
     pub(super) overdue_since: Option<Instant>,
+    /// When this node last told its watchers that its token is overdue.
+    pub(super) told_overdue: Instant,
     /// When the next round of pings is due.
     pub(super) next_pings: Option<Instant>,
     /// When a frame of another node last arrived.
@@ -160,8 +162,10 @@ pub(super) struct MonitoredHost {
     pub(super) asked: Option<Instant>,
     /// When the host answered one of the pings that were sent since the token became overdue.
     pub(super) answered: Option<Instant>,
-    /// True if a frame from the host's node has arrived since the token was last here.
-    pub(super) has_spoken: bool,
+    /// When a frame from the host's node last arrived, if that was after the token was last here.
+    pub(super) spoke: Option<Instant>,
+    /// True if the host has reported a closed port since the token was last here. Its answers then say nothing about its node.
+    pub(super) is_refusing: bool,
 }
 
 impl Peers {

@@ -5,7 +5,8 @@ use super::Engine;
 use super::io::Event;
 use super::queues::SendQueues;
 use crate::sync::Verdict;
-use crate::wire::service::{CMAP, CPG, Message, VOTEQUORUM, cmap};
+use crate::tuning::SMALL_CLUSTER;
+use crate::wire::service::{CMAP, CPG, Message, VOTEQUORUM, cmap, cpg};
 
 impl Engine {
     /// Sends a service's synchronisation messages. Returns true if the service is done.
@@ -20,8 +21,13 @@ impl Engine {
                 self.advertise_mode();
             }
             CPG => {
+                // ringwright ignores downlists. Each fills a packet, so they would be a third of all packets of the synchronisation.
+                let omits_downlist =
+                    self.ring.uses_extensions() && self.ring.members().len() > SMALL_CLUSTER;
                 for message in self.groups.sync_process() {
-                    self.send(&Message::Cpg(message));
+                    if !(omits_downlist && matches!(message, cpg::Message::Downlist { .. })) {
+                        self.send(&Message::Cpg(message));
+                    }
                 }
             }
             VOTEQUORUM => {

@@ -585,6 +585,9 @@ impl Ring {
             Phase::Recovery(phase) => phase.on_join(&mut self.cx, join),
         };
         self.enter(next);
+        if let Phase::Gather(_) = self.phase {
+            self.cx.postpone_join(join);
+        }
     }
 
     fn on_timer(&mut self, timer: Timer, source: &mut dyn Source) {

@@ -14,6 +14,8 @@ use crate::wire::Join;
 
 /// In a small ring, the pause before a token's next retransmission is the time since its first transmission, divided by this number.
 const RETRANSMIT_BACKOFF_DIVISOR: u32 = 16;
+/// If no JOIN has been read for this long, the socket is taken to be empty.
+const READ_PAUSE: Duration = Duration::from_millis(1);
 
 impl Context {
     /// Sends the current JOIN, and schedules its repetition. With `send_join`, the JOIN leaves after a random delay. In a large ring, it
@@ -25,8 +27,8 @@ impl Context {
             return self.start(Timer::DelayedJoin, delay);
         }
         let earliest = self.joins.last_to_all + self.deadlines().join_interval() / CHANGES_MAX;
-        if self.deadlines().is_large() && self.now < earliest {
-            self.timers.set(Timer::DelayedJoin, earliest);
+        if self.deadlines().is_large() {
+            self.timers.set(Timer::DelayedJoin, earliest.max(self.now));
         } else {
             self.send_current_join(Target::All);
         }
@@ -66,17 +68,29 @@ impl Context {
         self.timers.cancel(Timer::DelayedJoin);
     }
 
-    /// Postpones the next repetition of the JOIN, because another node has just agreed. While answers still arrive in a large ring, a
-    /// repetition would only delay the remaining answers.
-    pub(super) fn postpone_join(&mut self) {
-        if let Some(due) = self
-            .timers
-            .at(Timer::Join)
-            .filter(|_| self.deadlines().is_large())
-        {
-            let interval = self.deadlines().join_interval();
-            let next = (self.now + interval).min(self.joins.last_to_all + interval * 2);
-            self.timers.set(Timer::Join, next.max(due));
+    /// Postpones this node's next JOIN in a large ring, because another node's JOIN has just arrived. A repetition would only delay the
+    /// remaining answers. A change of the lists only waits until the socket is empty: nodes that sent more JOINs than they can read would
+    /// act on ever older JOINs, and never agree.
+    pub(super) fn postpone_join(&mut self, join: &Join) {
+        if join.system_from == self.me || !self.deadlines().is_large() {
+            return;
+        }
+        let interval = self.deadlines().join_interval();
+        // Among nodes that disagree, a longer silence could look like a failure.
+        let repetition = if self.lists.equal(&join.proc_list, &join.failed_list) {
+            interval
+        } else {
+            Duration::ZERO
+        };
+        for (timer, wait) in [(Timer::Join, repetition), (Timer::DelayedJoin, READ_PAUSE)] {
+            if let Some(due) = self.timers.at(timer) {
+                self.timers.set(
+                    timer,
+                    (self.now + wait)
+                        .min(self.joins.last_to_all + interval * 2)
+                        .max(due),
+                );
+            }
         }
     }
 

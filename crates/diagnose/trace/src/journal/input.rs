@@ -115,7 +115,9 @@ pub(super) fn describe_configuration(config: &Config) -> String {
 
 fn link_hint(hint: LinkHint) -> EntryBody {
     match hint {
-        LinkHint::PortUnreachable(node) | LinkHint::ProcessGone(node) => {
+        LinkHint::PortUnreachable(node)
+        | LinkHint::ProcessGone(node)
+        | LinkHint::PortReported(node) => {
             let text = format!("the host of node {node} refuses datagrams");
             EntryBody::new("refused", text)
                 .with_detail(Detail::Groups)

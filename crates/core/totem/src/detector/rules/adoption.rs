@@ -30,7 +30,12 @@ pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, join: &
     for &node in join.failed_list.iter().filter(|node| {
         view.lists.is_in_join_list(**node) && (is_from_member || !view.is_member(**node))
     }) {
-        let host_answered = peers.monitored.get(&node).and_then(|host| host.answered);
+        // The host of a killed process answers too. After a time of overload, knet may take seconds to confirm its report of a closed port.
+        let host_answered = peers
+            .monitored
+            .get(&node)
+            .filter(|host| !host.is_refusing)
+            .and_then(|host| host.answered);
         // If a long message from the node is arriving slowly, the node's JOIN is probably queued behind that message.
         let slow_reassembly = peers
             .all

@@ -24,6 +24,9 @@ use crate::tuning::{
 use crate::wire::Extension;
 use crate::{Instant, NodeId};
 
+/// A node with unanswered pings speaks once in each `detect_unreachable`. It counts as heard for this many times as long.
+const HEARD_FACTOR: u32 = 3;
+
 /// Returns the first few nodes after `me` in the order of `ring`, and the node before it. A ring of two has no third host whose answer
 /// would show that this node's own link works, so it has no neighbours.
 fn neighbours(ring: impl Iterator<Item = NodeId>, me: NodeId) -> Vec<NodeId> {
@@ -62,7 +65,7 @@ pub(in crate::detector) fn on_token(peers: &mut Peers, view: &mut View<'_>, rest
         {
             note_answer(&mut peers.all, node, asked, view.now);
         }
-        (host.asked, host.answered, host.has_spoken) = (None, None, false);
+        (host.asked, host.answered, host.spoke, host.is_refusing) = (None, None, None, false);
         for _ in 0..test_pings_due(host, view.now) {
             view.decide(Verdict::Ping(node));
         }
@@ -145,7 +148,11 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
     if !peers.monitored.values().any(|host| host.is_trusted) {
         return;
     }
-    if peers.overdue_since.is_none() {
+    let least = view.timing.detection.unreachable;
+    let may_repeat =
+        |since| now < since + least * QUEUE_FACTOR && now >= peers.told_overdue + least;
+    if peers.overdue_since.is_none_or(may_repeat) {
+        peers.told_overdue = now;
         // This tells the nodes that monitor us that we are alive, even if their pings wait in a queue. It also provokes an ICMP refusal
         // from a host whose daemon has died.
         for node in neighbours(view.members.iter().rev().copied(), view.me) {
@@ -190,12 +197,17 @@ fn unreachable(peers: &Peers, view: &View<'_>, until: Instant) -> Vec<NodeId> {
             .all
             .get(node)
             .map_or(Duration::ZERO, |peer| peer.answer_time.get(view.now));
-        // If the node itself is heard, only the path towards its host has a problem, which may be a queue.
-        let factor = if host.has_spoken { QUEUE_FACTOR } else { 1 };
-        let timeout = (least * factor).max(usual * MARGIN);
         let is_over = host
             .asked
-            .is_some_and(|asked| until >= asked.max(first_answer) + timeout);
+            .map(|asked| asked.max(first_answer))
+            .is_some_and(|since| {
+                // While the node itself is heard, only the path towards its host has a problem, which may be a queue.
+                let is_heard = host
+                    .spoke
+                    .is_some_and(|at| until < at + least * HEARD_FACTOR);
+                let factor = if is_heard { QUEUE_FACTOR } else { 1 };
+                until >= since + (least * factor).max(usual * MARGIN)
+            });
         host.is_trusted && host.answered.is_none() && is_over && view.lists.is_candidate(**node)
     };
     peers

@@ -49,9 +49,6 @@ impl Gather {
         if let Some(reason) = merge_join(cx, join) {
             return Some(Phase::Gather(Self::enter(cx, reason)));
         }
-        if join.system_from != cx.me && cx.lists.equal(&join.proc_list, &join.failed_list) {
-            cx.postpone_join();
-        }
         Self::commit_if_agreed(cx)
     }
 
