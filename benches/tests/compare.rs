@@ -150,3 +150,23 @@ fn real_processes_of_every_protocol_notice_a_cut() {
         assert!(run["measurement"]["seconds"].is_f64(), "{run}");
     }
 }
+
+#[test]
+fn a_comparison_that_could_not_finish_goes_on_from_its_runs() {
+    let dir = tempfile::tempdir().unwrap();
+    let args = "--studies scenarios --protocols foca --scenarios kill --seeds 3 --out .";
+    let obstacle = dir.path().join("index.html");
+    fs::create_dir(&obstacle).unwrap();
+    let attempt = || {
+        Command::new(PROGRAM)
+            .args(args.split(' '))
+            .current_dir(&dir)
+            .output()
+            .unwrap()
+    };
+    assert!(!attempt().status.success());
+    fs::remove_dir(obstacle).unwrap();
+    let went_on = [attempt(), attempt()]
+        .map(|it| String::from_utf8_lossy(&it.stderr).contains("going on after 3 runs"));
+    assert_eq!((went_on, runs(dir.path()).len()), ([true, false], 3));
+}

@@ -14,6 +14,10 @@ const TASKS: &[(&str, &str)] = &[
         "audit",
         "lints of tests, licences, duplicates, scripts, the workflow, the book",
     ),
+    (
+        "browser",
+        "build the simulator for browsers, as a page of the book; FILE",
+    ),
     ("coverage", "the lines that tests reach; -p PACKAGE"),
     (
         "dashboard",
@@ -78,6 +82,7 @@ const LONG: &[&str] = &[
     "env RINGWRIGHT_SCHEDULES=3000 cargo test --profile sim -p ringwright-sims --test simulations two_holders_or_none",
     "env RINGWRIGHT_SCHEDULES=1000 cargo test --profile sim -p ringwright-sims --test simulations the_right_service",
     "env RUSTFLAGS=--cfg=tokio_unstable cargo test --target-dir target/unstable -p ringwright-sims --test simulations search:: -- --skip by_hand",
+    "cargo test --profile sim -p ringwright-step -- --ignored long_",
     "cargo run --profile sim -p ringwright-model -- 4 0",
     "cargo run --profile sim -p ringwright-model -- 2 1",
     "env RINGWRIGHT_SCHEDULES=10000 cargo test --profile sim -p ringwright-sims --test simulations in_any_rhythm",
@@ -101,6 +106,8 @@ const LONG: &[&str] = &[
     "env RINGWRIGHT_ROUNDS=200 xtask/lab links_and_nodes_fail_under_load",
     "cargo build --workspace --release --locked",
     "cargo test --release -p ringwright-testbed --test lab -- --ignored --test-threads=1 --nocapture long_",
+    "benches/scripts/predictions",
+    "benches/scripts/large",
     "python3 benches/scripts/patience",
     "python3 benches/scripts/replicas --faults 60",
 ];

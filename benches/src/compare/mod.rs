@@ -4,6 +4,7 @@
 //! To add a protocol, implement [`Member`] and pass a [`Protocol`] to [`main`]. `examples/heartbeats.rs` does that.
 
 mod agent;
+mod checkpoint;
 mod chitchat;
 mod foca;
 mod member;
@@ -30,12 +31,13 @@ pub use member::{Input, Member, Outbox, StartParameters};
 pub use protocol::Protocol;
 pub use ringwright_stack::NodeId;
 
-use plan::{Job, PlanOptions, Results, Run, Study};
+use checkpoint::Checkpoint;
+use plan::{Job, PlanOptions, Results, Study};
 
 /// Compare how fast membership protocols converge: ringwright, a model of corosync, foca (SWIM) and chitchat
 ///
 /// All protocols run on the same simulated network and clock, under the same faults and seeds. The result is printed, and written as
-/// an HTML page with plots and as JSON.
+/// an HTML page with plots and as JSON. If a run is interrupted or killed, the same command goes on where it has stopped.
 #[derive(Debug, Parser)]
 #[command(
     name = "compare",
@@ -83,11 +85,15 @@ enum Command {
     Agent(agent::Agent),
 }
 
-/// Returns the built-in protocols: ringwright's two modes, the model of corosync, foca and chitchat.
+/// Returns the built-in protocols: ringwright's two modes, the model of corosync, foca, chitchat and memberlist.
 #[must_use]
 pub fn protocols() -> Vec<Protocol> {
     let mut all = Protocol::totem_protocols().to_vec();
-    all.extend([foca::protocol(), chitchat::protocol()]);
+    all.extend([
+        foca::protocol(),
+        chitchat::protocol(),
+        Protocol::memberlist(),
+    ]);
     all
 }
 
@@ -99,11 +105,11 @@ pub fn main(more: Vec<Protocol>) -> ExitCode {
     ringwright_term::run(|line: CommandLine| match &line.command {
         Some(Command::Agent(agent)) => agent.run(&all),
         Some(Command::Merge { files }) => publish(&merge(files)?, &line.out),
-        None => publish(&measure(&line, &all)?, &line.out),
+        None => measure(&line, &all),
     })
 }
 
-fn measure(line: &CommandLine, all: &[Protocol]) -> Result<Results, Failure> {
+fn measure(line: &CommandLine, all: &[Protocol]) -> Outcome {
     let chosen = line.plan.selected_protocols(all)?;
     let part = line.shard.map_or(Ok(Part::WHOLE), |it| {
         it.resolve(|name| std::env::var(name).ok())
@@ -138,27 +144,36 @@ fn measure(line: &CommandLine, all: &[Protocol]) -> Result<Results, Failure> {
     // A directory that can't be written should fail before the work, not after it.
     create(&line.out)?;
     html::try_open([&line.out.join("results.json")])?;
-    let run = |job: &Job, measurement| Run {
-        job: job.clone(),
-        measurement,
+    let checkpoint = Checkpoint::open(&line.out, digest)?;
+    let stop = match real.len() {
+        // Real hosts must be removed, so no signal may end the program at once.
+        #[cfg(target_os = "linux")]
+        1.. => ringwright_testbed::stop_on_interrupt(),
+        _ => parallel::stop_on_ctrl_c(),
     };
     let mut runs = Vec::new();
     runs.extend(parallel::map(&simulated, line.jobs, |job| {
-        run(job, job.simulate(protocol(job)))
+        checkpoint.run(job, stop, || Some(job.simulate(protocol(job))))
     }));
     #[cfg(target_os = "linux")]
-    if !real.is_empty() {
-        let stop = ringwright_testbed::stop_on_interrupt();
-        let measured = parallel::map(&real, Some(real_jobs), |job| {
-            Some(run(job, real::measure(job, protocol(job), stop)?))
-        });
-        let measured: Option<Vec<_>> = measured.into_iter().collect();
-        runs.extend(
-            measured
-                .ok_or_else(|| Failure::with_status(130, "interrupted; nothing was written"))?,
-        );
+    runs.extend(parallel::map(&real, Some(real_jobs), |job| {
+        checkpoint.run(job, stop, || real::measure(job, protocol(job), stop))
+    }));
+    let mut results = Results::new(
+        &chosen,
+        (part, digest.0),
+        runs.into_iter().flatten().collect(),
+    );
+    results.missing_runs = simulated.len() + real.len() - results.runs.len();
+    let status = publish(&results, &line.out)?;
+    if results.missing_runs > 0 {
+        return Err(Failure::with_status(
+            parallel::INTERRUPTED,
+            "interrupted; the same command goes on from here",
+        ));
     }
-    Ok(Results::new(&chosen, (part, digest.0), runs))
+    checkpoint.remove()?;
+    Ok(status)
 }
 
 fn merge(files: &[PathBuf]) -> Result<Results, Failure> {

@@ -12,10 +12,12 @@ use ringwright_trace::bench::convergence::{NetworkOptions, parse_hours, trade_of
 use ringwright_trace::bench::shard::Part;
 use serde::{Deserialize, Serialize};
 
-use super::protocol::Protocol;
+use super::protocol::{Kind, Protocol};
 
 /// The scenarios that are measured at every size by default.
 const AT_EVERY_SIZE: [Scenario; 3] = [Scenario::Join, Scenario::Kill, Scenario::Cut];
+/// The scenarios that equal a cut here, because the clusters have one link and no quorum device.
+const LIKE_CUT: [Scenario; 2] = [Scenario::PowerFailure, Scenario::LinkFailure];
 /// Seconds for which an idle cluster's bytes are counted at every size.
 const IDLE_SECONDS: u32 = 20;
 /// The warm-up of real clusters and of their simulations, which keeps the real ones short.
@@ -50,7 +52,7 @@ pub(super) struct PlanOptions {
         default_value = "scenarios,sizes,trade-off"
     )]
     studies: Vec<Study>,
-    /// The protocols: fast, patient, corosync, foca, chitchat, or one that you have added [default: all]
+    /// The protocols: fast, patient, corosync, foca, chitchat, memberlist (only in `real`), or one that you have added [default: all]
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     protocols: Vec<String>,
     /// The scenarios; `ringwright bench convergence --help` describes them [default: see --studies]
@@ -65,7 +67,7 @@ pub(super) struct PlanOptions {
     /// Runs of each scenario; `sizes` takes a quarter as many, and above 8 nodes still fewer [default: 20; for `real` 3]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
-    /// Simulated hours for each point of the trade-off; a sixth of it without stalls. Rounded up to ten minutes
+    /// Simulated hours for each point of the trade-off; a sixth of it without stalls
     #[arg(long, default_value = "0.6", value_parser = parse_hours)]
     hours: f64,
     #[command(flatten)]
@@ -100,7 +102,7 @@ impl Job {
     }
 
     pub(super) fn simulate(&self, protocol: &Protocol) -> Measurement {
-        let mut cluster = protocol.simulation(self.nodes, self.scale, self.trial.seed);
+        let mut cluster = protocol.simulation(self.nodes, self.scale, &self.trial);
         self.trial.run(&mut *cluster, self.waits(protocol))
     }
 }
@@ -146,6 +148,7 @@ impl PlanOptions {
             let profile = self.network.profile();
             if (Profile {
                 loss_permille: 0,
+                processor: Profile::LAN.processor,
                 ..profile
             }) != Profile::LAN
             {
@@ -159,31 +162,36 @@ impl PlanOptions {
             .into_iter()
             .flat_map(|study| protocols.iter().map(move |it| (study, it)))
         {
-            let scales = if study == Study::TradeOff {
-                &protocol.scales[..]
-            } else {
-                &[100]
-            };
+            if study != Study::Real && matches!(protocol.kind, Kind::Serf) {
+                continue;
+            }
             for &nodes in self
                 .sizes_of(study)
                 .iter()
                 .filter(|it| protocol.supports_size(**it))
             {
+                let scales = if study == Study::TradeOff {
+                    protocol.scales(nodes)
+                } else {
+                    vec![100]
+                };
                 for trial in self.trials(study, nodes) {
-                    let protocol = protocol.name();
                     jobs.extend(scales.iter().map(|&scale| Job {
                         study,
-                        protocol: protocol.into(),
+                        protocol: protocol.name().into(),
                         scale,
                         nodes,
-                        trial,
+                        trial: Trial {
+                            idle_seconds: protocol.idle_seconds(trial.idle_seconds, scale),
+                            ..trial
+                        },
                     }));
                 }
             }
         }
         if jobs.is_empty() {
             return Err(Failure::new(
-                "nothing to measure: crashes and partial partitions need 3 nodes, and a ring has at most 384",
+                "nothing to measure: crashes and partial partitions need 3 nodes, a ring has at most 384, and memberlist needs `--studies real`",
             ));
         }
         let mut jobs: Vec<_> = jobs.into_iter().collect();
@@ -211,7 +219,16 @@ impl PlanOptions {
 
     /// Returns the trials of one protocol in a study.
     fn trials(&self, study: Study, nodes: u32) -> Vec<Trial> {
-        let profile = self.network.profile();
+        let mut profile = self.network.profile();
+        // Real processes share this machine, so their simulation does too.
+        if study >= Study::Real && profile.processor.shared_cores == 0 {
+            profile.processor.shared_cores = std::thread::available_parallelism()
+                .map_or(1, |it| it.get().try_into().unwrap_or(1));
+        }
+        let distinct: Vec<_> = Scenario::ALL
+            .into_iter()
+            .filter(|it| !LIKE_CUT.contains(it))
+            .collect();
         let usual = self.seeds.unwrap_or(20);
         let (scenarios, seeds): (&[_], _) = match study {
             Study::TradeOff => {
@@ -231,16 +248,16 @@ impl PlanOptions {
                 };
                 return networks
                     .into_iter()
-                    .flat_map(|it| trade_off_trials(it, hours(it)))
+                    .flat_map(|it| trade_off_trials(it, hours(it), usual))
                     .collect();
             }
-            Study::Scenarios => (&Scenario::ALL, usual),
+            Study::Scenarios => (&distinct, usual),
             Study::Sizes => (
                 &AT_EVERY_SIZE,
                 (usual * 16 / u64::from(nodes.max(8)).pow(2)).max(1),
             ),
-            Study::Real => (&Scenario::ALL, self.seeds.unwrap_or(3)),
-            Study::RealSimulated => (&Scenario::ALL, CHECK_SEEDS),
+            Study::Real => (&distinct, self.seeds.unwrap_or(3)),
+            Study::RealSimulated => (&distinct, CHECK_SEEDS),
         };
         let scenarios = if self.scenarios.is_empty() {
             scenarios
@@ -310,6 +327,8 @@ pub(super) struct Results {
     pub(super) protocols: Vec<ProtocolInfo>,
     /// The shards that the runs are from, each with a digest of all jobs of the run that it is a part of.
     shards: Vec<(Part, u64)>,
+    /// The number of runs that an interruption has prevented.
+    pub(super) missing_runs: usize,
     /// The runs.
     pub(super) runs: Vec<Run>,
 }
@@ -323,8 +342,13 @@ impl Results {
         };
         let mut results = Self::default();
         results.add(Self {
-            protocols: protocols.iter().map(describe).collect(),
+            protocols: protocols
+                .iter()
+                .filter(|it| runs.iter().any(|run| run.job.protocol == it.name()))
+                .map(describe)
+                .collect(),
             shards: vec![shard],
+            missing_runs: 0,
             runs,
         });
         results
@@ -337,6 +361,7 @@ impl Results {
                 self.protocols.push(protocol);
             }
         }
+        self.missing_runs += other.missing_runs;
         self.shards.extend(other.shards);
         let runs = self.runs.drain(..).chain(other.runs);
         let by_job: BTreeMap<_, _> = runs.map(|run| (run.job, run.measurement)).collect();

@@ -13,10 +13,22 @@ use ringwright_stack::ring::timing::Timing;
 use super::member::{Member, NewMember, StartParameters};
 use super::simulated::Simulation;
 
+/// The address of node 1, in the network that is reserved for benchmarks.
+const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 1);
 /// The most nodes of a Totem ring: corosync's `PROCESSOR_COUNT_MAX`.
 const RING_NODES_MAX: u32 = 384;
 /// corosync 3.1's default `token` and `token_coefficient`, in ms.
 const TOKEN_MS: [(&str, u128); 2] = [("token", 3000), ("token_coefficient", 650)];
+/// About how long ringwright's fast mode takes to agree on a cut among five nodes, in ms.
+const FAST_CUT_MS: u32 = 220;
+/// The same for the gossip libraries.
+const GOSSIP_CUT_MS: u32 = 5500;
+/// The same for corosync and ringwright's patient mode.
+const PATIENT_CUT_MS: u32 = 11_000;
+/// The trade-off scales each protocol's timers so that a cut takes about these times in ms. They include all protocols' defaults.
+const SWEPT_CUTS_MS: [u32; 6] = [110, FAST_CUT_MS, 660, 1980, GOSSIP_CUT_MS, PATIENT_CUT_MS];
+/// How often serf tries to reach a lost member.
+const SERF_RECONNECT: Duration = Duration::from_secs(30);
 
 /// What kind of code a protocol is.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +40,8 @@ pub(super) enum Kind {
         /// True for ringwright with fast failure detection.
         is_fast: bool,
     },
+    /// The program `serf`, which is built on memberlist. It is written in Go, so it can't be simulated.
+    Serf,
     /// A library behind the trait [`Member`].
     Library {
         /// Creates a node.
@@ -46,8 +60,8 @@ pub struct Protocol {
     name: String,
     /// What the protocol is, and its default timers.
     pub(super) about: String,
-    /// The lengths of its timers in the trade-off, in percent of the defaults.
-    pub(super) scales: Vec<u32>,
+    /// About how long five nodes take to agree on a cut at the default timers, in ms.
+    default_cut_ms: u32,
     /// Which implementation runs the protocol.
     pub(super) kind: Kind,
 }
@@ -57,7 +71,7 @@ impl Protocol {
     /// it has, and `new` creates a node each time that one starts. It is a plain function, so
     /// each setting of a library needs a protocol of its own.
     ///
-    /// Its clusters warm up for 10 s, and count as never converging after five minutes. The trade-off sweeps its timers from a fifth
+    /// Its clusters warm up for 10 s, and count as never converging after five minutes. The trade-off sweeps its timers from a fiftieth
     /// to twice their defaults.
     #[must_use]
     pub fn new(name: &str, about: &str, new: fn(&StartParameters) -> Box<dyn Member>) -> Self {
@@ -74,7 +88,7 @@ impl Protocol {
         Self {
             name: name.into(),
             about: about.into(),
-            scales: vec![20, 50, 100, 200],
+            default_cut_ms: GOSSIP_CUT_MS,
             kind: Kind::Library {
                 new,
                 run_natively,
@@ -88,12 +102,7 @@ impl Protocol {
         let ring = |name: &str, about: &str, implementation, is_fast| Self {
             name: name.into(),
             about: about.into(),
-            // The defaults of the fast mode are the shortest timers of all, and corosync's the longest.
-            scales: if is_fast {
-                vec![100, 200, 400, 800]
-            } else {
-                vec![10, 25, 50, 100]
-            },
+            default_cut_ms: if is_fast { FAST_CUT_MS } else { PATIENT_CUT_MS },
             kind: Kind::Ring {
                 implementation,
                 is_fast,
@@ -121,6 +130,47 @@ impl Protocol {
         ]
     }
 
+    pub(super) fn memberlist() -> Self {
+        Self {
+            name: "memberlist".into(),
+            about: "HashiCorp's memberlist (SWIM with Lifeguard) in `serf agent`, with the profile `lan`; only as real processes".into(),
+            default_cut_ms: GOSSIP_CUT_MS,
+            kind: Kind::Serf,
+        }
+    }
+
+    /// Returns the lengths of the timers in the trade-off, in percent of their defaults. Timers that a daemon refuses are left out.
+    pub(super) fn scales(&self, nodes: u32) -> Vec<u32> {
+        let is_accepted = |scale: &u32| match self.kind {
+            Kind::Ring {
+                implementation,
+                is_fast,
+            } => TotemCluster::new(
+                &ring_conf(is_fast, nodes, *scale, FIRST_ADDRESS),
+                implementation,
+            )
+            .is_ok(),
+            _ => true,
+        };
+        SWEPT_CUTS_MS
+            .into_iter()
+            .map(|ms| ms * 100 / self.default_cut_ms)
+            .filter(is_accepted)
+            .collect()
+    }
+
+    /// Returns the seconds for which an idle cluster is observed, instead of the `usual` seconds. Simulating chitchat's shortest timers
+    /// would take longer than all the rest of the comparison.
+    pub(super) fn idle_seconds(&self, usual: u32, scale: u32) -> u32 {
+        /// The shortest timers that get the usual time, in percent.
+        const AFFORDABLE: u32 = 12;
+        if self.name == "chitchat" {
+            (usual * scale.min(AFFORDABLE)).div_ceil(AFFORDABLE)
+        } else {
+            usual
+        }
+    }
+
     /// Returns the name in options, tables and plots.
     #[must_use]
     pub fn name(&self) -> &str {
@@ -130,11 +180,11 @@ impl Protocol {
     /// Runs a trial in virtual time, on `nodes` nodes with the default timers.
     ///
     /// # Panics
-    /// Panics if a ring would have more than 384 nodes.
+    /// Panics if a ring would have more than 384 nodes, or for memberlist, which only runs as real processes.
     #[must_use]
     pub fn simulate(&self, nodes: u32, trial: &Trial) -> Measurement {
         trial.run(
-            &mut *self.simulation(nodes, 100, trial.seed),
+            &mut *self.simulation(nodes, 100, trial),
             self.waits(nodes, 100),
         )
     }
@@ -149,13 +199,14 @@ impl Protocol {
     }
 
     /// Returns a simulated cluster whose timers have `scale` percent of their default lengths.
-    pub(super) fn simulation(&self, nodes: u32, scale: u32, seed: u64) -> Box<dyn Driver> {
+    pub(super) fn simulation(&self, nodes: u32, scale: u32, trial: &Trial) -> Box<dyn Driver> {
         match self.kind {
             Kind::Ring {
                 implementation,
                 is_fast,
-            } => Box::new(totem(implementation, is_fast, nodes, scale).simulation(seed)),
-            Kind::Library { new, .. } => Box::new(Simulation::new(new, nodes, scale, seed)),
+            } => Box::new(totem(implementation, is_fast, nodes, scale).simulation(trial)),
+            Kind::Library { new, .. } => Box::new(Simulation::new(new, nodes, scale, trial)),
+            Kind::Serf => panic!("memberlist only runs as real processes"),
         }
     }
 
@@ -166,6 +217,10 @@ impl Protocol {
                 implementation,
                 is_fast,
             } => totem(implementation, is_fast, nodes, scale).waits(),
+            Kind::Serf => Waits {
+                reconnect: SERF_RECONNECT,
+                ..Waits::default()
+            },
             Kind::Library { waits, .. } => Waits {
                 warm_up: waits.warm_up * scale / 100,
                 reconnect: waits.reconnect * scale / 100,
@@ -201,7 +256,6 @@ pub(super) fn ring_conf(is_fast: bool, nodes: u32, scale: u32, first: Ipv4Addr) 
 }
 
 fn totem(implementation: Implementation, is_fast: bool, nodes: u32, scale: u32) -> TotemCluster {
-    // The network that is reserved for benchmarks.
-    let conf = ring_conf(is_fast, nodes, scale, Ipv4Addr::new(198, 18, 0, 1));
+    let conf = ring_conf(is_fast, nodes, scale, FIRST_ADDRESS);
     TotemCluster::new(&conf, implementation).expect("a valid corosync.conf")
 }

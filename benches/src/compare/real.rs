@@ -70,6 +70,7 @@ pub(super) fn check<'a>(
                 "run `cargo build --release --workspace` first",
             ),
             Kind::Ring { .. } => ("corosync", "install it, or choose other --protocols"),
+            Kind::Serf => ("serf", "install it, or choose other --protocols"),
             Kind::Library { .. } => continue,
         };
         if !is_installed(program) {
@@ -166,20 +167,33 @@ impl<'a> RealCluster<'a> {
                 ..
             } => ("ringwrightd".into(), "--state-dir /var/lib/corosync".into()),
             Kind::Ring { .. } => ("corosync".into(), "-f".into()),
+            Kind::Serf => {
+                // A node that also joins itself doesn't fail if it is the first.
+                let peers: Vec<_> = self
+                    .nodes()
+                    .into_iter()
+                    .map(|it| format!("-join={}", ip(it)))
+                    .collect();
+                (
+                    "serf".into(),
+                    format!("agent -node={node} -bind={} {}", ip(node), peers.join(" ")),
+                )
+            }
             Kind::Library { .. } => (
                 std::env::current_exe().expect("this program has a path"),
                 format!("agent {} {node} {}", self.protocol.name(), self.nodes),
             ),
         };
         let mut command = Command::new(program);
+        let (reader, writer) = std::io::pipe().expect("a pipe for the log");
         command
             .args(arguments.split(' '))
             .stdin(Stdio::null())
-            .stdout(Stdio::null());
-        let mut child = self
-            .hosts
-            .spawn(node.0 as usize, command.stderr(Stdio::piped()));
-        let log = BufReader::new(child.stderr.take().expect("the log is piped"));
+            .stdout(writer.try_clone().expect("a free descriptor"));
+        let (child, log) = (
+            self.hosts.spawn(node.0 as usize, command.stderr(writer)),
+            BufReader::new(reader),
+        );
         let sender = self.sender.clone();
         std::thread::spawn(move || {
             let mut members = BTreeSet::new();
@@ -269,14 +283,20 @@ impl Driver for RealCluster<'_> {
         ) {
             self.take_turn();
         }
+        // serf only announces that it leaves after SIGINT.
+        let leave = if matches!(self.protocol.kind, Kind::Serf) {
+            Signal::SIGINT
+        } else {
+            Signal::SIGTERM
+        };
         let losses = self.losses.clone();
         for command in commands {
             match *command {
                 ScriptCommand::Start { node, .. } => self.start(node),
-                ScriptCommand::Leave(node) => self.signal(node, Signal::SIGTERM),
+                ScriptCommand::Leave(node) => self.signal(node, leave),
                 ScriptCommand::Crash(node) => self.signal(node, Signal::SIGKILL),
                 ScriptCommand::Restart(node) => {
-                    self.signal(node, Signal::SIGTERM);
+                    self.signal(node, leave);
                     self.processes.get_mut(&node).map(Child::wait);
                     self.start(node);
                 }
@@ -350,6 +370,14 @@ fn read_view(line: &str, members: &mut BTreeSet<NodeId>) -> Option<Change> {
     let ring = if let Some(view) = line.strip_prefix(VIEW) {
         *members = ids(view);
         None
+    } else if let Some((_, event)) = line.split_once("serf: EventMember") {
+        let (kind, node) = event.split_once(':')?;
+        *members = match kind {
+            "Join" => &*members | &ids(node),
+            "Failed" | "Leave" => &*members - &ids(node),
+            _ => return None,
+        };
+        None
     } else if let Some((_, rest)) = line.split_once("A new membership (") {
         // corosync names only the difference. A node that has restarted is in both lists.
         let after = |word| {
@@ -383,6 +411,14 @@ mod tests {
             _ => None,
         };
         assert_eq!(read("view: 1 3"), Some((vec![1, 3], None)));
+        assert_eq!(
+            read("[INFO] serf: EventMemberFailed: 3 192.168.56.4"),
+            Some((vec![1], None))
+        );
+        assert_eq!(
+            read("[INFO] serf: EventMemberJoin: 2 192.168.56.3"),
+            Some((vec![1, 2], None))
+        );
         let ours = "INFO ring 1.d: members[3]: 1 2 3; joined[1]: 2";
         assert_eq!(read(ours), Some((vec![1, 2, 3], Some(13))));
         let corosync =

@@ -7,8 +7,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use ringwright_sims::Rng;
-use ringwright_sims::convergence::{Change, Driver, Report};
-use ringwright_sims::host::{Arrival, Bound, Encryption, Network, PacketsInFlight, Socket};
+use ringwright_sims::convergence::{Change, Driver, Report, Trial};
+use ringwright_sims::host::{
+    Arrival, Bound, Encryption, Network, PacketsInFlight, Processors, Socket,
+};
 use ringwright_sims::script::ScriptCommand;
 use ringwright_stack::{Instant, NodeId};
 
@@ -56,17 +58,19 @@ pub(super) struct Simulation {
 }
 
 impl Simulation {
-    pub(super) fn new(new: NewMember, nodes: u32, scale: u32, seed: u64) -> Self {
-        let mut rng = Rng::new(seed);
+    pub(super) fn new(new: NewMember, nodes: u32, scale: u32, trial: &Trial) -> Self {
+        let mut rng = Rng::new(trial.seed);
         let machines = (1..=nodes)
             .map(NodeId)
             .map(|node| (node, vec![ip(node).into()]));
+        let mut network = Network::new(machines, rng.bits());
+        network.processors = Processors::new(trial.profile.processor);
         Self {
             new,
             nodes,
             scale,
             now: Duration::ZERO,
-            network: Network::new(machines, rng.bits()),
+            network,
             flights: PacketsInFlight::default(),
             processes: BTreeMap::new(),
             timeouts: BTreeSet::new(),
@@ -146,6 +150,10 @@ impl Simulation {
         let member = process.member.get_or_insert_with(|| self.launch(node));
         member.handle(self.now, input, &mut process.out);
         let (now, flights) = (Instant::ZERO + self.now, &mut self.flights);
+        self.network.processors.wake(now, node);
+        self.network
+            .processors
+            .charge(now, node, matches!(input, Input::Datagram { .. }).into());
         for (to, bytes) in process.out.datagrams.drain(..) {
             let (from, fly) = ((node, ip(node).into()), |at, flight| {
                 flights.push(at, flight);

@@ -17,6 +17,7 @@ mod text;
 pub use name::SubjectKind;
 pub use run::run;
 pub use subject::Subject;
+pub use text::result;
 
 /// The command with which users of the installed programs start a run.
 pub const SIM_RUN: &str = "ringwright sim run";

@@ -26,6 +26,9 @@ pub(crate) const SCRIPT: &str = "script";
 /// Maximum file size; scripts and corosync.conf are far smaller.
 const BYTES_MAX: u64 = 1 << 20;
 
+/// Returns the content of the file with a given name.
+type Reader<'a> = &'a dyn Fn(&str) -> Result<String, Failure>;
+
 /// Everything needed to run a seed. Contains the content of all files, so that it can be moved to other machines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subject {
@@ -63,6 +66,15 @@ impl Subject {
     /// Reads the specified files, and rejects invalid combinations of options. `program` is how the user starts a run, such as
     /// [`SIM_RUN`](crate::SIM_RUN).
     pub fn from_args(given: &SubjectOptions, program: &str) -> Result<Self, Failure> {
+        Self::with_reader(given, program, &read)
+    }
+
+    /// Like [`Subject::from_args`], but gets the configuration files from `read`.
+    pub fn with_reader(
+        given: &SubjectOptions,
+        program: &str,
+        read: Reader<'_>,
+    ) -> Result<Self, Failure> {
         let kind = match (&given.name, &given.script) {
             (Some(name), None) => Some(name::find(name)?),
             (None, Some(_)) => None,
@@ -84,7 +96,7 @@ impl Subject {
             nodes: given.nodes,
             command: String::new(),
         };
-        subject.read_confs(&given.confs)?;
+        subject.read_confs(&given.confs, read)?;
         for file in &given.files {
             let (name, path) = file
                 .split_once('=')
@@ -98,7 +110,7 @@ impl Subject {
         Ok(subject)
     }
 
-    fn read_confs(&mut self, confs: &[String]) -> Result<(), Failure> {
+    fn read_confs(&mut self, confs: &[String], read: Reader<'_>) -> Result<(), Failure> {
         for conf in confs {
             let own = conf
                 .split_once('=')

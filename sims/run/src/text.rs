@@ -83,7 +83,7 @@ pub(crate) fn print_final_states(out: &mut dyn Write, timeline: &Timeline) -> io
 
 /// Describes the end of a run in two sentences: the groups of nodes, and who has the floating address. Nodes are given by name if `by_name`
 /// is true, and otherwise by id.
-pub(crate) fn result(timeline: &Timeline, by_name: bool) -> [String; 2] {
+pub fn result(timeline: &Timeline, by_name: bool) -> [String; 2] {
     let call = |&node: &u32| {
         if by_name {
             story::name(timeline, node).to_owned()

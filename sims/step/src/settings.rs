@@ -10,7 +10,7 @@ use std::time::Duration;
 use ringwright_stack::ring::timing::Timing;
 use ringwright_stack::{NodeEntry, NodeId, quorum};
 
-use crate::host::{Bound, Encryption, Interface, Network, Socket};
+use crate::host::{Bound, Encryption, Interface, Network, ProcessorCost, Socket};
 use crate::implementation::Implementation;
 use crate::setup::{Machine, Setup};
 use crate::start::{Boot, Start, normal_boot, start_on};
@@ -36,6 +36,8 @@ pub struct Settings {
     /// The longest time that a disk takes to store a ring sequence while its node runs. Each write takes between half of this and all of
     /// it. Default: zero.
     pub sync_time: Duration,
+    /// The processor time of datagrams, on the engine [`Step`](crate::Step). Default: none.
+    pub processor: ProcessorCost,
 }
 
 impl Settings {
@@ -51,6 +53,7 @@ impl Settings {
             managers: BTreeSet::new(),
             clock_error: 0,
             sync_time: Duration::ZERO,
+            processor: ProcessorCost::default(),
         }
     }
 

@@ -24,6 +24,12 @@ pub(super) fn build(results: &Results) -> Document {
             first.index, first.of
         ));
     }
+    if results.missing_runs > 0 {
+        document.text(format!(
+            "These results are incomplete: an interruption has prevented {} runs.",
+            results.missing_runs
+        ));
+    }
     let all = Runs::new(results);
     let study = |study: Study| all.filter(|job| job.study == study);
     let scenarios = study(Study::Scenarios).group_by(|job| (job.nodes, job.trial.profile));

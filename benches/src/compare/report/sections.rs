@@ -3,7 +3,9 @@
 use ringwright_sims::convergence::{LASTING, Profile, Scenario};
 use ringwright_term::counted;
 use ringwright_trace::bench::chart::{self, Chart, Measure, Panel, Point, Spacing};
-use ringwright_trace::bench::convergence::{Summary, TRADE_OFF_HEAD, time_axis, trade_off_chart};
+use ringwright_trace::bench::convergence::{
+    Summary, TRADE_OFF_HEAD, TRADE_OFF_LEGEND, time_axis, trade_off_chart,
+};
 use ringwright_trace::bench::sample::Sample;
 use ringwright_trace::bench::table::{self, Table};
 
@@ -202,11 +204,11 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
     document.heading(format!(
         "Detection time against false exclusions, with {nodes} nodes"
     ));
-    document.text(
-        "Each protocol runs with all of its timers scaled by the same factor; 100 % is its default. A cluster idles for ten minutes, in \
-         which exclusions of healthy nodes are counted, and then a node is cut off. Compare protocols at the same rate of exclusions \
-         (Chen, Toueg and Aguilera, 2002), and mind the bytes. `count` is the number of exclusions; a small count gives only a rough rate.",
-    );
+    document.text(format!(
+        "Each protocol runs with all of its timers scaled by one factor; 100 % is its default. The factors aim at the same detection times \
+         for all protocols, but a daemon may refuse the shortest timers. A cluster first idles, and then a node is cut off. Compare \
+         protocols at the same rate of exclusions (Chen, Toueg and Aguilera, 2002), and mind the bytes. {TRADE_OFF_LEGEND}"
+    ));
     let (mut panels, mut tables) = (Vec::new(), Vec::new());
     for (profile, runs) in runs.group_by(|job| job.trial.profile) {
         let mut rows = table(1, ["protocol", "timers"].into_iter().chain(TRADE_OFF_HEAD));
@@ -240,36 +242,58 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
             (_, 0.0) => "hosts that stall".into(),
             (_, loss) => format!("stalls and {loss} % loss"),
         };
+        lines.push(best_possible(nodes, profile));
         panels.push((heading, lines));
         let caption = format!(
-            "Each row covers {} hours, with {profile}.",
+            "Each row covers up to {} hours, with {profile}.",
             table::three_digits(hours)
         );
         tables.extend([Block::Text(caption), Block::Table(rows)]);
     }
     let subtitle = format!(
-        "{nodes} simulated nodes. Each point is one setting of a protocol's timers; lower and further left is better. Settings whose views never agree are left out."
+        "{nodes} simulated nodes. Each point is one setting of a protocol's timers; lower and further left is better. Bars are 95 % confidence intervals. Settings whose views never agree are left out."
     );
-    let chart = trade_off_chart(subtitle, runs.names(), panels);
+    let chart = trade_off_chart(
+        subtitle,
+        [runs.names(), vec!["best possible under stalls".into()]].concat(),
+        panels,
+    );
     document
         .0
         .push(Block::Chart(format!("trade-off-{nodes}"), chart));
     document.0.extend(tables);
 }
 
+/// Returns the curve of a detector that excludes only the hosts whose stalls outlast its detection time. Loss sets no such limit, because
+/// more probes make up for it.
+fn best_possible(nodes: u32, profile: Profile) -> Vec<Point> {
+    let longest = f64::from(profile.stall_max_ms) / 1000.0;
+    let times = [0.02, 0.1, 0.25, 0.5, 0.75, 1.0]
+        .map(|share| longest * share)
+        .into_iter()
+        .filter(|_| profile.stall_interval_s > 0);
+    times
+        .filter_map(|time| Some(Sample::new([time])?.point(profile.stalls_per_hour(nodes, time))))
+        .collect()
+}
+
 /// A figure of real processes, and the same figure of their simulation.
 struct RealAndSimulated {
     /// The scenario or measure, the number of nodes, and the protocol.
     labels: [String; 3],
-    /// The real runs and the simulated runs.
-    samples: [Sample; 2],
+    /// The real runs, and the simulated runs if the protocol can be simulated.
+    samples: [Option<Sample>; 2],
     /// Formats a value.
     show: fn(f64) -> String,
 }
 
 impl RealAndSimulated {
     fn ratio(&self) -> f64 {
-        self.samples[0].median() / self.samples[1].median()
+        let [real, simulated] = self
+            .samples
+            .each_ref()
+            .map(|it| it.as_ref().map_or(f64::NAN, Sample::median));
+        real / simulated
     }
 
     /// Returns true if the real and the simulated figure differ too much. If both are zero or both never converged, the ratio is NaN and
@@ -280,11 +304,11 @@ impl RealAndSimulated {
 
     fn row(&self) -> Vec<String> {
         let mut row = self.labels.to_vec();
-        row.extend(
-            self.samples
-                .iter()
-                .flat_map(|it| [it.median(), it.min(), it.max()].map(self.show)),
-        );
+        row.extend(self.samples.iter().flat_map(|it| {
+            it.as_ref().map_or(["-"; 3].map(String::from), |it| {
+                [it.median(), it.min(), it.max()].map(self.show)
+            })
+        }));
         let ratio = Some(self.ratio()).filter(|it| it.is_finite());
         row.push(ratio.map_or("-".into(), |it| format!("{it:.2}")));
         row.push(if self.is_off() {
@@ -303,13 +327,12 @@ fn pair_with_simulation(real: &Runs<'_>, simulated: &Runs<'_>) -> Vec<RealAndSim
         let counterpart =
             simulated.filter(|job| (job.trial.scenario, job.nodes) == (scenario, nodes));
         let pair = |(protocol, real)| {
-            Some((
+            (
                 protocol,
-                [real, counterpart.of_protocol(protocol).summary()?],
-            ))
+                [Some(real), counterpart.of_protocol(protocol).summary()],
+            )
         };
-        for (index, (protocol, pair)) in runs.by_protocol().into_iter().filter_map(pair).enumerate()
-        {
+        for (index, (protocol, pair)) in runs.by_protocol().into_iter().map(pair).enumerate() {
             let labels = |what: &str| {
                 [
                     only_in_first_row(index, &what),
@@ -319,11 +342,15 @@ fn pair_with_simulation(real: &Runs<'_>, simulated: &Runs<'_>) -> Vec<RealAndSim
             };
             let (samples, show): (_, fn(f64) -> String) = if scenario.is_lasting() {
                 (
-                    pair.each_ref().map(Summary::view_counts),
+                    pair.each_ref()
+                        .map(|it| it.as_ref().map(Summary::view_counts)),
                     table::format_count,
                 )
             } else {
-                (pair.each_ref().map(Summary::times), table::seconds)
+                (
+                    pair.each_ref().map(|it| it.as_ref().map(Summary::times)),
+                    table::seconds,
+                )
             };
             figures.push(RealAndSimulated {
                 labels: labels(scenario.as_str()),
@@ -332,12 +359,13 @@ fn pair_with_simulation(real: &Runs<'_>, simulated: &Runs<'_>) -> Vec<RealAndSim
             });
             // Other scenarios don't observe an idle cluster, although a little real time passes.
             if scenario == Scenario::Kill
-                && let [Some(real), Some(simulated)] =
-                    pair.each_ref().map(|it| Sample::new(it.idle_bytes(nodes)))
+                && let samples @ [Some(_), _] = pair
+                    .each_ref()
+                    .map(|it| Sample::new(it.as_ref()?.idle_bytes(nodes)))
             {
                 idle.push(RealAndSimulated {
                     labels: labels("idle B/node/s"),
-                    samples: [real, simulated],
+                    samples,
                     show: table::format_count,
                 });
             }
@@ -379,7 +407,7 @@ pub(super) fn add_real_comparison(
         "Of {}, {} differ by more than a factor of {RATIO_MAX}; they have a star. The ratio is the real median over the simulated \
          one. Real processes ran in network namespaces of one machine, with {} % loss, and both sides warmed up for only 10 s. \
          Logs don't show when a ring stands still, so lasting faults compare the number of views instead of a time.",
-        counted(figures.len(), "figure"),
+        counted(figures.iter().filter(|it| it.samples[1].is_some()).count(), "figure"),
         figures.iter().filter(|it| it.is_off()).count(),
         f64::from(profile.loss_permille) / 10.0
     ));
@@ -393,8 +421,8 @@ pub(super) fn add_method(document: &mut Document, results: &Results) {
         document.text(format!("`{}`: {}.", protocol.name, protocol.about));
     }
     document.text(
-        "Unless a figure is called real, the protocols' own code ran on a simulated network and clock. Processor time, encryption and IP \
-         fragments cost nothing there. Each process takes as long to start and stop as its real counterpart. Bytes include the headers \
+        "Unless a figure is called real, the protocols' own code ran on a simulated network and clock. A datagram costs every protocol the \
+         same processor time. Each process takes as long to start and stop as its real counterpart. Bytes include the headers \
          of Ethernet, IP and UDP. Equal seeds give all protocols the same faults, and give the same figures again, except for \
          chitchat, which draws its randomness from the system.",
     );

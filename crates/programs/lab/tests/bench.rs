@@ -58,7 +58,7 @@ fn the_reports_file_is_answered_in_words_and_tables() {
         .map(|run| run["measurement"]["seconds"].as_f64())
         .collect();
     // Both programs wait for a token timeout of 1.65 s and a consensus timeout of 1.98 s.
-    assert_eq!(seconds.len(), 2);
+    assert_eq!(seconds.len(), 4);
     assert!(
         seconds.iter().all(|it| (Some(3.2)..Some(3.8)).contains(it)),
         "{seconds:?}"
@@ -141,4 +141,91 @@ fn invalid_options_are_rejected() {
         let (status, out, err) = run(PROGRAM, "bench", Path::new("/"), &args, b"");
         assert_eq!((status, out.as_str()), (1, ""), "{args:?}: {err}");
     }
+}
+
+#[test]
+fn a_file_for_corosync_2_is_simulated_and_its_consensus_follows_the_token() {
+    let conf = format!(
+        "{REPORT}\ntotem {{\n token: 30000\n consensus: 36780\n secauth: on\n crypto_cipher: aes256\n crypto_hash: sha1\n}}\n"
+    );
+    let (_, out, err, _) = convergence(&conf, "--conf my.conf --faults cut --token 1000");
+    let text = unwrapped(&out);
+    for said in [
+        "only a model of corosync 2.4.3",
+        "unchanged corosync 6",
+        "1000 corosync 3.",
+    ] {
+        assert!(text.contains(said), "`{said}` is not in {out}{err}");
+    }
+}
+
+/// Asks for timers, with three logs of 100 days in which n1 has had stalls of 6 s and 20 s. Returns the exit status and the text.
+fn timers(args: &str) -> (i32, String) {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let stall = |ms| {
+        format!(
+            "[MAIN  ] Corosync main process was not scheduled for {ms}.0 ms (threshold is 2920.0000 ms)."
+        )
+    };
+    for host in ["n1", "n2", "n3"] {
+        let members = || "[QUORUM] Members[3]: 1 2 3".to_owned();
+        let repeated =
+            "[TOTEM ] Process pause detected for 19900 ms, flushing membership messages."
+                .to_owned();
+        let lines = [
+            ("Mar 01", members()),
+            ("Apr 01", stall(6000)),
+            ("May 01", stall(20_000)),
+            ("May 01", repeated),
+            ("Jun 09", members()),
+        ];
+        let own = lines
+            .iter()
+            .filter(|(_, text)| host == "n1" || text.contains("Members"));
+        let log: Vec<_> = own
+            .map(|(day, text)| format!("{day} 10:00:00 {host} corosync[7]:   {text}\n"))
+            .collect();
+        fs::write(dir.path().join(format!("{host}.log")), log.concat())
+            .expect("a writable directory");
+    }
+    let args: Vec<_> = ["timers"].into_iter().chain(args.split(' ')).collect();
+    let (status, out, err) = run(PROGRAM, "bench", dir.path(), &args, b"");
+    assert!(out.lines().all(|line| line.chars().count() <= 100), "{out}");
+    (status, unwrapped(&(out + &err)))
+}
+
+#[test]
+fn timers_survive_as_many_logged_stalls_as_the_goal_needs() {
+    for (goal, status, said, tokens) in [
+        (
+            "1year",
+            3,
+            "it only supports one in 27.1 days. The goal needs 3.7 years",
+            12_000..20_000,
+        ),
+        ("15days", 0, "The timers survive 6.00 s", 3500..6000),
+    ] {
+        let (ended, text) = timers(&format!(". --goal {goal}"));
+        assert!(
+            ended == status
+                && text.contains(said)
+                && text.contains("2 stalls on 3 hosts, in 300 days"),
+            "{text}"
+        );
+        let token = text
+            .split(' ')
+            .skip_while(|it| *it != "token:")
+            .nth(1)
+            .and_then(|it| it.parse::<u32>().ok());
+        assert!(token.is_some_and(|it| tokens.contains(&it)), "{text}");
+    }
+}
+
+#[test]
+fn a_short_measurement_is_called_too_short() {
+    let (status, text) = timers("--measure 1s");
+    assert!(
+        status == 3 && text.starts_with("The evidence is too short"),
+        "{text}"
+    );
 }

@@ -161,21 +161,16 @@ impl Page {
         self
     }
 
+    /// Returns what has been added, for a page that has the [`style`] and the script already.
+    pub fn into_body(self) -> String {
+        self.body
+    }
+
     /// Returns the complete page.
     pub fn render(&self) -> String {
-        let theme = format!(
-            ":root{{{}}}\n@media screen{{:root[data-theme=dark]{{color-scheme:dark;{}}}}}",
-            figure::palette::properties(false),
-            figure::palette::properties(true)
-        );
-        let dark = format!(
-            "@media screen and (prefers-color-scheme:dark){{:root:not([data-theme]){{color-scheme:dark;{}}}}}",
-            figure::palette::properties(true)
-        );
-        let css = format!("{theme}\n{dark}\n{STYLE}\n{}", figure::STYLE);
         let parts = [
             ("{{title}}", escape::text(&self.title)),
-            ("{{style}}", css),
+            ("{{style}}", style()),
             ("{{patterns}}", figure::PATTERNS.to_owned()),
             (
                 "{{help}}",
@@ -198,6 +193,20 @@ impl Page {
     pub fn write(&self, path: &Path) -> Result<(), Failure> {
         write(path, &self.render())
     }
+}
+
+/// Returns the style sheet of all pages.
+pub fn style() -> String {
+    let theme = format!(
+        ":root{{{}}}\n@media screen{{:root[data-theme=dark]{{color-scheme:dark;{}}}}}",
+        figure::palette::properties(false),
+        figure::palette::properties(true)
+    );
+    let dark = format!(
+        "@media screen and (prefers-color-scheme:dark){{:root:not([data-theme]){{color-scheme:dark;{}}}}}",
+        figure::palette::properties(true)
+    );
+    format!("{theme}\n{dark}\n{STYLE}\n{}", figure::STYLE)
 }
 
 /// Checks before a long operation that the output files can be written. Doesn't leave new files behind, because the operation may

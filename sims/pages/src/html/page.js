@@ -356,4 +356,5 @@
   });
   addEventListener("beforeprint", () => { for (const part of document.querySelectorAll("details")) part.open = true; });
   for (const section of document.querySelectorAll("section.timeline")) new Timeline(section);
+  addEventListener("timeline-added", (event) => new Timeline(event.detail));
 })();

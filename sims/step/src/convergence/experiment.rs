@@ -24,6 +24,8 @@ const SETTLE_TIME: Duration = Duration::from_secs(2);
 const RESTARTS_MAX: usize = 16;
 /// The time between two changes of a flapping link, and between two pauses.
 const FAULT_INTERVAL: Duration = Duration::from_secs(20);
+/// A protocol has noticed that a link has failed or returned after this many of its [intervals](Waits::reconnect).
+const LINK_CHANGE_INTERVALS: u32 = 3;
 
 /// Something that is planned for a later time.
 #[derive(Debug)]
@@ -46,10 +48,8 @@ struct Experiment<'a> {
     victims: Vec<NodeId>,
     /// The network.
     profile: Profile,
-    /// The time limit for each agreement.
-    limit: Duration,
-    /// How long a ring that has agreed may take to regain quorum.
-    quorum_wait: Duration,
+    /// How long the trial waits for the protocol.
+    waits: Waits,
     /// What the nodes have reported.
     views: Views,
     /// The planned actions, by the time at which they are due.
@@ -66,31 +66,13 @@ struct Experiment<'a> {
 
 /// Runs a trial on a cluster in which no node has started yet.
 pub(super) fn run(trial: &Trial, driver: &mut dyn Driver, waits: Waits) -> Measurement {
-    let mut rng = Rng::new(trial.seed ^ 0xC0_4E26);
-    let all = driver.nodes();
-    let mut victims = all.clone();
-    victims.sort_by_cached_key(|_| rng.bits());
-    let mut experiment = Experiment {
-        driver,
-        views: Views::new(&all),
-        all,
-        victims,
-        profile: trial.profile,
-        limit: waits.limit,
-        quorum_wait: waits.quorum,
-        agenda: BTreeMap::new(),
-        next_stall: None,
-        stall_rng: Rng::new(rng.bits()),
-        rng,
-        bytes_before: 0,
+    let mut experiment = Experiment::new(trial, driver, waits);
+    let mut measurement = Measurement {
+        victim: experiment.victims[0].0,
+        ..Measurement::default()
     };
-    // Only a cold start measures how a cluster forms under loss. In the other scenarios, a failure to form would hide their result.
-    experiment.set_all_links((trial.scenario != Scenario::ColdStart).then_some(0));
-    let mut measurement = Measurement::default();
     if trial.scenario == Scenario::ColdStart
-        || experiment
-            .prepare(trial, waits, &mut measurement.idle)
-            .is_some()
+        || experiment.prepare(trial, &mut measurement.idle).is_some()
     {
         experiment.begin_period();
         measurement.seconds = experiment
@@ -101,9 +83,51 @@ pub(super) fn run(trial: &Trial, driver: &mut dyn Driver, waits: Waits) -> Measu
     measurement
 }
 
-impl Experiment<'_> {
+/// Stalls one host of a new cluster instead of applying the trial's scenario. Returns true if no node is excluded.
+pub(super) fn survives_stall(
+    trial: &Trial,
+    driver: &mut dyn Driver,
+    waits: Waits,
+    length: Duration,
+) -> bool {
+    let mut experiment = Experiment::new(trial, driver, waits);
+    if experiment.prepare(trial, &mut Period::default()).is_none() {
+        return false;
+    }
+    // Long timers have periods beyond `FAULT_SPREAD`.
+    let wait = experiment.rng.duration(waits.reconnect);
+    experiment.pass(wait);
+    experiment.carry_out(PlannedAction::Stall(experiment.victims[0], length));
+    experiment.pass(length + waits.reconnect * LINK_CHANGE_INTERVALS);
+    experiment.until_agreed().is_some() && experiment.period().exclusions == 0
+}
+
+impl<'a> Experiment<'a> {
+    fn new(trial: &Trial, driver: &'a mut dyn Driver, waits: Waits) -> Self {
+        let mut rng = Rng::new(trial.seed ^ 0xC0_4E26);
+        let all = driver.nodes();
+        let mut victims = all.clone();
+        victims.sort_by_cached_key(|_| rng.bits());
+        let mut experiment = Experiment {
+            driver,
+            views: Views::new(&all),
+            all,
+            victims,
+            profile: trial.profile,
+            waits,
+            agenda: BTreeMap::new(),
+            next_stall: None,
+            stall_rng: Rng::new(rng.bits()),
+            rng,
+            bytes_before: 0,
+        };
+        // Only a cold start measures how a cluster forms under loss. In the other scenarios, a failure to form would hide their result.
+        experiment.set_all_links((trial.scenario != Scenario::ColdStart).then_some(0));
+        experiment
+    }
+
     /// Starts the cluster, warms it up, and measures its `idle` period. Returns `None` if the views don't converge.
-    fn prepare(&mut self, trial: &Trial, waits: Waits, idle: &mut Period) -> Option<()> {
+    fn prepare(&mut self, trial: &Trial, idle: &mut Period) -> Option<()> {
         let (victim, others) = (self.victims[0], self.victims[1..].to_vec());
         let is_join = trial.scenario == Scenario::Join;
         self.start(&if is_join {
@@ -117,7 +141,7 @@ impl Experiment<'_> {
         if self.profile.loss_permille > 0 {
             self.set_all_links(None);
         }
-        self.pass(waits.warm_up);
+        self.pass(self.waits.warm_up);
         // The stalls begin here, so that all protocols get the same ones however long they took to warm up.
         self.plan_stall();
         self.begin_period();
@@ -129,7 +153,7 @@ impl Experiment<'_> {
         if trial.scenario == Scenario::Heal {
             self.isolate(&[victim]);
             self.until_agreed()?;
-            let wait = CUT_MIN + self.rng.duration(waits.reconnect);
+            let wait = CUT_MIN + self.rng.duration(self.waits.reconnect);
             self.pass(wait);
             self.until_settled()?;
         }
@@ -144,7 +168,11 @@ impl Experiment<'_> {
             Scenario::Join => self.start(&[victim]),
             Scenario::Leave => self.end(ScriptCommand::Leave(victim), Role::Leaving),
             Scenario::Kill => self.end(ScriptCommand::Crash(victim), Role::Gone),
-            Scenario::Cut => self.isolate(&[victim]),
+            Scenario::PowerFailure => self.switch_off(&[victim]),
+            Scenario::LinkFailure if self.driver.preferred_link().is_some() => {
+                return self.fail_link(victim);
+            }
+            Scenario::Cut | Scenario::LinkFailure => self.isolate(&[victim]),
             Scenario::Heal => {
                 self.set_role(&[victim], Role::Healthy);
                 self.apply(&self.both_ways(&[victim], &all, None));
@@ -152,14 +180,7 @@ impl Experiment<'_> {
             Scenario::RollingRestart => return self.restart_in_turn(),
             Scenario::Crashes => {
                 let lost = self.victims[..(all.len() / 4).max(2)].to_vec();
-                // A host without power doesn't refuse packets, unlike a host whose process was killed.
-                self.isolate(&lost);
-                self.apply(
-                    &lost
-                        .into_iter()
-                        .map(ScriptCommand::Crash)
-                        .collect::<Vec<_>>(),
-                );
+                self.switch_off(&lost);
             }
             _ => {
                 self.begin_lasting(scenario);
@@ -169,8 +190,8 @@ impl Experiment<'_> {
         }
         let agreed = self.until_agreed()?;
         self.pass(SETTLE_TIME);
-        let until = self.driver.now() + self.quorum_wait;
-        while self.views.lacks_quorum() && self.step(until) {}
+        let until = self.driver.now() + self.waits.quorum;
+        while (self.views.lacks_quorum() || self.views.is_quorum_pending()) && self.step(until) {}
         Some(agreed.saturating_sub(from))
     }
 
@@ -257,6 +278,31 @@ impl Experiment<'_> {
     fn isolate(&mut self, nodes: &[NodeId]) {
         self.set_role(nodes, Role::Gone);
         self.apply(&self.both_ways(nodes, &self.all, Some(1000)));
+    }
+
+    /// Takes the power from these machines. They stand still for good, because a killed process would still close its connections.
+    fn switch_off(&mut self, nodes: &[NodeId]) {
+        self.isolate(nodes);
+        for &node in nodes {
+            self.end(ScriptCommand::Stall(node), Role::Gone);
+        }
+    }
+
+    /// Cuts one of a node's links, and returns the total time without a working ring of all nodes.
+    fn fail_link(&mut self, node: NodeId) -> Option<Duration> {
+        let (begin, mut commands) = (
+            self.driver.now(),
+            self.both_ways(&[node], &self.all, Some(1000)),
+        );
+        for command in &mut commands {
+            if let ScriptCommand::Link { link, .. } = command {
+                link.only = self.driver.preferred_link();
+            }
+        }
+        self.apply(&commands);
+        self.pass(self.waits.reconnect * LINK_CHANGE_INTERVALS);
+        self.until_agreed()?;
+        Some(self.views.time_without_agreement(begin, self.driver.now()))
     }
 
     /// Gives all links this loss per thousand, or else the profile's.
@@ -359,14 +405,14 @@ impl Experiment<'_> {
 
     /// Waits until the healthy nodes agree, and returns the time at which they did.
     fn until_agreed(&mut self) -> Option<Duration> {
-        let until = self.driver.now() + self.limit;
+        let until = self.driver.now() + self.waits.limit;
         while self.views.agreed_since().is_none() && self.step(until) {}
         self.views.agreed_since()
     }
 
     /// Waits until the healthy nodes agree and no host is stalled.
     fn until_settled(&mut self) -> Option<()> {
-        let until = self.driver.now() + self.limit;
+        let until = self.driver.now() + self.waits.limit;
         while self.views.agreed_since().is_none() || self.views.has_stall() {
             self.step(until).then_some(())?;
         }

@@ -28,6 +28,11 @@ pub trait Driver {
     /// Returns the ids of all nodes in ascending order, whether they run or not.
     fn nodes(&self) -> Vec<NodeId>;
 
+    /// Returns the index of the link that carries the messages, if the nodes have several links.
+    fn preferred_link(&self) -> Option<u8> {
+        None
+    }
+
     /// Returns the time since the cluster was created.
     fn now(&self) -> Duration;
 
@@ -62,11 +67,15 @@ pub enum Change {
         /// The representative and the sequence number of a Totem ring. `None` for gossip, which doesn't number its views.
         ring: Option<(NodeId, u64)>,
     },
-    /// The node has given up its ring, and orders no messages until its next view.
+    /// The node has given up its ring or misses its token, and orders no messages.
     RingLost {
         /// When the ring stopped working. This is earlier than the report if the node has waited for a lost token.
         since: Duration,
     },
+    /// The token has returned without a new ring.
+    TokenReturned,
+    /// The node has synchronised its new ring, and serves its clients again.
+    Synchronised,
     /// The node has gained (`true`) or lost quorum.
     Quorum(bool),
 }
@@ -123,6 +132,8 @@ pub struct Measurement {
     /// [lasting](Scenario::is_lasting) fault the total time without such a view. `None` if the views didn't converge within the
     /// limit, whether after the fault or already when the cluster started.
     pub seconds: Option<f64>,
+    /// The id of the node that a fault of one node has hit.
+    pub victim: u32,
     /// What happened while the cluster was idle.
     pub idle: Period,
     /// What happened from the fault on.
@@ -161,6 +172,10 @@ pub struct Outage {
     pub without_quorum: f64,
     /// True if quorum was still missing when the period ended.
     pub ends_without_quorum: bool,
+    /// True if a node that was cut off had quorum when the period ended.
+    pub victim_has_quorum: bool,
+    /// Seconds until the last healthy node had synchronised its last ring. A quorum device delays that until its server has decided.
+    pub until_synchronised: f64,
 }
 
 #[cfg(test)]

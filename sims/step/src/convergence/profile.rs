@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::Rng;
+use crate::host::ProcessorCost;
 use crate::script::Link;
 
 /// The length of the shortest stall. Shorter stalls don't disturb any of the protocols.
@@ -26,6 +27,8 @@ pub struct Profile {
     pub stall_interval_s: u32,
     /// The longest stall in ms. Lengths are spread evenly on a logarithmic scale from 10 ms to this.
     pub stall_max_ms: u32,
+    /// The processor time that each datagram costs.
+    pub processor: ProcessorCost,
 }
 
 impl Profile {
@@ -36,6 +39,7 @@ impl Profile {
         loss_permille: 0,
         stall_interval_s: 0,
         stall_max_ms: 5000,
+        processor: ProcessorCost::USUAL,
     };
     /// Virtual machines that stall now and then, as they do during snapshots and live migrations.
     pub const VM: Self = Self {
@@ -80,6 +84,18 @@ impl Profile {
             loss_permille,
             ..self
         }
+    }
+
+    /// Returns how often in an hour one of `nodes` hosts stalls for longer than `seconds`, on average. A stalled host looks like a dead
+    /// host, so a protocol that always notices a dead host within that time excludes at least as many healthy nodes.
+    #[must_use]
+    pub fn stalls_per_hour(&self, nodes: u32, seconds: f64) -> f64 {
+        let longest = f64::from(self.stall_max_ms) / 1000.0;
+        if self.stall_interval_s == 0 || seconds >= longest {
+            return 0.0;
+        }
+        let share = (longest / seconds).ln() / (longest / STALL_MIN.as_secs_f64()).ln();
+        share.min(1.0) * f64::from(nodes) * 3600.0 / f64::from(self.stall_interval_s)
     }
 
     /// Returns the link between the nodes at two positions of a nodelist with `nodes` entries.

@@ -26,8 +26,12 @@ pub enum Scenario {
     Leave,
     /// One node's process is killed, while its host stays reachable.
     Kill,
-    /// One node is cut off from the network, or loses power.
+    /// One node's machine loses power, so that it is silent towards a quorum device's server too.
+    PowerFailure,
+    /// One node is cut off from the other nodes. It goes on running, and still reaches a quorum device's server.
     Cut,
+    /// One node loses the link that carries its messages. If it has no other link, this is a cut.
+    LinkFailure,
     /// A node that was cut off becomes reachable again.
     Heal,
     /// The nodes restart one after another.
@@ -50,12 +54,14 @@ pub enum Scenario {
 
 impl Scenario {
     /// All scenarios; the lasting faults come last.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 16] = [
         Self::ColdStart,
         Self::Join,
         Self::Leave,
         Self::Kill,
+        Self::PowerFailure,
         Self::Cut,
+        Self::LinkFailure,
         Self::Heal,
         Self::RollingRestart,
         Self::Crashes,
@@ -75,7 +81,9 @@ impl Scenario {
             Self::Join => "join",
             Self::Leave => "leave",
             Self::Kill => "kill",
+            Self::PowerFailure => "power-failure",
             Self::Cut => "cut",
+            Self::LinkFailure => "link-failure",
             Self::Heal => "heal",
             Self::RollingRestart => "rolling-restart",
             Self::Crashes => "crashes",
@@ -96,7 +104,9 @@ impl Scenario {
             Self::Join => "a node starts and joins the others",
             Self::Leave => "a node is stopped in order",
             Self::Kill => "a node's process is killed",
-            Self::Cut => "a node is cut off or loses power",
+            Self::PowerFailure => "a node loses power",
+            Self::Cut => "a node is cut off from the others",
+            Self::LinkFailure => "one link of a node fails",
             Self::Heal => "a node is reachable again after a short cut",
             Self::RollingRestart => "the nodes restart in turn",
             Self::Crashes => "a quarter of the nodes, at least two, lose power at once",

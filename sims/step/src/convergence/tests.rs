@@ -271,3 +271,149 @@ fn partial_partitions_split_a_ring_that_cannot_relay() {
         assert!(measured.seconds > Some(100.0), "{scenario}: {measured:?}");
     }
 }
+
+fn trial(scenario: Scenario, profile: Profile, seed: u64) -> Trial {
+    Trial {
+        scenario,
+        profile,
+        idle_seconds: 0,
+        seed,
+    }
+}
+
+/// Source: corosync 3.1.7 and corosync-qdevice 3.0.3, in `benches/scripts/predictions quorum`.
+#[test]
+fn a_quorum_device_votes_for_the_survivor_of_a_power_failure_but_for_the_lowest_node_in_a_cut() {
+    let conf = conf(2)
+        + "quorum {\n device {\n model: net\n votes: 1\n net {\n host: 10.9.9.9\n algorithm: ffsplit\n}\n}\n}\n";
+    for implementation in [Implementation::Corosync3_1_7, Implementation::Ringwright] {
+        let cluster = TotemCluster::new(&conf, implementation).unwrap();
+        for seed in 0..6 {
+            let [lost, cut] = [Scenario::PowerFailure, Scenario::Cut]
+                .map(|it| cluster.measure(&trial(it, Profile::LAN, seed)));
+            let [after_loss, after_cut] = [lost, cut].map(|it| it.fault.outage.unwrap());
+            assert!(
+                after_loss.without_quorum <= 0.0
+                    && (6.0..12.5).contains(&after_loss.until_synchronised),
+                "{lost:?}"
+            );
+            assert_eq!(
+                [after_cut.victim_has_quorum, after_cut.ends_without_quorum],
+                [cut.victim == 1; 2],
+                "{cut:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_second_link_turns_a_lost_node_into_a_short_stop() {
+    let add_link = |conf: String, node| {
+        conf.replace(
+            &format!("name: n{node}"),
+            &format!("name: n{node}\n ring1_addr: 198.19.0.{node}"),
+        )
+    };
+    let two = (1..=3).fold(conf(3), add_link);
+    let preferring_second =
+        format!("{two}totem {{\n interface {{\n linknumber: 1\n knet_link_priority: 9\n}}\n}}\n");
+    for (conf, views, seconds) in [
+        (conf(3), 1, 7.0..8.2),
+        (two, 0, 1.0..3.6),
+        (preferring_second, 0, 1.0..3.6),
+    ] {
+        let measured = on_lan(&conf, Implementation::Corosync3_1_7, Scenario::LinkFailure);
+        assert!(
+            measured.fault.views == views && seconds.contains(&measured.seconds.unwrap()),
+            "{measured:?}"
+        );
+    }
+}
+
+/// `token` and `consensus` add up to 8 s. Source: corosync 3.1.7, in `benches/scripts/predictions stalls`.
+#[test]
+fn a_stall_of_six_seconds_excludes_a_corosync_node_on_knet_but_not_on_udpu() {
+    let survives = |transport| {
+        let cluster = TotemCluster::new(
+            &TotemCluster::with_key(&conf(3), "transport", transport),
+            Implementation::Corosync3_1_7,
+        )
+        .unwrap();
+        (0..10).all(|seed| {
+            cluster.survives_stall(
+                &trial(Scenario::Cut, Profile::LAN, seed),
+                Duration::from_secs(6),
+            )
+        })
+    };
+    assert_eq!(["knet", "udpu"].map(survives), [false, true]);
+}
+
+/// Returns the seconds that daemons on two shared cores take for a scenario, right after their start.
+fn on_two_cores(nodes: u32, datagram_us: u32, scenario: Scenario) -> f64 {
+    let cluster = TotemCluster::new(&conf(nodes), Implementation::Ringwright).unwrap();
+    let processor = crate::host::ProcessorCost {
+        datagram_us,
+        shared_cores: 2,
+    };
+    let trial = trial(
+        scenario,
+        Profile {
+            processor,
+            ..Profile::LAN
+        },
+        1,
+    );
+    let waits = Waits {
+        warm_up: Duration::ZERO,
+        limit: Duration::from_mins(1),
+        ..Waits::default()
+    };
+    trial
+        .run(&mut cluster.simulation(&trial), waits)
+        .seconds
+        .unwrap_or(f64::INFINITY)
+}
+
+#[test]
+fn datagrams_cost_processor_time() {
+    let [free, costly] = [0, 100].map(|cost| on_two_cores(12, cost, Scenario::Leave));
+    assert!(costly > 2.0 * free, "{costly} s against {free} s");
+}
+
+#[test]
+fn the_overload_of_a_start_does_not_delay_the_exclusion_of_a_killed_node() {
+    let seconds = on_two_cores(48, 30, Scenario::Kill);
+    assert!(seconds < 1.5, "{seconds} s");
+}
+
+#[test]
+#[ignore = "takes a minute"]
+fn long_an_overloaded_ring_sends_no_more_joins_than_it_reads() {
+    assert!(on_two_cores(128, 20, Scenario::Kill) < 5.0);
+}
+
+#[test]
+#[ignore = "takes a minute"]
+fn long_a_little_loss_rarely_delays_a_cut() {
+    let cluster = TotemCluster::new(&conf(5), Implementation::Ringwright).unwrap();
+    let profile = Profile {
+        loss_permille: 20,
+        ..Profile::LAN
+    };
+    let mut times: Vec<_> = (0..1000)
+        .map(|seed| {
+            cluster
+                .measure(&trial(Scenario::Cut, profile, seed))
+                .seconds
+                .unwrap()
+        })
+        .collect();
+    times.sort_by(f64::total_cmp);
+    assert!(
+        times[989] <= 3.0 * times[500],
+        "{} s against a median of {} s",
+        times[989],
+        times[500]
+    );
+}

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ringwright_stack::{Event, Instant, NodeId, ring};
 
-use super::{Change, Driver, Measurement, Report, Trial, Waits};
+use super::{Change, Driver, Measurement, Report, Trial, Waits, experiment};
 use crate::history::RecordKind;
 use crate::implementation::Implementation;
 use crate::script::{ScriptCommand, Store};
@@ -134,9 +134,10 @@ impl TotemCluster {
 
     /// Returns a simulation of the cluster in which no node has started yet.
     #[must_use]
-    pub fn simulation(&self, seed: u64) -> impl Driver + use<> {
+    pub fn simulation(&self, trial: &Trial) -> impl Driver + use<> {
         let settings = Settings {
-            seed,
+            seed: trial.seed,
+            processor: trial.profile.processor,
             ..self.settings.clone()
         };
         Simulation {
@@ -147,6 +148,8 @@ impl TotemCluster {
             restarting: BTreeSet::new(),
             in_ring: BTreeSet::new(),
             records_seen: 0,
+            preferred_link: self.preferred_link(),
+            is_token_late: None,
             reports: VecDeque::new(),
         }
     }
@@ -154,7 +157,24 @@ impl TotemCluster {
     /// Runs a trial in virtual time.
     #[must_use]
     pub fn measure(&self, trial: &Trial) -> Measurement {
-        trial.run(&mut self.simulation(trial.seed), self.waits())
+        trial.run(&mut self.simulation(trial), self.waits())
+    }
+
+    /// Stalls one host for `length` instead of applying the trial's scenario. Returns true if no node is excluded.
+    #[must_use]
+    pub fn survives_stall(&self, trial: &Trial, length: Duration) -> bool {
+        experiment::survives_stall(trial, &mut self.simulation(trial), self.waits(), length)
+    }
+
+    /// Returns the index of the first link with the highest priority, if knet has several links.
+    fn preferred_link(&self) -> Option<u8> {
+        let links = normal_boot(self.settings.setup.as_ref()?.machines.values().next()?)?
+            .knet?
+            .links;
+        let (index, _) = (0..)
+            .zip(&links)
+            .min_by_key(|(_, link)| std::cmp::Reverse(link.priority))?;
+        (links.len() > 1).then_some(index)
     }
 }
 
@@ -173,6 +193,10 @@ struct Simulation {
     restarting: BTreeSet<NodeId>,
     /// The nodes that have installed a ring, and haven't given it up yet.
     in_ring: BTreeSet<NodeId>,
+    /// See [`Driver::preferred_link`].
+    preferred_link: Option<u8>,
+    /// Whether the token is overdue at the first node; `None` while the token isn't watched.
+    is_token_late: Option<bool>,
     /// The number of the history's records that have been turned into reports.
     records_seen: usize,
     /// The reports that the trial hasn't taken yet.
@@ -204,6 +228,7 @@ impl Simulation {
                     Change::RingLost { since }
                 }
                 RecordKind::Event(Event::Quorum { quorate, .. }) => Change::Quorum(*quorate),
+                RecordKind::Event(Event::Synchronised(_)) => Change::Synchronised,
                 RecordKind::Left if self.restarting.remove(&node) => {
                     let store = Store::Kept;
                     self.delay(
@@ -216,6 +241,23 @@ impl Simulation {
                 _ => continue,
             };
             self.reports.push_back(Report { at, node, change });
+        }
+    }
+
+    /// Reports when the token stops and returns. While knet changes to another link, the ring stands still without any event.
+    fn watch_token(&mut self) {
+        let Some(was_late) = self.is_token_late else {
+            return;
+        };
+        let (at, since) = (self.now(), self.token_lost_since(self.nodes[0]));
+        if since.is_some() != was_late {
+            self.is_token_late = Some(since.is_some());
+            let change = since.map_or(Change::TokenReturned, |since| Change::RingLost { since });
+            self.reports.extend(self.in_ring.iter().map(|&node| Report {
+                at,
+                node,
+                change: change.clone(),
+            }));
         }
     }
 
@@ -234,6 +276,10 @@ impl Driver for Simulation {
         self.nodes.clone()
     }
 
+    fn preferred_link(&self) -> Option<u8> {
+        self.preferred_link
+    }
+
     fn now(&self) -> Duration {
         self.world.now().since(Instant::ZERO)
     }
@@ -249,6 +295,10 @@ impl Driver for Simulation {
                     self.restarting.insert(node);
                     self.delay(self.times.leave, node, ScriptCommand::Leave(node));
                 }
+                ScriptCommand::Link { ref link, .. } if link.only.is_some() => {
+                    self.is_token_late = Some(false);
+                    self.world.apply(command);
+                }
                 _ => self.world.apply(command),
             }
         }
@@ -257,6 +307,7 @@ impl Driver for Simulation {
     fn next_report(&mut self, until: Duration) -> Option<Report> {
         loop {
             self.read_history();
+            self.watch_token();
             if let Some(report) = self.reports.pop_front() {
                 return Some(report);
             }

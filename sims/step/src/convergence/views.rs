@@ -39,6 +39,8 @@ struct ObservedNode {
     view_id: u64,
     /// True from the loss of a ring until the next view.
     has_lost_ring: bool,
+    /// When the node has synchronised its present ring; `None` until then.
+    synchronised: Option<Duration>,
     /// The times in which the node had a working ring with at least half of the healthy nodes.
     ring: Spans,
     /// The times in which the node reported quorum.
@@ -126,6 +128,15 @@ impl Views {
         self.has_rings && healthy.all(|node| node.quorum.since().is_none())
     }
 
+    /// Returns true if quorum may still change: a node with quorum is synchronising, or hasn't noticed that it is cut off.
+    pub(super) fn is_quorum_pending(&self) -> bool {
+        let is_outdated =
+            |it: &ObservedNode| it.role == Role::Gone && self.healthy_among(&it.members) > 0;
+        self.nodes
+            .values()
+            .any(|it| it.quorum.since().is_some() && (it.synchronised.is_none() || is_outdated(it)))
+    }
+
     /// Returns since when all healthy nodes have had the same, correct view; `None` if they don't.
     pub(super) fn agreed_since(&self) -> Option<Duration> {
         self.agreement.since()
@@ -145,6 +156,14 @@ impl Views {
         } = report;
         let since = match change {
             Change::Quorum(has_quorum) => return self.node(id).quorum.set(has_quorum, at),
+            Change::Synchronised => {
+                self.node(id).synchronised = Some(at);
+                return;
+            }
+            Change::TokenReturned => {
+                self.node(id).has_lost_ring = false;
+                at
+            }
             Change::RingLost { since } => {
                 self.node(id).has_lost_ring = true;
                 since
@@ -158,6 +177,7 @@ impl Views {
                 }
                 let node = self.node(id);
                 (node.members, node.view_id, node.has_lost_ring) = (members, view_id, false);
+                node.synchronised = None;
                 at
             }
         };
@@ -260,6 +280,16 @@ impl Views {
             without_ring: uncovered(healthy().map(|it| &it.ring), from, now).as_secs_f64(),
             without_quorum: uncovered(healthy().map(|it| &it.quorum), from, now).as_secs_f64(),
             ends_without_quorum: self.lacks_quorum(),
+            victim_has_quorum: self
+                .nodes
+                .values()
+                .any(|it| it.role == Role::Gone && it.quorum.since().is_some()),
+            until_synchronised: healthy()
+                .filter_map(|it| it.synchronised)
+                .max()
+                .unwrap_or(now)
+                .saturating_sub(from)
+                .as_secs_f64(),
         };
         Period {
             seconds: now.saturating_sub(from).as_secs_f64(),

@@ -9,6 +9,7 @@ mod losses;
 mod neighbours;
 mod network;
 mod paths;
+mod processors;
 mod socket;
 mod traffic;
 
@@ -22,6 +23,7 @@ pub use interface::Interface;
 pub use kernel::{HeldResource, Kernel};
 pub use losses::{LossCause, Losses, SLOT};
 pub use network::{Arrival, Network};
+pub use processors::{ProcessorCost, Processors};
 pub use socket::{Bound, Encryption, Socket};
 pub use traffic::{Amount, Traffic};
 

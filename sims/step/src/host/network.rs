@@ -16,7 +16,7 @@ use super::flight::{FlightKind, PacketInFlight};
 use super::losses::{LossCause, Losses};
 use super::neighbours::{Neighbours, Owner};
 use super::paths::{Fate, Paths};
-use super::{Bound, Interface, Socket, Traffic};
+use super::{Bound, Interface, Processors, Socket, Traffic};
 use crate::Rng;
 use crate::script::{Link, ScriptCommand};
 
@@ -78,6 +78,8 @@ pub struct Network {
     traffic: Traffic,
     /// The length of all packets so far, lost or not, with their headers. Unlike `traffic`, it includes pings and refusals.
     bytes_sent: u64,
+    /// The processors, which delay the daemons' packets.
+    pub processors: Processors,
     /// Draws losses, delays and duplicates.
     rng: Rng,
 }
@@ -103,6 +105,7 @@ impl Network {
             losses: Losses::default(),
             traffic: Traffic::default(),
             bytes_sent: 0,
+            processors: Processors::default(),
             rng: Rng::new(seed),
         }
     }
@@ -410,7 +413,12 @@ impl Network {
         fly: &mut impl FnMut(Instant, PacketInFlight),
     ) {
         self.bytes_sent += (flight.bytes.len() + HEADERS_LEN) as u64;
-        match self.paths.arrival_times(now, flight, &mut self.rng) {
+        let leaves = match flight.kind {
+            FlightKind::Datagram | FlightKind::Ping => self.processors.charge(now, flight.from, 1),
+            // The kernel answers without waiting for the daemon.
+            FlightKind::Pong | FlightKind::Refusal => now,
+        };
+        match self.paths.arrival_times(leaves, flight, &mut self.rng) {
             Ok(arrivals) => {
                 for at in arrivals.into_iter().flatten() {
                     fly(at, flight.clone());

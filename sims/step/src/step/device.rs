@@ -13,8 +13,6 @@ use ringwright_stack::{
 };
 
 use super::Step;
-use super::host::StepHost;
-use crate::implementation::Implementation;
 use crate::setup::Setup;
 
 /// The interval of the device's polls: half of `quorum.device.timeout`, 10 s by default.
@@ -144,9 +142,7 @@ impl Step {
     /// Makes a host's device contact the server soon, as after a new ring.
     pub(super) fn poll_device_soon(&mut self, id: NodeId) {
         let at = self.now + ANSWER_DELAY;
-        // corosync-qdevice doesn't support ringwright.
-        let has_device = |host: &StepHost| host.implementation() != Implementation::Ringwright;
-        if self.server.is_some() && has_device(self.host(id)) {
+        if self.server.is_some() {
             self.host(id).device = Some(at);
         }
     }

@@ -8,7 +8,7 @@ use ringwright_stack::ring::PhaseName;
 use ringwright_stack::{Instant, LinkHint, Node, Stable};
 
 use crate::history::Incarnation;
-use crate::host::Clock;
+use crate::host::{Clock, PacketInFlight};
 use crate::implementation::{Implementation, InterfacePoll};
 use crate::setup::Machine;
 use crate::start::Boot;
@@ -69,6 +69,8 @@ pub(super) enum HostAction {
     Device,
     /// A background write to the disk completes.
     Disk,
+    /// The daemon gets a core, and does all that is due.
+    Turn,
 }
 
 /// One simulated machine.
@@ -96,6 +98,8 @@ pub(super) struct StepHost {
     pub(super) writing: Option<(Instant, (u64, Stable))>,
     /// The entry that this host currently has in the engine's queue of next actions.
     pub(super) queued_action: Option<(Instant, HostAction)>,
+    /// The packets that wait until the daemon gets a core.
+    pub(super) backlog: VecDeque<PacketInFlight>,
     /// The datagrams that have arrived while the process was paused.
     socket: VecDeque<ReceivedDatagram>,
     /// The bytes that those datagrams occupy in the socket buffer, including overhead.
@@ -141,6 +145,7 @@ impl StepHost {
             queued_action: None,
             socket: VecDeque::new(),
             socket_bytes: 0,
+            backlog: VecDeque::new(),
             device: None,
             hints: BTreeSet::new(),
         }
@@ -246,6 +251,7 @@ impl StepHost {
     }
 
     fn drain_socket(&mut self) {
+        self.backlog.clear();
         self.socket.clear();
         self.socket_bytes = 0;
     }

@@ -17,6 +17,7 @@ mod idle;
 mod links;
 mod managers;
 mod resources;
+mod scheduler;
 mod watchdog;
 
 use std::collections::BTreeSet;
@@ -35,7 +36,8 @@ use crate::history::{
     AppliedCommand, History, Incarnation, MessageId, RecordKind, SentMessage, payload,
 };
 use crate::host::{
-    Arrival, Clock, FlightKind, Losses, Network, PacketInFlight, PacketsInFlight, Traffic,
+    Arrival, Clock, FlightKind, Losses, Network, PacketInFlight, PacketsInFlight, Processors,
+    Traffic,
 };
 use crate::script::{Script, ScriptCommand, group_name, phase_entered};
 use crate::settings::Settings;
@@ -103,7 +105,8 @@ impl World for Step {
                 StepHost::new(incarnation, machine, settings.sync_time),
             )
         };
-        let network = settings.network(rng.bits());
+        let mut network = settings.network(rng.bits());
+        network.processors = Processors::new(settings.processor);
         let mut hosts: VecMap<_, _> = settings.ids().into_iter().map(host).collect();
         if settings.clock_error > 0 {
             let most = i64::from(settings.clock_error);
@@ -221,7 +224,8 @@ impl World for Step {
         self.update_next_actions();
         let due = self.next_actions.first().copied();
         let job = self.resources.next();
-        let next = [arrival, job, due.map(|(at, _, _)| at)];
+        let core = self.network.processors.next_free_core().max(self.now);
+        let next = [arrival, job, due.map(|(at, _, _)| at.max(core))];
         let until = |skipped| Instant::ZERO + limit.since(Instant::ZERO + skipped);
         // Skipping idle time moves the limit closer in the engine's time, so it is converted twice.
         self.skip_idle(until(self.history.skipped));
@@ -237,16 +241,7 @@ impl World for Step {
         } else if job == Some(next) {
             self.finish_job();
         } else if let Some((_, node, due)) = due {
-            match due {
-                HostAction::LookForAddress => self.find_address(node),
-                HostAction::Poll => self.poll(node),
-                HostAction::Timeout => self.time_out(node),
-                HostAction::Device => self.ask_device(node),
-                HostAction::Disk => self.finish_write(node),
-                HostAction::Links => {
-                    self.link_input(node, ringwright_knet::Input::Timeout);
-                }
-            }
+            self.handle_action(node, due);
         }
         true
     }
@@ -305,10 +300,15 @@ impl Step {
     /// Updates the next action of the touched hosts; that of the others hasn't changed.
     fn update_next_actions(&mut self) {
         while let Some(node) = self.touched.pop() {
+            let turn = self
+                .network
+                .processors
+                .has_cost()
+                .then(|| self.next_turn(node));
             let Some(host) = self.hosts.get_mut(&node) else {
                 continue;
             };
-            let due = host.due(self.now);
+            let due = turn.unwrap_or_else(|| host.due(self.now));
             if due == host.queued_action {
                 continue;
             }
@@ -318,6 +318,21 @@ impl Step {
             self.next_actions
                 .extend(due.map(|(at, due)| (at, node, due)));
             host.queued_action = due;
+        }
+    }
+
+    /// Carries out the action of a host that is due.
+    fn handle_action(&mut self, node: NodeId, due: HostAction) {
+        match due {
+            HostAction::LookForAddress => self.find_address(node),
+            HostAction::Turn => self.take_turn(node),
+            HostAction::Poll => self.poll(node),
+            HostAction::Timeout => self.time_out(node),
+            HostAction::Device => self.ask_device(node),
+            HostAction::Disk => self.finish_write(node),
+            HostAction::Links => {
+                self.link_input(node, ringwright_knet::Input::Timeout);
+            }
         }
     }
 
@@ -351,16 +366,8 @@ impl Step {
     /// Handles a packet that reaches its destination machine.
     fn arrive(&mut self, flight: PacketInFlight) {
         match self.network.arrive(self.now, &flight) {
-            Arrival::Received if flight.kind != FlightKind::Datagram => self.deliver_hint(&flight),
-            Arrival::Received => {
-                let (from, to) = (flight.from, flight.to);
-                let link = self.network.link_of(&flight);
-                let path = link.map(|link| (link, flight.source));
-                let bytes = flight.bytes;
-                if !self.receive(to, ReceivedDatagram { path, bytes }) {
-                    self.network.overflow(self.now, from, to);
-                }
-            }
+            Arrival::Received if self.network.processors.has_cost() => self.add_to_backlog(flight),
+            Arrival::Received => self.deliver(flight),
             Arrival::Refused if !self.hears_refusals(flight.from) => {}
             Arrival::Refused | Arrival::Answered => {
                 if let Some((at, answer)) = self.network.answer(self.now, &flight) {
@@ -368,6 +375,20 @@ impl Step {
                 }
             }
             Arrival::Lost => {}
+        }
+    }
+
+    /// Passes a packet to its daemon.
+    fn deliver(&mut self, flight: PacketInFlight) {
+        if flight.kind != FlightKind::Datagram {
+            return self.deliver_hint(&flight);
+        }
+        let (from, to) = (flight.from, flight.to);
+        let link = self.network.link_of(&flight);
+        let path = link.map(|link| (link, flight.source));
+        let bytes = flight.bytes;
+        if !self.receive(to, ReceivedDatagram { path, bytes }) {
+            self.network.overflow(self.now, from, to);
         }
     }
 

@@ -5,12 +5,13 @@
 
 use clap::{Args, ValueEnum};
 use ringwright_step::convergence::{Measurement, Outage, Profile, Scenario, Trial};
+use ringwright_step::host::ProcessorCost;
 
 use super::chart::{Chart, Measure, Panel, Point, Spacing};
-use super::sample::{Sample, float};
+use super::sample::{Sample, count_interval, float};
 use super::table;
 
-/// In each trial of a trade-off, an idle cluster is observed for this many seconds before a node is cut off.
+/// In each trial of a trade-off, an idle cluster is observed for at most this many seconds before a node is cut off.
 const IDLE_SECONDS: u32 = 600;
 
 /// The predefined network profiles.
@@ -45,6 +46,12 @@ pub struct NetworkOptions {
     /// The longest stall in ms [default: 5000]
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(10..=600_000))]
     stall_max: Option<u32>,
+    /// The processor time for sending or receiving one datagram, in µs
+    #[arg(long, value_name = "US", default_value_t = ProcessorCost::USUAL.datagram_us, value_parser = clap::value_parser!(u32).range(..=10_000))]
+    datagram_cost: u32,
+    /// Let all nodes share this many cores, as on one test machine [default: a core for each node]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    shared_cores: Option<u32>,
 }
 
 impl NetworkOptions {
@@ -66,6 +73,10 @@ impl NetworkOptions {
                 .or(implied)
                 .unwrap_or(named.stall_interval_s),
             stall_max_ms: self.stall_max.unwrap_or(named.stall_max_ms),
+            processor: ProcessorCost {
+                datagram_us: self.datagram_cost,
+                shared_cores: self.shared_cores.unwrap_or(0),
+            },
             ..named
         }
     }
@@ -95,13 +106,23 @@ pub fn parse_hours(text: &str) -> Result<f64, String> {
 
 /// Returns the trials for one point of the trade-off between detection time and false exclusions. Together they observe an idle cluster for
 /// at least `hours`. Each ends by cutting a node off, so the detection time is that of a failure detector that has adapted to the network.
-pub fn trade_off_trials(profile: Profile, hours: f64) -> impl Iterator<Item = Trial> {
-    let seeds =
-        (0..).take_while(move |&seed| float(seed) * f64::from(IDLE_SECONDS) < hours * 3600.0);
+///
+/// There are at least `runs_min` trials, so that a short observation still gives a median of the detection time.
+pub fn trade_off_trials(
+    profile: Profile,
+    hours: f64,
+    runs_min: u64,
+) -> impl Iterator<Item = Trial> {
+    let is_enough =
+        move |runs: u64, seconds: u32| float(runs) * f64::from(seconds) >= hours * 3600.0;
+    let idle_seconds = (1..IDLE_SECONDS)
+        .find(|it| is_enough(runs_min, *it))
+        .unwrap_or(IDLE_SECONDS);
+    let seeds = (0..).take_while(move |&seed| seed < runs_min || !is_enough(seed, idle_seconds));
     seeds.map(move |seed| Trial {
         scenario: Scenario::Cut,
         profile,
-        idle_seconds: IDLE_SECONDS,
+        idle_seconds,
         seed,
     })
 }
@@ -158,16 +179,18 @@ impl Summary {
         self.0.iter().filter(|it| !it.was_applied()).count()
     }
 
-    /// Returns the median of one `figure` of the outage after the fault; `None` if no run measured an outage.
-    pub fn outage(&self, figure: impl Fn(Outage) -> f64) -> Option<f64> {
-        let outages = self.0.iter().filter_map(|it| it.fault.outage);
-        Some(Sample::new(outages.map(figure))?.median())
+    /// Returns one `figure` of each run's outage after the fault; `None` if no run measured an outage.
+    pub fn outages(&self, figure: impl Fn(Outage) -> f64) -> Option<Sample> {
+        Sample::new(self.0.iter().filter_map(|it| it.fault.outage).map(figure))
     }
 
-    /// Returns the number of runs that ended without quorum.
-    pub fn runs_without_quorum(&self) -> usize {
-        let outages = self.0.iter().filter_map(|it| it.fault.outage);
-        outages.filter(|it| it.ends_without_quorum).count()
+    /// Returns the number of runs whose outage meets a condition.
+    pub fn count_outages(&self, is_counted: impl Fn(&Outage) -> bool) -> usize {
+        self.0
+            .iter()
+            .filter_map(|it| it.fault.outage)
+            .filter(is_counted)
+            .count()
     }
 
     /// Returns true if the idle cluster lacked quorum throughout every run.
@@ -192,12 +215,14 @@ impl Summary {
 
     /// Returns the healthy nodes that an idle cluster excludes per hour; `None` if no cluster formed.
     pub fn exclusions_per_hour(&self) -> Option<f64> {
-        self.per_idle_hour(self.idle_exclusions())
+        let hours = self.idle_hours();
+        (hours > 0.0).then(|| f64::from(self.idle_exclusions()) / hours)
     }
 
-    fn per_idle_hour(&self, count: u32) -> Option<f64> {
+    /// Returns the 95 % confidence interval of [`Summary::exclusions_per_hour`].
+    fn exclusion_interval(&self) -> Option<[f64; 2]> {
         let hours = self.idle_hours();
-        (hours > 0.0).then(|| f64::from(count) / hours)
+        (hours > 0.0).then(|| count_interval(self.idle_exclusions()).map(|count| count / hours))
     }
 
     /// Returns the bytes that each of `nodes` idle nodes sends per second; `None` if no cluster formed.
@@ -208,37 +233,54 @@ impl Summary {
     }
 
     /// Returns the cells of a trade-off's table, under [`TRADE_OFF_HEAD`].
-    pub fn trade_off_cells(&self, nodes: u32) -> [String; 6] {
-        let views = self.0.iter().map(|it| it.idle.views).sum();
+    pub fn trade_off_cells(&self, nodes: u32) -> [String; 7] {
         let (times, none) = (self.times(), || "-".to_owned());
         [
             table::seconds(times.median()),
-            table::seconds(times.max()),
+            times
+                .median_interval()
+                .map_or_else(none, |it| it.map(table::seconds).join(" to ")),
+            self.runs().to_string(),
             self.exclusions_per_hour()
                 .map_or_else(none, table::format_rate),
+            self.exclusion_interval()
+                .map_or_else(none, |it| it.map(table::format_rate).join(" to ")),
             self.idle_exclusions().to_string(),
-            self.per_idle_hour(views)
-                .map_or_else(none, table::format_rate),
             self.idle_bytes(nodes)
                 .map_or_else(none, table::format_count),
         ]
     }
 
-    /// Returns the point of a trade-off's chart: the detection time over the rate of false exclusions.
+    /// Returns the point of a trade-off's chart: the detection time over the rate of false exclusions, each with its confidence interval.
     pub fn trade_off_point(&self) -> Option<Point> {
-        Some(self.times().point(self.exclusions_per_hour()?))
+        let point = self.times().point(self.exclusions_per_hour()?);
+        let [min, max] = self
+            .times()
+            .median_interval()
+            .unwrap_or([point.min, point.max]);
+        Some(Point {
+            x_range: self.exclusion_interval(),
+            min,
+            max,
+            ..point
+        })
     }
 }
 
 /// The headings of [`Summary::trade_off_cells`].
-pub const TRADE_OFF_HEAD: [&str; 6] = [
-    "cut: median",
-    "max",
-    "excluded/h",
+pub const TRADE_OFF_HEAD: [&str; 7] = [
+    "cut",
+    "95 % interval",
+    "runs",
+    "excl./h",
+    "95 % interval",
     "count",
-    "views/h",
     "B/node/s",
 ];
+
+/// Explains the columns of [`TRADE_OFF_HEAD`].
+pub const TRADE_OFF_LEGEND: &str = "`cut` is the median time to agree on a cut-off node, and `count` the number of healthy nodes that \
+    were excluded. The interval of their rate assumes independent exclusions, so it is too narrow where a cluster falls apart.";
 
 /// Returns an axis of seconds on a logarithmic scale.
 pub fn time_axis() -> Measure {

@@ -3,7 +3,7 @@
 //! The benchmarks use it. The order of the results doesn't depend on the number of cores.
 
 use std::num::NonZeroUsize;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use rayon::ThreadPoolBuilder;
@@ -11,6 +11,26 @@ use rayon::prelude::*;
 
 /// If standard error isn't a terminal, a line of progress is printed at this interval, in seconds, instead of a bar.
 const LINE_INTERVAL: u64 = 15;
+
+/// The exit status after Ctrl-C.
+pub const INTERRUPTED: u8 = 130;
+
+/// Returns a flag that the first Ctrl-C sets, so that the program can report what it has measured. A second Ctrl-C ends the program.
+pub fn stop_on_ctrl_c() -> &'static AtomicBool {
+    static STOP: AtomicBool = AtomicBool::new(false);
+    // After an error, Ctrl-C ends the program as usual.
+    std::thread::spawn(|| -> std::io::Result<()> {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
+        runtime.block_on(tokio::signal::ctrl_c())?;
+        STOP.store(true, Ordering::Relaxed);
+        eprintln!("finishing what has begun; another Ctrl-C ends at once");
+        runtime.block_on(tokio::signal::ctrl_c())?;
+        std::process::exit(INTERRUPTED.into())
+    });
+    &STOP
+}
 
 /// Applies `work` to each item and returns the results in the order of the items, which is also the order in which they are
 /// started. `jobs` is the number of threads, by default one for each core.

@@ -1,3 +1,5 @@
 //! The benchmark of `ringwright bench`, which runs in simulation. Measurements on real hosts are in `benches/hosts`.
 
 pub(crate) mod convergence;
+mod file;
+pub(crate) mod timers;

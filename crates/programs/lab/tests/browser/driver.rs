@@ -51,6 +51,7 @@ impl Browser {
             &size,
         ];
         let wanted = json!({"capabilities": {"alwaysMatch": {
+            "timeouts": {"script": 300_000},
             "goog:chromeOptions": {"args": arguments},
             "goog:loggingPrefs": {"browser": "ALL", "performance": "ALL"},
         }}});
@@ -104,7 +105,24 @@ impl Browser {
 
     /// Opens a file.
     pub(crate) fn open(&self, page: &Path) {
-        let url = format!("file://{}", page.display());
+        self.visit(&format!("file://{}", page.display()));
+    }
+
+    /// Clicks the middle of the element that a CSS selector finds.
+    pub(crate) fn click(&self, selector: &str) {
+        let found = self.post(
+            "/element",
+            &json!({"using": "css selector", "value": selector}),
+        );
+        let id = found
+            .as_object()
+            .and_then(|it| it.values().next()?.as_str())
+            .expect("an element");
+        self.post(&format!("/element/{id}/click"), &json!({}));
+    }
+
+    /// Opens a URL.
+    pub(crate) fn visit(&self, url: &str) {
         self.post("/url", &json!({ "url": url }));
     }
 

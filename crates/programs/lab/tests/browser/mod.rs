@@ -3,6 +3,7 @@
 //! Needs Debian's `chromium` and `chromium-driver`. `SCREENSHOTS=DIRECTORY` saves screenshots.
 
 mod driver;
+mod simulator;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -193,7 +193,10 @@ fn x_axis(chart: &Chart) -> Axis {
     let points = chart
         .panels()
         .flat_map(|panel| panel.points.iter().flatten());
-    Axis::fitting(chart.x.spacing, points.map(|point| point.x))
+    Axis::fitting(
+        chart.x.spacing,
+        points.flat_map(|point| point.x_range.unwrap_or([point.x; 2])),
+    )
 }
 
 /// Draws one panel, with its origin at the top left corner of the plot.
@@ -231,6 +234,13 @@ fn draw(svg: &mut String, chart: &Chart, panel: &Panel) {
                 );
             }
             let (at, middle) = place(point.x, point.median);
+            if let Some(range) = point.x_range {
+                let [left, right] = range.map(|end| place(end, point.median).0);
+                let _ = writeln!(
+                    svg,
+                    r#"<path class="spread c{class}" d="M{left:.1} {middle:.1}H{right:.1}"/>"#
+                );
+            }
             mark(svg, index, at, middle);
         }
     }

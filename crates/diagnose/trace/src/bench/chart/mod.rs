@@ -52,6 +52,8 @@ pub struct Panel {
 pub struct Point {
     /// The position on the x axis.
     pub x: f64,
+    /// The ends of a horizontal error bar, if `x` was measured too.
+    pub x_range: Option<[f64; 2]>,
     /// The median of the measurements, where the mark is drawn.
     pub median: f64,
     /// The lowest measurement, where the error bar begins.

@@ -4,12 +4,12 @@
 //! the trade-off between detecting a lost node quickly and excluding healthy nodes. The module `file` prepares the variants of the cluster,
 //! and `show` prints the results.
 
-mod file;
 mod show;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::atomic::Ordering;
 
 use ringwright_sims::convergence::{Measurement, Profile, Scenario, Trial};
 use ringwright_term::{Failure, Outcome};
@@ -18,7 +18,10 @@ use ringwright_trace::bench::{chart, parallel};
 use ringwright_trace::html;
 use serde::Serialize;
 
-use file::{ConfFile, Program, Variant};
+use super::file::{ConfFile, Program, Variant};
+
+/// Each row of the trade-off has at least this many cuts, unless each fault has fewer runs.
+const CUTS_MIN: u64 = 20;
 
 /// The settings of a benchmark.
 #[derive(Debug)]
@@ -118,16 +121,16 @@ pub(crate) fn run(options: &Options) -> Outcome {
         ));
     }
     let file = ConfFile::read(options.conf.as_deref(), options.nodes, &options.tokens)?;
-    let runs = parallel::map(
-        &trials(options, &file),
-        options.jobs,
-        |&(variant, trial)| Run {
+    let (trials, stop) = (trials(options, &file), parallel::stop_on_ctrl_c());
+    let runs = parallel::map(&trials, options.jobs, |&(variant, trial)| {
+        (!stop.load(Ordering::Relaxed)).then(|| Run {
             program: variant.program,
             token: variant.token,
             trial,
             measurement: variant.totem.measure(&trial),
-        },
-    );
+        })
+    });
+    let runs = runs.into_iter().flatten().collect();
     let results = Results {
         options,
         file: &file,
@@ -141,10 +144,18 @@ pub(crate) fn run(options: &Options) -> Outcome {
         html::write(path, &chart::svg(&show::chart(&results)))?;
     }
     show::print(&results)?;
+    if results.runs.len() < trials.len() {
+        let text = format!(
+            "interrupted: these are the results of {} of {} runs",
+            results.runs.len(),
+            trials.len()
+        );
+        return Err(Failure::with_status(parallel::INTERRUPTED, text));
+    }
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns all trials. The long ones come first, so that no core is still busy with one when the others have finished.
+/// Returns all trials. They are in the order of their seeds, so that an interrupted benchmark has some runs of every kind.
 fn trials<'a>(options: &Options, file: &'a ConfFile) -> Vec<(&'a Variant, Trial)> {
     // The defaults keep a run under a minute or two: the work of a ring change grows at least with the square of the nodes.
     let nodes = file.nodes();
@@ -162,10 +173,12 @@ fn trials<'a>(options: &Options, file: &'a ConfFile) -> Vec<(&'a Variant, Trial)
                 .then_some(disturbed),
         ];
         for network in networks.into_iter().flatten() {
-            trials.extend(trade_off_trials(network, hours).map(|trial| (variant, trial)));
+            trials.extend(
+                trade_off_trials(network, hours, seeds.min(CUTS_MIN)).map(|trial| (variant, trial)),
+            );
         }
     }
-    let possible = |scenario: &&Scenario| scenario.nodes_min() <= nodes as usize;
+    let possible = |scenario: &&Scenario| file.obstacle(**scenario).is_none();
     for &scenario in options.scenarios.iter().filter(possible).rev() {
         for variant in file.as_written() {
             let trial = |seed| Trial {
@@ -177,5 +190,6 @@ fn trials<'a>(options: &Options, file: &'a ConfFile) -> Vec<(&'a Variant, Trial)
             trials.extend((0..seeds).map(|seed| (variant, trial(seed))));
         }
     }
+    trials.sort_by_key(|(_, trial)| trial.seed);
     trials
 }

@@ -8,11 +8,13 @@ use ringwright_sims::convergence::{LASTING, Scenario};
 use ringwright_stack::ring::Cause;
 use ringwright_term::{counted, width};
 use ringwright_trace::bench::chart::Chart;
-use ringwright_trace::bench::convergence::{Summary, TRADE_OFF_HEAD, trade_off_chart};
+use ringwright_trace::bench::convergence::{
+    Summary, TRADE_OFF_HEAD, TRADE_OFF_LEGEND, trade_off_chart,
+};
 use ringwright_trace::bench::table::{self, Table, wrapped};
 
 use super::Results;
-use super::file::{Program, Variant};
+use crate::bench::file::{Program, Variant};
 
 /// The most columns of any line.
 const WIDTH: usize = 100;
@@ -59,13 +61,22 @@ fn introduction(results: &Results<'_>) -> String {
     let has_device = file.config.quorum_options().device.is_some();
     let name = file.name.as_deref().unwrap_or("corosync's defaults");
     let programs: Vec<_> = file.as_written().map(|it| it.program).collect();
+    let model = format!("a model of corosync {}", file.corosync);
     let mode = match (&programs[..], file.config.patient_cause()) {
-        ([Program::Corosync], _) => "only a model of corosync 3.1.7 is measured.".to_owned(),
-        ([Program::Fast, Program::Patient, ..], _) => "ringwright detects failures fast. Under Pacemaker, or with services, it is \
-            patient and waits as long as corosync. In brackets are the patient mode and a model of corosync 3.1.7.".to_owned(),
-        (_, Some(Cause::Quorum)) if has_device => "ringwright is patient and waits as long as corosync, because the file has a quorum device. In brackets is a model of corosync 3.1.7.".to_owned(),
-        (_, Some(cause)) => format!("ringwright is patient and waits as long as corosync, because the file {cause}. In brackets is a model of corosync 3.1.7."),
-        (_, None) => "ringwright detects failures fast, as the file demands. In brackets is a model of corosync 3.1.7.".to_owned(),
+        ([Program::Corosync], _) => format!("only {model} is measured."),
+        ([Program::Fast, Program::Patient, ..], _) => format!(
+            "ringwright detects failures fast. Under Pacemaker, or with services, it is \
+            patient and waits as long as corosync. In brackets are the patient mode and {model}."
+        ),
+        (_, Some(Cause::Quorum)) if has_device => format!(
+            "ringwright is patient and waits as long as corosync, because the file has a quorum device. In brackets is {model}."
+        ),
+        (_, Some(cause)) => format!(
+            "ringwright is patient and waits as long as corosync, because the file {cause}. In brackets is {model}."
+        ),
+        (_, None) => format!(
+            "ringwright detects failures fast, as the file demands. In brackets is {model}."
+        ),
     };
     let mut sentences = vec![format!("With {name} and {} nodes, {mode}", file.nodes())];
     sentences.extend(file.refusals.iter().cloned());
@@ -78,7 +89,9 @@ fn introduction(results: &Results<'_>) -> String {
 fn warnings(results: &Results<'_>, has_device: bool) -> Vec<String> {
     let (config, mut warnings) = (&results.file.config, Vec::new());
     if has_device {
-        warnings.push("corosync-qdevice doesn't work with ringwright, so only corosync gets the device's vote. Both sides of a cut still reach its server.".into());
+        warnings.push(
+            "Both sides of a cut still reach the device's server, and its heuristics pass.".into(),
+        );
     } else if config.quorum.provider.is_none() {
         warnings.push("The file has no quorum provider, so both sides of a cut go on.".into());
     } else if !results.measures_quorum() {
@@ -127,7 +140,7 @@ fn with_others(results: &Results<'_>, say: impl Fn(&Variant) -> Option<String>) 
 
 /// Returns the time without a ring after a fault.
 fn without_ring(summary: &Summary) -> String {
-    match summary.outage(|it| it.without_ring) {
+    match summary.outages(|it| it.without_ring).map(|it| it.median()) {
         None => "unknown".into(),
         // The runs were given up, so the outage has no measured end.
         Some(seconds) if seconds > 0.0 && summary.times().median().is_infinite() => {
@@ -145,13 +158,52 @@ fn without_quorum(
     lost: fn(usize, usize) -> String,
 ) -> String {
     match (
-        summary.outage(|it| it.without_quorum),
-        summary.runs_without_quorum(),
+        summary
+            .outages(|it| it.without_quorum)
+            .map(|it| it.median()),
+        summary.count_outages(|it| it.ends_without_quorum),
     ) {
         (None, _) => "unknown".into(),
         // Under a lasting fault quorum comes and goes, so the state at the end means nothing.
         (Some(_), runs @ 1..) if !scenario.is_lasting() => lost(runs, summary.runs()),
         (Some(seconds), _) => table::seconds(seconds),
+    }
+}
+
+/// Says what becomes of quorum after a fault, as a clause that begins with a semicolon.
+fn quorum_clause(results: &Results<'_>, scenario: Scenario) -> String {
+    let say = |variant: &Variant| {
+        let summary = results.runs_of_fault(variant, scenario)?;
+        let count = |is_lost| {
+            summary.count_outages(|it| it.victim_has_quorum && it.ends_without_quorum == is_lost)
+        };
+        let (all, lost) = (
+            summary.runs(),
+            summary.count_outages(|it| it.ends_without_quorum),
+        );
+        Some(match (count(false), count(true)) {
+            (both @ 1.., _) => format!("both sides have quorum in {both} of {all} runs"),
+            (_, moved @ 1..) if moved == lost => {
+                format!("one side has quorum, which is the cut-off node in {moved} of {all} runs")
+            }
+            _ => match without_quorum(&summary, scenario, |runs, all| {
+                format!("unlimited in {runs} of {all} runs")
+            })
+            .as_str()
+            {
+                "0" => "quorum is kept".into(),
+                time => format!("the time without quorum is {time}"),
+            },
+        })
+    };
+    let text = with_others(results, say).filter(|_| results.measures_quorum());
+    match text {
+        // The brackets needn't repeat the words before them.
+        Some(text) if text.starts_with("the time") => {
+            format!("; {}", text.replace(": the time without quorum is ", ": "))
+        }
+        Some(text) => format!("; {text}"),
+        None => String::new(),
     }
 }
 
@@ -162,21 +214,17 @@ fn fault_sentence(results: &Results<'_>, scenario: Scenario) -> String {
         })
     };
     let Some(ring) = say(&without_ring) else {
-        return format!(
-            "`{scenario}` is left out, because it needs {} nodes.",
-            scenario.nodes_min()
-        );
+        let obstacle = results
+            .file
+            .obstacle(scenario)
+            .unwrap_or_else(|| "the benchmark was interrupted".into());
+        return format!("`{scenario}` is left out, because {obstacle}.");
     };
     let ring = match ring.as_str() {
         "0" => "the ring keeps running".into(),
         _ => format!("the time without a ring is {ring}"),
     };
-    let lost = |runs, all| format!("unlimited in {runs} of {all} runs");
-    let quorum = match say(&|it| without_quorum(it, scenario, lost)).as_deref() {
-        Some("0") if results.measures_quorum() => "; quorum is kept".into(),
-        Some(time) if results.measures_quorum() => format!("; the time without quorum is {time}"),
-        _ => String::new(),
-    };
+    let quorum = quorum_clause(results, scenario);
     let during = if scenario.is_lasting() {
         format!(", then in the next {} s", LASTING.as_secs())
     } else {
@@ -186,6 +234,23 @@ fn fault_sentence(results: &Results<'_>, scenario: Scenario) -> String {
     let back = match (scenario, say(&|it| table::seconds(it.times().median()))) {
         (Scenario::Join | Scenario::Heal, Some(time)) => {
             format!(" The node is a member after {time}.")
+        }
+        (Scenario::LinkFailure, _) if results.file.links() < 2 => {
+            " The node is lost, because it has no second link.".into()
+        }
+        (Scenario::Kill | Scenario::PowerFailure | Scenario::Cut, _)
+            if results.file.config.quorum_options().device.is_some() =>
+        {
+            let range = |it: &Summary| {
+                it.outages(|it| it.until_synchronised)
+                    .map_or("unknown".into(), |it| {
+                        [it.min(), it.max()].map(table::seconds).join(" to ")
+                    })
+            };
+            format!(
+                " Clients also wait for the device, and are served after {}.",
+                say(&range).unwrap_or_default()
+            )
         }
         (Scenario::RollingRestart, Some(time)) => format!(" Each node is back after {time}."),
         _ => String::new(),
@@ -299,12 +364,12 @@ fn trade_off_caption(results: &Results<'_>) -> String {
         format!(" Nothing disturbs the chosen network, so this table assumes {profile}.")
     };
     let consensus = match results.file.config.totem.timing_keys.consensus {
-        Some(ms) => format!(" The file's `consensus: {ms}` stays, and adds to each time."),
-        None => String::new(),
+        Some(_) => " The file's `consensus` changes in proportion.",
+        None => "",
     };
     format!(
-        "A shorter `token` notices a cut-off node sooner, but excludes healthy nodes more often. Each row covers {hours} hours; \
-         `count` is the number of exclusions in that time, and `views/h` the rate of new rings.{consensus}{network}"
+        "A shorter `token` notices a cut-off node sooner, but excludes healthy nodes more often. Each row covers {hours} hours. \
+         {TRADE_OFF_LEGEND}{consensus}{network} `ringwright bench timers` recommends a `token` for your hosts' real stalls."
     )
 }
 
@@ -333,19 +398,18 @@ fn method(results: &Results<'_>) -> String {
     let timing = &results.file.variants[0].totem.settings().timing;
     let [token, consensus] =
         [timing.token(), timing.consensus()].map(|it| table::seconds(it.as_secs_f64()));
-    let links = config.nodes.iter().map(|node| node.ring_addrs.len()).max();
     let transport = match config.totem.transport {
         ringwright_config::Transport::Knet => {
-            format!("knet with {}", counted(links.unwrap_or(1), "link"))
+            format!("knet with {}", counted(results.file.links(), "link"))
         }
         other => other.to_string(),
     };
     format!(
         "Simulated: ringwright's real protocol code and a model of corosync, over {transport}, with a token timeout of {token} and a \
          consensus timeout of {consensus}. The network has {}. A cut affects all links of a node, and the ring carries no messages. Both \
-         daemons take as long to start and stop as real ones. Processor time, disks and encryption cost nothing, so real hosts add \
-         some milliseconds for each node.",
-        results.options.profile
+         daemons take as long to start and stop as real ones. Sending or receiving a datagram takes {} µs of processor time, and \
+         disks take no time.",
+        results.options.profile, results.options.profile.processor.datagram_us
     )
 }
 
@@ -372,7 +436,7 @@ pub(super) fn chart(results: &Results<'_>) -> Chart {
     let file = results.file;
     trade_off_chart(
         format!(
-            "Simulated, with {profile}. Each point is a value of `token`; bars reach from the least to the most."
+            "Simulated, with {profile}. Each point is a value of `token`; bars are 95 % confidence intervals."
         ),
         file.as_written().map(name).collect(),
         vec![(

@@ -12,9 +12,9 @@ use crate::bench::convergence::{self, Options};
 
 /// Simulate how long your cluster is without a ring and without quorum after each fault
 ///
-/// Runs ringwright and a model of corosync 3.1.7 on a simulated network and clock, so it needs no root and no real hosts. It also
+/// Runs ringwright and a model of corosync on a simulated network and clock, so it needs no root and no real hosts. It also
 /// counts how often a healthy node is excluded, and shows how other values of `token` trade that against the time to notice a lost
-/// node. The same options always give the same figures.
+/// node. The same options always give the same figures. Ctrl-C shows the results so far.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -29,7 +29,7 @@ pub(crate) struct Convergence {
     /// The number of nodes without --conf, 2 to 384
     #[arg(long, value_name = "N", default_value = "3", conflicts_with = "conf", value_parser = clap::value_parser!(u32).range(2..=384))]
     nodes: u32,
-    /// The faults, separated by commas, or `all` [default: the first seven]
+    /// The faults, separated by commas, or `all` [default: the first nine]
     #[arg(long, value_name = "FAULT", value_delimiter = ',', value_parser = faults, long_help = faults_help())]
     faults: Vec<Faults>,
     /// The values of `token` to compare, in ms; `none` skips the comparison
@@ -38,7 +38,7 @@ pub(crate) struct Convergence {
     /// Runs of each fault [default: 100, and fewer above 8 nodes]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
-    /// Simulated hours in which exclusions of healthy nodes are counted, rounded up to ten minutes [default: 4, and fewer above 3 nodes]
+    /// Simulated hours in which exclusions of healthy nodes are counted [default: 4, and fewer above 3 nodes]
     #[arg(long, value_parser = parse_hours)]
     hours: Option<f64>,
     /// The number of threads [default: the number of cores]
@@ -68,7 +68,7 @@ fn faults(text: &str) -> Result<Faults, String> {
 fn faults_help() -> String {
     let lines = Scenario::ALL.map(|it| format!("  {it:<17}  {}", it.description()));
     let lines = lines.join("\n");
-    format!("The faults, separated by commas, or `all` [default: the first seven]\n\n{lines}")
+    format!("The faults, separated by commas, or `all` [default: the first nine]\n\n{lines}")
 }
 
 /// One comma-separated value of `--token`, in ms; `None` for the word `none`.

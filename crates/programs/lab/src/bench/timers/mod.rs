@@ -1,0 +1,232 @@
+//! `ringwright bench timers`: recommends the timers with which real stalls exclude a healthy node no more often than the user accepts.
+//!
+//! The module `evidence` collects the stalls, and says which of them the timers have to survive. The module `replay` finds such timers.
+
+mod evidence;
+mod replay;
+
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use ringwright_stack::ring::FailureDetection;
+use ringwright_term::{Failure, Outcome, counted, width};
+use ringwright_trace::bench::table::{seconds, wrapped};
+
+use super::file::{ConfFile, Program};
+use evidence::Evidence;
+
+/// The exit status if the evidence is too short for the goal.
+const TOO_SHORT: u8 = 3;
+/// The number of nodes if there is no corosync.conf.
+const NODES_DEFAULT: u32 = 3;
+/// The number of the longest stalls that are listed.
+const LISTED_MAX: usize = 5;
+/// The most columns of any line.
+const WIDTH: usize = 100;
+
+/// The question.
+#[derive(Debug)]
+pub(crate) struct Options {
+    /// Logs, directories and archives.
+    pub(crate) logs: Vec<PathBuf>,
+    /// The time for which this host is measured instead.
+    pub(crate) measure: Option<Duration>,
+    /// The shortest acceptable mean time between two false exclusions in the cluster.
+    pub(crate) goal: Duration,
+    /// The time that each host's log covers; `None` to go by its lines.
+    pub(crate) covers: Option<Duration>,
+    /// The cluster's corosync.conf.
+    pub(crate) conf: Option<PathBuf>,
+}
+
+/// The answer.
+struct Advice<'a> {
+    /// The cluster.
+    file: &'a ConfFile,
+    /// The stalls.
+    evidence: &'a Evidence,
+    /// [`Options::goal`] in seconds.
+    goal: f64,
+    /// How many of the stalls may exclude a node; `None` if even none would not show that the goal is met.
+    accepted: Option<usize>,
+    /// The longest stall that the timers have to survive, in seconds.
+    stall: f64,
+    /// The recommended `token` in ms.
+    token: u32,
+}
+
+/// Prints the recommendation.
+pub(crate) fn run(options: &Options) -> Outcome {
+    let (input, confs) = ringwright_logs::read(&options.logs)?;
+    let file = match (&options.conf, confs.first()) {
+        (None, Some(found)) => ConfFile::parse(
+            Some(found.name.clone()),
+            String::from_utf8_lossy(&found.bytes).into_owned(),
+            &[],
+        )?,
+        (path, _) => ConfFile::read(path.as_deref(), NODES_DEFAULT, &[])?,
+    };
+    let evidence = match options.measure {
+        Some(time) => Evidence::measure(time),
+        None => Evidence::from_logs(input, file.token_timeout(), options.covers)?,
+    };
+    let goal = options.goal.as_secs_f64();
+    let accepted = (0..=evidence.stalls.len())
+        .take_while(|it| evidence.assured_interval(file.nodes(), *it) >= goal)
+        .last();
+    let stall = evidence.longest_after(accepted.unwrap_or(0));
+    // Short evidence can show that the present timers are too short, but not that they are too long.
+    let least = accepted.map_or(file.token(), |_| replay::TOKEN_MIN);
+    let token = replay::shortest_token(&file, least, stall).ok_or_else(|| {
+        Failure::new(format!(
+            "no `token` up to {} survives a stall of {} with the file's other timers.\nFind the cause of that stall, or choose a shorter --goal.",
+            replay::TOKEN_MAX, time(stall)
+        ))
+    })?;
+    Advice {
+        file: &file,
+        evidence: &evidence,
+        goal,
+        accepted,
+        stall,
+        token,
+    }
+    .print()?;
+    Ok(ExitCode::from(accepted.map_or(TOO_SHORT, |_| 0)))
+}
+
+/// Formats seconds in the largest unit that they fill.
+fn time(value: f64) -> String {
+    let units = [
+        (31_557_600.0, "year"),
+        (86_400.0, "day"),
+        (3600.0, "hour"),
+        (60.0, "minute"),
+    ];
+    let Some((unit, name)) = units.into_iter().find(|(unit, _)| value >= *unit) else {
+        return seconds(value);
+    };
+    counted((value / unit * 10.0).round() / 10.0, name)
+}
+
+impl Advice<'_> {
+    fn print(&self) -> io::Result<()> {
+        let out = &mut anstream::stdout().lock();
+        writeln!(
+            out,
+            "{}\n\n    totem {{",
+            wrapped(&self.verdict(), width(WIDTH))
+        )?;
+        for (key, ms) in self.file.timers(self.token) {
+            writeln!(out, "        {key}: {ms}")?;
+        }
+        if self.file.config.totem.timing.failure_detection() == FailureDetection::Fast {
+            writeln!(out, "        failure_detection: patient")?;
+        }
+        writeln!(out, "    }}")?;
+        for paragraph in [self.cost(), self.reasons(), self.assumptions()] {
+            writeln!(out, "\n{}", wrapped(&paragraph, width(WIDTH)))?;
+        }
+        Ok(())
+    }
+
+    fn verdict(&self) -> String {
+        let (goal, nodes) = (time(self.goal), self.file.nodes());
+        let verb = if self.token == self.file.token() {
+            "keep"
+        } else {
+            "set"
+        };
+        if self.accepted.is_some() {
+            return format!(
+                "For at most one false exclusion in {goal}, {verb} these timers on all nodes:"
+            );
+        }
+        let per_second = Evidence {
+            observed: 1.0,
+            ..Evidence::default()
+        }
+        .assured_interval(1, 0);
+        let shown = match self.evidence.assured_interval(nodes, 0) {
+            0.0 => "it covers no time; see --covers".into(),
+            interval => format!("it only supports one in {}", time(interval)),
+        };
+        format!(
+            "The evidence is too short for at most one false exclusion in {goal}: {shown}. The goal needs {} of evidence from each of \
+             {nodes} hosts. To survive at least the stalls so far, {verb} these timers on all nodes:",
+            time(self.goal / per_second)
+        )
+    }
+
+    fn cost(&self) -> String {
+        let range = |token| {
+            replay::failover_times(self.file, token).map_or("an unknown time".into(), |it| {
+                [it.min(), it.max()].map(seconds).join(" to ")
+            })
+        };
+        let before = if self.token == self.file.token() {
+            String::new()
+        } else {
+            format!(
+                ", instead of {} with `token: {}`",
+                range(self.file.token()),
+                self.file.token()
+            )
+        };
+        let mode = if self.file.variants[0].program == Program::Fast {
+            " These lines also end ringwright's fast failure detection."
+        } else {
+            ""
+        };
+        format!(
+            "When a node loses power, the others then have a new ring after {}{before}. Fencing and the start of resources come on top. \
+             If you use a watchdog or a quorum device, check that its timeouts fit.{mode}",
+            range(self.token)
+        )
+    }
+
+    fn reasons(&self) -> String {
+        let Evidence {
+            stalls,
+            threshold,
+            hosts,
+            observed,
+        } = self.evidence;
+        let listed: Vec<_> = stalls.iter().take(LISTED_MAX).map(|it| time(*it)).collect();
+        let longest = if listed.is_empty() {
+            String::new()
+        } else {
+            format!(" The longest: {}.", listed.join(", "))
+        };
+        let accepted = match stalls.iter().filter(|it| **it > self.stall).count() {
+            0 => String::new(),
+            count => format!(
+                " The goal leaves room for the {}.",
+                counted(count, "longer stall")
+            ),
+        };
+        format!(
+            "Evidence: {} on {}, in {} altogether.{longest} Stalls below {} may have gone unnoticed. The timers survive {}.{accepted}",
+            counted(stalls.len(), "stall"),
+            counted(*hosts, "host"),
+            time(*observed),
+            seconds(*threshold),
+            time(self.stall)
+        )
+    }
+
+    fn assumptions(&self) -> String {
+        let file = self.file;
+        format!(
+            "Simulated with {}: {} nodes of corosync {} over {}, and stalls of {} times that length. Rates are the upper ends of 95 % \
+             confidence intervals, for hosts that go on stalling like this, independently. Outages of the network aren't covered.",
+            file.name.as_deref().unwrap_or("corosync's defaults"),
+            file.nodes(),
+            file.corosync,
+            file.config.totem.transport,
+            replay::MARGIN
+        )
+    }
+}
