@@ -86,7 +86,7 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ),
         (
             "lab",
-            "totem knet stack config runtime term sims run trace explain collect",
+            "totem knet stack config runtime term sims run trace explain collect logs",
         ),
         ("trace", "totem knet stack runtime term step pages"),
         ("collect", "config term"),
@@ -105,6 +105,7 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("pages", "stack term step"),
         ("run", "cib stack config term step pages"),
         ("model", "stack step"),
+        ("web", "step run pages config settings term"),
         (
             "benches",
             "totem knet stack placement sims term trace testbed",
