@@ -238,21 +238,31 @@ pub(super) fn ring_conf(is_fast: bool, nodes: u32, scale: u32, first: Ipv4Addr) 
     if scale == 100 {
         return conf;
     }
-    let mut timers = TOKEN_MS.to_vec();
+    let scaled = |ms: u128| ms * u128::from(scale) / 100;
+    let mut timers = TOKEN_MS.map(|(key, ms)| (key, scaled(ms))).to_vec();
     if is_fast {
         let timing = Timing::new(nodes as usize);
         let detection = timing.detection();
-        let ms = |time: Duration| time.as_millis();
-        // `detect_silence` follows `token` by itself.
+        let [unreachable, suspect, pulse] = [
+            detection.unreachable,
+            detection.suspect_timeout,
+            detection.hold_limit,
+        ]
+        .map(|it| it.as_millis());
+        // Operators lengthen `detect_unreachable`, so it also gets the pulse's share. `detect_silence` follows `token` by itself.
+        let kept_pulse = scaled(pulse).min(pulse);
         timers.extend([
-            ("detect_unreachable", ms(detection.unreachable)),
-            ("detect_suspect_timeout", ms(detection.suspect_timeout)),
-            ("detect_pulse", ms(detection.hold_limit)),
+            (
+                "detect_unreachable",
+                scaled(unreachable + pulse) - kept_pulse,
+            ),
+            ("detect_suspect_timeout", scaled(suspect)),
+            ("detect_pulse", kept_pulse),
         ]);
     }
-    let set =
-        |conf: String, (key, ms)| TotemCluster::with_key(&conf, key, ms * u128::from(scale) / 100);
-    timers.into_iter().fold(conf, set)
+    timers.into_iter().fold(conf, |conf, (key, ms)| {
+        TotemCluster::with_key(&conf, key, ms)
+    })
 }
 
 fn totem(implementation: Implementation, is_fast: bool, nodes: u32, scale: u32) -> TotemCluster {

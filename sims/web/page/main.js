@@ -123,8 +123,10 @@ function drawControls(nodes, lines) {
     element("button", { ariaLabel: "Remove " + line, title: "Remove", onclick: () => setLines(lines.toSpliced(index, 1)) }, line + " ✕")));
 }
 
-function drawFindings({ findings = [], unsupported = [] }) {
+function drawFindings({ findings = [], unsupported = [], versions }, program) {
+  const refusal = `corosync ${program} doesn't start with this file` + (versions?.length ? `, but ${versions[0]} does.` : ".");
   part("findings").replaceChildren(
+    versions?.includes(program) === false ? element("p", { className: "warning" }, refusal) : "",
     ...findings.map((it) => element("p", {}, element("b", {}, it.message), element("br", {}), it.remedy)),
     ...unsupported.map((it) => element("p", {}, "ringwright refuses this file: " + it)));
 }
@@ -160,7 +162,7 @@ async function show() {
   part("time").value = last + spacing;
   part("time").oninput = () => drawControls(nodes, lines);
   drawControls(nodes, lines);
-  drawFindings(checked);
+  drawFindings(checked, program);
   const run = (program) => ask({ ask: "run", conf, program, seed, script: lines.join("; "), until: last + 2 * spacing });
   drawRuns(checked.error ? [checked] : await Promise.all([program, "ringwright"].map(run)));
   abandon();
@@ -175,12 +177,13 @@ function withoutKey(conf) {
 
 async function takeFile() {
   const conf = withoutKey(part("conf").value), { program, script } = state();
-  const { nodes } = await ask({ ask: "check", conf, program });
+  const { nodes, versions = [] } = await ask({ ask: "check", conf, program });
   // An edit of the report keeps its twin and its old corosync, but another cluster has neither.
   const addresses = (text) => String(text.match(/ring0_addr.*/g));
   const leavesReport = addresses(state().conf ?? start.conf) === addresses(start.conf) && addresses(conf) !== addresses(start.conf);
   const hasOtherNodes = nodes && JSON.stringify(nodes.map((it) => it.id)) !== nodeIds;
-  change({ conf, script: leavesReport || hasOtherNodes ? "" : script, program: leavesReport ? part("program").options[0].value : program });
+  const fitting = leavesReport || !versions.includes(program) ? versions[0] : program;
+  change({ conf, script: leavesReport || hasOtherNodes ? "" : script, program: fitting ?? program });
 }
 
 let typing;

@@ -8,6 +8,7 @@ use ringwright_pages::html::{self, Page};
 use ringwright_pages::{figure, story};
 use ringwright_run::options::{SubjectOptions, number};
 use ringwright_run::{SIM_RUN, Subject};
+use ringwright_step::convergence::TotemCluster;
 use ringwright_step::scenario::master1::{MASTER1, REPORTED, reported_day};
 use ringwright_step::scenario::{Engine, Options, REPORT, REPORT_NAMES};
 use ringwright_step::script::text;
@@ -101,8 +102,13 @@ fn check(conf: Option<&str>, program: Implementation) -> Value {
     let nodes: Vec<_> = setup.machines.iter().enumerate().map(|(index, (id, machine))| {
         json!({ "id": id.0, "name": if conf.is_some() { &machine.hostname } else { REPORT_NAMES[index] } })
     }).collect();
+    let versions: Vec<_> = Implementation::COROSYNC
+        .into_iter()
+        .rev()
+        .filter(|it| TotemCluster::new(text, *it).is_ok())
+        .collect();
     let timing = Settings::from_setup(setup, 0).timing;
-    json!({ "findings": findings, "unsupported": unsupported, "nodes": nodes, "timeout": (timing.token() + timing.consensus()).as_secs_f64() })
+    json!({ "findings": findings, "unsupported": unsupported, "versions": versions, "nodes": nodes, "timeout": (timing.token() + timing.consensus()).as_secs_f64() })
 }
 
 fn run(request: &Run) -> Result<Value, Failure> {

@@ -15,6 +15,7 @@ pub use super::line::Place;
 use super::notes::{Context, Notes};
 use super::paste;
 use super::service::{Service, State};
+use super::stalls::Stalls;
 use super::state::HostState;
 use super::time::Moment;
 use super::tools::{self, Daemon, Links, Quorum, Resources};
@@ -99,6 +100,8 @@ pub struct Input {
     pub sections: Vec<Section>,
     /// The notable log lines that aren't events of the ring.
     pub notes: Notes,
+    /// The stalls of the daemons, over the whole time of the logs.
+    pub stalls: Stalls,
     /// The names of the nodes whose files `ringwright collect` has written.
     pub collected: BTreeSet<String>,
     /// The nodes that `ringwright collect` hasn't reached, each with the message of `ssh`.
@@ -414,6 +417,16 @@ impl Reader<'_> {
                 is_about_cluster: self.has_events,
             };
             self.input.notes.add(place, (line, &named), context);
+            if ["corosync", "ringwrightd"].contains(&named.program)
+                || is_event && named.program.is_empty()
+                || matches!(found[..], [LogEvent::Paused(_)])
+            {
+                self.input.stalls.add(
+                    (&self.input.files[self.file], place),
+                    (line, &named),
+                    &found,
+                );
+            }
         }
         if !is_log {
             return false;

@@ -35,6 +35,7 @@ pub mod notes;
 mod paste;
 mod service;
 mod signs;
+pub mod stalls;
 pub mod state;
 pub mod story;
 mod stream;

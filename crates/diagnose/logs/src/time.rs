@@ -44,7 +44,7 @@ const DAYS_BEFORE: [u32; 12] = [0, 31, 60, 91, 121, 152, 182, 213, 244, 274, 305
 /// The seconds in a day.
 const DAY: f64 = 86_400.0;
 /// The seconds in a year. Every year counts as a leap year, so that February 29 can be parsed.
-const YEAR: f64 = 366.0 * DAY;
+pub(crate) const YEAR: f64 = 366.0 * DAY;
 
 /// A time in a log, as seconds since the start of the year. Most logs name no year, and the times of one cluster are only compared with
 /// each other.

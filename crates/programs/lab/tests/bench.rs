@@ -203,7 +203,12 @@ fn timers_survive_as_many_logged_stalls_as_the_goal_needs() {
             "it only supports one in 27.1 days. The goal needs 3.7 years",
             12_000..20_000,
         ),
-        ("15days", 0, "The timers survive 6.00 s", 3500..6000),
+        (
+            "15days",
+            0,
+            "The timers survive at least 6.00 s",
+            3500..6000,
+        ),
     ] {
         let (ended, text) = timers(&format!(". --goal {goal}"));
         assert!(
@@ -226,6 +231,39 @@ fn a_short_measurement_is_called_too_short() {
     let (status, text) = timers("--measure 1s");
     assert!(
         status == 3 && text.starts_with("The evidence is too short"),
+        "{text}"
+    );
+}
+
+#[test]
+fn years_count_and_doubtful_logs_lower_no_timer() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let ask = |threshold: u32| {
+        let stall = format!(
+            "[MAIN  ] Corosync main process was not scheduled for 3000.0 ms (threshold is {threshold}.0000 ms)."
+        );
+        let lines = [1970, 2021, 2024, 2026]
+            .map(|year| format!("{year}-03-01T01:00:00+0100 n1 corosync[7]:   {stall}\n"));
+        let (status, out, err) = run(
+            PROGRAM,
+            "bench",
+            dir.path(),
+            &["timers", "-", "--goal", "1day"],
+            lines.concat().as_bytes(),
+        );
+        (status, unwrapped(&(out + &err)))
+    };
+    let (_, text) = ask(2920);
+    for said in [
+        "4 stalls on 1 host, in 5 years",
+        "token: 3000",
+        "but the cluster has 3",
+    ] {
+        assert!(text.contains(said), "`{said}` is not in {text}");
+    }
+    let (status, text) = ask(24_000);
+    assert!(
+        status == 2 && text.contains("token timeout of 30.0 s"),
         "{text}"
     );
 }

@@ -278,7 +278,7 @@ fn exclusion_sentence(results: &Results<'_>) -> String {
     let hours = table::three_digits(hours.fold(0.0, f64::max));
     match rate.as_deref() {
         Some("0") => format!(
-            "Without these faults, no healthy node was excluded in {hours} simulated hours."
+            "Without these faults, and on the chosen network, no healthy node was excluded in {hours} simulated hours."
         ),
         None | Some("unknown") => {
             "No ring of all nodes formed, so exclusions could not be counted.".into()
@@ -328,7 +328,7 @@ fn fault_table(results: &Results<'_>) -> Option<(String, Table)> {
     let runs = runs?;
     let mut caption = format!(
         "Time until all healthy nodes have the same view, over {}. `views` is the median number of different rings on the way, and \
-         `excluded` the mean number of healthy nodes that lost their place.",
+         `excluded` the mean number of healthy nodes that lost their place. `lost 1/2` means that they stayed without quorum in one of two runs.",
         counted(runs, "run")
     );
     if results
@@ -398,6 +398,11 @@ fn method(results: &Results<'_>) -> String {
     let timing = &results.file.variants[0].totem.settings().timing;
     let [token, consensus] =
         [timing.token(), timing.consensus()].map(|it| table::seconds(it.as_secs_f64()));
+    let code = if results.file.variants[0].program == Program::Corosync {
+        ""
+    } else {
+        "ringwright's real protocol code and "
+    };
     let transport = match config.totem.transport {
         ringwright_config::Transport::Knet => {
             format!("knet with {}", counted(results.file.links(), "link"))
@@ -405,7 +410,7 @@ fn method(results: &Results<'_>) -> String {
         other => other.to_string(),
     };
     format!(
-        "Simulated: ringwright's real protocol code and a model of corosync, over {transport}, with a token timeout of {token} and a \
+        "Simulated: {code}a model of corosync, over {transport}, with a token timeout of {token} and a \
          consensus timeout of {consensus}. The network has {}. A cut affects all links of a node, and the ring carries no messages. Both \
          daemons take as long to start and stop as real ones. Sending or receiving a datagram takes {} µs of processor time, and \
          disks take no time.",

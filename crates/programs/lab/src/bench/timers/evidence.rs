@@ -1,20 +1,17 @@
 //! The stalls of real hosts, from corosync's logs or from a measurement.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use ringwright_logs::Input;
-use ringwright_logs::event::LogEvent;
-use ringwright_logs::host::{self, HostEvidence};
 use ringwright_term::{Failure, UNUSABLE, counted};
 use ringwright_trace::bench::parallel::stop_on_ctrl_c;
 use ringwright_trace::bench::sample::count_interval;
 
 /// corosync logs a stall that exceeds this share of its token timeout.
 const LOGGED_SHARE: f64 = 0.8;
-/// Lines within this many seconds are about the same stall: corosync's main loop and its ring both report it.
-const SAME_STALL: f64 = 1.5;
+/// Thresholds that differ by fewer seconds than this are the same.
+const ROUNDING: f64 = 0.002;
 /// How often a measurement looks at the clock.
 const TICK: Duration = Duration::from_millis(5);
 /// The shortest stall that a measurement records.
@@ -33,35 +30,56 @@ pub(super) struct Evidence {
     pub(super) hosts: usize,
     /// The sum of the times for which the hosts were observed.
     pub(super) observed: f64,
+    /// The file and the line of the longest stall, in brackets; empty for a measurement.
+    pub(super) place_of_longest: String,
+    /// The token timeout with which the logs were written, if it isn't the file's.
+    pub(super) other_token: Option<f64>,
+    /// True if the logs show a lost token or member.
+    pub(super) has_losses: bool,
 }
 
 impl Evidence {
     /// Collects the stalls in logs that were written with this `token` timeout. Each host's log `covers` that time, if it is given.
     pub(super) fn from_logs(
-        mut input: Input,
+        input: &Input,
         token: Duration,
         covers: Option<Duration>,
     ) -> Result<Self, Failure> {
         let unusable = |why: &str| Err(Failure::with_status(UNUSABLE, why));
-        if input.is_shortened {
+        if input.stalls.is_incomplete {
             return unusable(
-                "the logs are too long: pass only the lines with `not scheduled`, and --covers",
+                "the logs have too many stalls or hosts: pass a shorter time of one cluster",
             );
         }
-        let mut evidence = Self {
-            threshold: token.as_secs_f64() * LOGGED_SHARE,
-            ..Self::default()
+        let hosts = || input.stalls.hosts.values();
+        let (expected, logged) = (
+            token.as_secs_f64() * LOGGED_SHARE,
+            hosts().map(|it| it.threshold).fold(0.0, f64::max),
+        );
+        let longest = hosts()
+            .flat_map(|it| &it.stalls)
+            .max_by(|one, other| one.seconds.total_cmp(&other.seconds));
+        let evidence = Self {
+            stalls: hosts()
+                .flat_map(|it| &it.stalls)
+                .map(|it| it.seconds)
+                .collect(),
+            threshold: expected.max(logged),
+            hosts: hosts().len(),
+            observed: hosts()
+                .map(|host| covers.map_or_else(|| host.covered(), |it| it.as_secs_f64()))
+                .sum(),
+            place_of_longest: longest.map_or_else(String::new, |it| {
+                format!(
+                    " ({}:{})",
+                    input.files[it.place.file].display(),
+                    it.place.line
+                )
+            }),
+            other_token: (logged > 0.0 && (logged - expected).abs() > ROUNDING)
+                .then_some(logged / LOGGED_SHARE),
+            has_losses: hosts().any(|it| it.has_losses),
         };
-        for host in host::hosts(&mut input, &BTreeMap::new())
-            .iter()
-            .filter(|it| !it.log.is_empty())
-        {
-            let times = || host.log.iter().filter_map(|it| Some(it.at?.0));
-            let span = times().fold(0.0, f64::max) - times().fold(f64::INFINITY, f64::min);
-            evidence.observed += covers.map_or(span.max(0.0), |it| it.as_secs_f64());
-            evidence.hosts += 1;
-            evidence.stalls.extend(stalls_of(host));
-        }
         if evidence.hosts == 0 {
             return unusable("these files have no log of corosync; --measure needs none");
         }
@@ -98,6 +116,7 @@ impl Evidence {
             threshold: MEASURED_MIN.as_secs_f64(),
             hosts: 1,
             observed: last.as_secs_f64(),
+            ..Self::default()
         }
         .sorted()
     }
@@ -121,21 +140,4 @@ impl Evidence {
             .get(accepted)
             .map_or(self.threshold, |it| it.max(self.threshold))
     }
-}
-
-/// Returns the lengths of a host's stalls. corosync logs the time since its last check, which is never shorter than the stall.
-fn stalls_of(host: &HostEvidence) -> impl Iterator<Item = f64> {
-    let mut stalls: Vec<(Option<f64>, f64)> = Vec::new();
-    for entry in &host.log {
-        let (LogEvent::Paused(ms), at) = (&entry.event, entry.at.map(|it| it.0)) else {
-            continue;
-        };
-        match (stalls.last_mut(), at) {
-            (Some((Some(before), length)), Some(at)) if (at - *before).abs() < SAME_STALL => {
-                *length = length.max(*ms);
-            }
-            _ => stalls.push((at, *ms)),
-        }
-    }
-    stalls.into_iter().map(|(_, ms)| ms / 1000.0)
 }

@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use ringwright_stack::ring::FailureDetection;
-use ringwright_term::{Failure, Outcome, counted, width};
+use ringwright_term::{Failure, Outcome, UNUSABLE, counted, width};
 use ringwright_trace::bench::table::{seconds, wrapped};
 
 use super::file::{ConfFile, Program};
@@ -23,6 +23,8 @@ const TOO_SHORT: u8 = 3;
 const NODES_DEFAULT: u32 = 3;
 /// The number of the longest stalls that are listed.
 const LISTED_MAX: usize = 5;
+/// The most `token` and `consensus` together that leave Proxmox HA some time before its watchdog fires.
+const PROXMOX_TIMEOUTS_MAX: Duration = Duration::from_secs(45);
 /// The most columns of any line.
 const WIDTH: usize = 100;
 
@@ -55,6 +57,8 @@ struct Advice<'a> {
     stall: f64,
     /// The recommended `token` in ms.
     token: u32,
+    /// The reasons why the evidence may be misleading.
+    doubts: Vec<String>,
 }
 
 /// Prints the recommendation.
@@ -70,19 +74,33 @@ pub(crate) fn run(options: &Options) -> Outcome {
     };
     let evidence = match options.measure {
         Some(time) => Evidence::measure(time),
-        None => Evidence::from_logs(input, file.token_timeout(), options.covers)?,
+        None => Evidence::from_logs(&input, file.token_timeout(), options.covers)?,
     };
     let goal = options.goal.as_secs_f64();
     let accepted = (0..=evidence.stalls.len())
         .take_while(|it| evidence.assured_interval(file.nodes(), *it) >= goal)
         .last();
     let stall = evidence.longest_after(accepted.unwrap_or(0));
-    // Short evidence can show that the present timers are too short, but not that they are too long.
-    let least = accepted.map_or(file.token(), |_| replay::TOKEN_MIN);
+    if let (Some(token), None) = (evidence.other_token, &file.name) {
+        return Err(Failure::with_status(
+            UNUSABLE,
+            format!(
+                "the logs were written with a token timeout of {}: pass their --conf",
+                seconds(token)
+            ),
+        ));
+    }
+    let doubts = doubts(options, &file, &evidence);
+    // Short or doubtful evidence can show that the present timers are too short, but not that they are too long.
+    let least = if accepted.is_some() && doubts.is_empty() {
+        replay::TOKEN_MIN
+    } else {
+        file.token()
+    };
     let token = replay::shortest_token(&file, least, stall).ok_or_else(|| {
         Failure::new(format!(
-            "no `token` up to {} survives a stall of {} with the file's other timers.\nFind the cause of that stall, or choose a shorter --goal.",
-            replay::TOKEN_MAX, time(stall)
+            "no `token` up to {} survives the longest stall, {}{}.\nIf you have removed its cause, leave that line out.",
+            replay::TOKEN_MAX, time(evidence.longest_after(0)), evidence.place_of_longest
         ))
     })?;
     Advice {
@@ -92,9 +110,25 @@ pub(crate) fn run(options: &Options) -> Outcome {
         accepted,
         stall,
         token,
+        doubts,
     }
     .print()?;
     Ok(ExitCode::from(accepted.map_or(TOO_SHORT, |_| 0)))
+}
+
+/// Returns a sentence for each reason why logs may not show all stalls.
+fn doubts(options: &Options, file: &ConfFile, evidence: &Evidence) -> Vec<String> {
+    let (hosts, nodes) = (evidence.hosts, file.nodes() as usize);
+    let doubts = [
+        (options.measure.is_none() && hosts != nodes).then(|| format!("The logs are from {}, but the cluster has {nodes}. Only the host that stalls logs its stall", counted(hosts, "host"))),
+        evidence.has_losses.then(|| "The logs show lost tokens or members, which may have other causes; `ringwright explain` finds them".into()),
+        evidence.other_token.map(|it| format!("The logs were written with a token timeout of {}, unlike the file's", seconds(it))),
+    ];
+    doubts
+        .into_iter()
+        .flatten()
+        .map(|it| it + ". So `token` isn't lowered, and the rate may be higher.")
+        .collect()
 }
 
 /// Formats seconds in the largest unit that they fill.
@@ -126,7 +160,15 @@ impl Advice<'_> {
             writeln!(out, "        failure_detection: patient")?;
         }
         writeln!(out, "    }}")?;
-        for paragraph in [self.cost(), self.reasons(), self.assumptions()] {
+        writeln!(out, "\n{}", wrapped(&self.cost(), width(WIDTH)))?;
+        for caution in self.cautions() {
+            writeln!(
+                out,
+                "* {}",
+                wrapped(&caution, width(WIDTH) - 2).replace('\n', "\n  ")
+            )?;
+        }
+        for paragraph in [self.reasons(), self.assumptions()] {
             writeln!(out, "\n{}", wrapped(&paragraph, width(WIDTH)))?;
         }
         Ok(())
@@ -135,7 +177,7 @@ impl Advice<'_> {
     fn verdict(&self) -> String {
         let (goal, nodes) = (time(self.goal), self.file.nodes());
         let verb = if self.token == self.file.token() {
-            "keep"
+            "corosync needs no change. It already has"
         } else {
             "set"
         };
@@ -175,16 +217,51 @@ impl Advice<'_> {
                 self.file.token()
             )
         };
-        let mode = if self.file.variants[0].program == Program::Fast {
-            " These lines also end ringwright's fast failure detection."
-        } else {
-            ""
-        };
+        let end = "Fencing and the start of resources come on top";
         format!(
-            "When a node loses power, the others then have a new ring after {}{before}. Fencing and the start of resources come on top. \
-             If you use a watchdog or a quorum device, check that its timeouts fit.{mode}",
+            "When a node loses power, the others then have a new ring after {}{before}. {end}.",
             range(self.token)
         )
+    }
+
+    /// Returns what the user has to check before using the timers.
+    fn cautions(&self) -> Vec<String> {
+        let (file, is_longer) = (self.file, self.token > self.file.token());
+        let timeouts = file
+            .cluster(Program::Corosync, Some(self.token))
+            .map(|it| it.settings().timing.token() + it.settings().timing.consensus());
+        let cautions = [
+            (
+                self.token < file.token(),
+                "This lowers `token`. Don't go below what your cloud or your software's vendor prescribes.",
+            ),
+            (
+                is_longer,
+                "A watchdog must wait longer than the new failover time, or the surviving nodes fence themselves.",
+            ),
+            (
+                is_longer && timeouts.is_ok_and(|it| it > PROXMOX_TIMEOUTS_MAX),
+                "Don't use these timers with Proxmox HA, whose watchdog waits 60 s.",
+            ),
+            (
+                is_longer && file.config.quorum_options().device.is_some(),
+                "The quorum device's `timeout` and `sync_timeout` must outlast such a stall too; that isn't simulated.",
+            ),
+            (
+                file.config.cmap.get("totem.config_version").is_some(),
+                "Raise `config_version` when you change the file.",
+            ),
+            (
+                file.variants[0].program == Program::Fast,
+                "On ringwright, these lines also end the fast failure detection, which doesn't survive stalls.",
+            ),
+        ];
+        cautions
+            .into_iter()
+            .filter(|(applies, _)| *applies)
+            .map(|(_, text)| text.into())
+            .chain(self.doubts.clone())
+            .collect()
     }
 
     fn reasons(&self) -> String {
@@ -193,12 +270,17 @@ impl Advice<'_> {
             threshold,
             hosts,
             observed,
+            ..
         } = self.evidence;
         let listed: Vec<_> = stalls.iter().take(LISTED_MAX).map(|it| time(*it)).collect();
         let longest = if listed.is_empty() {
             String::new()
         } else {
-            format!(" The longest: {}.", listed.join(", "))
+            format!(
+                " The longest{}: {}.",
+                self.evidence.place_of_longest,
+                listed.join(", ")
+            )
         };
         let accepted = match stalls.iter().filter(|it| **it > self.stall).count() {
             0 => String::new(),
@@ -208,7 +290,7 @@ impl Advice<'_> {
             ),
         };
         format!(
-            "Evidence: {} on {}, in {} altogether.{longest} Stalls below {} may have gone unnoticed. The timers survive {}.{accepted}",
+            "Evidence: {} on {}, in {} altogether.{longest} Stalls below {} may have gone unnoticed. The timers survive at least {}.{accepted}",
             counted(stalls.len(), "stall"),
             counted(*hosts, "host"),
             time(*observed),

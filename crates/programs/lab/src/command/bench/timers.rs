@@ -30,7 +30,7 @@ pub(crate) struct Timers {
     #[arg(long, value_name = "TIME", value_parser = time)]
     measure: Option<Duration>,
     /// Accept one false exclusion in the cluster within this time
-    #[arg(long, value_name = "TIME", default_value = "1year", value_parser = time)]
+    #[arg(long, value_name = "TIME", default_value = "1year", value_parser = goal)]
     goal: Duration,
     /// The time for which each host's log is complete [default: from its first line about the cluster to its last]
     #[arg(long, value_name = "TIME", value_parser = time, conflicts_with = "measure")]
@@ -45,6 +45,12 @@ fn time(text: &str) -> Result<Duration, &'static str> {
         .ok()
         .filter(|it| it.as_secs() > 0);
     time.ok_or("must be at least a second, written like `30s`, `10min`, `12h`, `2days`, `6months` or `1year`")
+}
+
+fn goal(text: &str) -> Result<Duration, &'static str> {
+    Some(time(text)?)
+        .filter(|it| *it >= Duration::from_hours(1))
+        .ok_or("must be at least an hour; a month is `1month`")
 }
 
 impl Timers {
