@@ -181,6 +181,11 @@ impl Advice<'_> {
         } else {
             "set"
         };
+        if self.accepted.is_some() && !self.doubts.is_empty() {
+            return format!(
+                "These logs can't show that any timers meet the goal, for the reasons below. For the logged stalls alone, {verb} these timers on all nodes:"
+            );
+        }
         if self.accepted.is_some() {
             return format!(
                 "For at most one false exclusion in {goal}, {verb} these timers on all nodes:"
