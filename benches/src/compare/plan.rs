@@ -52,7 +52,7 @@ pub(super) struct PlanOptions {
         default_value = "scenarios,sizes,trade-off"
     )]
     studies: Vec<Study>,
-    /// The protocols: fast, patient, corosync, foca, chitchat, memberlist (only in `real`), or one that you have added [default: all]
+    /// The protocols: fast, patient, corosync, foca, chitchat, memberlist (only in `real`), or a protocol that you have added [default: all]
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     protocols: Vec<String>,
     /// The scenarios; `ringwright bench convergence --help` describes them [default: see --studies]

@@ -63,7 +63,7 @@ pub fn install(observer: &'static dyn Observer) {
     OBSERVER.set(Some(observer));
 }
 
-/// Passes an event to this thread's observer, if there is one.
+/// Passes an event to this thread's observer. Outside a search, no observer is installed and nothing happens.
 pub fn tell(event: Event<'_>) {
     if let Some(observer) = OBSERVER.get() {
         observer.on_event(event);

@@ -45,7 +45,7 @@ fn own_system(function: &str) -> System {
 /// The future of a host's program.
 pub(crate) type Program = std::pin::Pin<Box<dyn Future<Output = turmoil::Result>>>;
 
-/// Runs the program of one boot, if there is one. It only returns if the host is to end.
+/// Runs the program of one boot; `first` is `None` for a host without a process. This function only returns if the host is to end.
 pub(crate) async fn run(
     system: &System,
     first: Option<Program>,

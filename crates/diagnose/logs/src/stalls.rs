@@ -23,9 +23,9 @@ pub struct Stall {
     pub seconds: f64,
     /// The line that reports it.
     pub place: Place,
-    /// The line's year, if it has one.
+    /// The year in the line's timestamp; `None` for formats without a year, such as syslog's.
     year: Option<u16>,
-    /// The line's time, if it has one.
+    /// The time in the line's timestamp; `None` for a line without a timestamp.
     at: Option<Moment>,
 }
 

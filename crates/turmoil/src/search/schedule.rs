@@ -14,27 +14,28 @@ use crate::recorder::{Recorder, Trigger};
 
 /// The period in which faults are due.
 const FAULT_PERIOD: Duration = Duration::from_secs(8);
-/// The upper limits for a fault's length in milliseconds, of which each fault draws one.
+/// The upper limits for a fault's length in milliseconds. Each fault draws its limit from this list.
 const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
 /// The longest delay of [`K::Delay`].
 const DELAY_MAX: Duration = Duration::from_secs(2);
 /// The most faults of a run.
 const FAULTS_MAX: u64 = 8;
-/// How many faults in a thousand are aimed, if their kind allows that.
+/// How many faults in a thousand are aimed. Resizes, upgrades and faults that lose data are never aimed.
 const AIMED_PERMILLE: u32 = 650;
 /// The time in which a successor takes over from an owner, and does some work.
 const FAILOVER_TIME: Duration = Duration::from_secs(5);
 /// How many aimed faults in a thousand last at least [`FAILOVER_TIME`].
 const LENGTHENED_PERMILLE: u32 = 400;
-/// One fault in so many goes to a host outside the cluster, if its kind allows that. As many have such a host as their second host.
+/// One fault in so many goes to a host outside the cluster, if its kind can hit such a host. As many faults have such a host as their
+/// second host.
 const OUTSIDE_ONE_IN: u64 = 4;
-/// How many seeds in a thousand spare a majority, if their kinds allow that.
+/// How many seeds in a thousand spare a majority, among the seeds whose kinds of fault each hit only one host.
 const SPARING_PERMILLE: u32 = 600;
 /// How many aimed faults in a thousand take a rare trigger before they are due.
 const EAGER_PERMILLE: u32 = 400;
 /// How long a fault waits for its trigger. Then it aims at an owner instead.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// The upper limits for the time from a failover to its fault in milliseconds, of which each fault draws one.
+/// The upper limits for the time from a failover to its fault in milliseconds. Each fault draws its limit from this list.
 const FAILOVER_DELAYS: [u64; 3] = [0, 50, 500];
 /// A fault lets fewer triggers than this pass, or it would always hit the first write of each exchange.
 const SKIPPED_MAX: u64 = 4;

@@ -9,17 +9,18 @@ use ringwright_faults::Rng;
 /// The environment variable that selects a [`Variant`].
 pub(super) const FAULTS: &str = "RINGWRIGHT_FAULTS";
 
-/// The one-way latencies in milliseconds, of which each seed draws one. Few seeds get 1 ms, because that needs five times as many steps.
+/// The one-way latencies in milliseconds. Each seed draws its value from this list. Few seeds get 1 ms, because that latency
+/// needs five times as many steps.
 const LATENCIES: [u64; 16] = [1, 5, 5, 5, 5, 5, 5, 10, 10, 10, 10, 10, 40, 40, 150, 150];
 /// The longest latency of a simplified network.
 const FAST_LATENCY: Duration = Duration::from_millis(5);
 /// The longest step of the simulation.
 const TICK_MAX: Duration = Duration::from_millis(10);
-/// The times of a sync in milliseconds, of which each seed draws one.
+/// The times of a sync in milliseconds. Each seed draws its value from this list.
 const SYNC_TIMES: [u64; 8] = [0, 1, 1, 1, 5, 20, 100, 600];
 /// The longest sync of a simplified disk.
 const FAST_SYNC: Duration = Duration::from_millis(1);
-/// The largest errors of clocks in parts per million, of which each seed draws one.
+/// The largest errors of clocks in parts per million. Each seed draws its value from this list.
 const CLOCK_ERRORS: [u32; 3] = [0, 100, 10_000];
 
 /// The names of the simplifications of the network, the disks and the clocks.

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use ringwright_stack::ring::FailureDetection;
 use ringwright_term::{Failure, Outcome, UNUSABLE, counted, width};
+use ringwright_trace::bench::sample::count_interval;
 use ringwright_trace::bench::table::{seconds, wrapped};
 
 use super::file::{ConfFile, Program};
@@ -191,11 +192,7 @@ impl Advice<'_> {
                 "For at most one false exclusion in {goal}, {verb} these timers on all nodes:"
             );
         }
-        let per_second = Evidence {
-            observed: 1.0,
-            ..Evidence::default()
-        }
-        .assured_interval(1, 0);
+        let [_, needed_goals] = count_interval(0);
         let shown = match self.evidence.assured_interval(nodes, 0) {
             0.0 => "it covers no time; see --covers".into(),
             interval => format!("it only supports one in {}", time(interval)),
@@ -203,7 +200,7 @@ impl Advice<'_> {
         format!(
             "The evidence is too short for at most one false exclusion in {goal}: {shown}. The goal needs {} of evidence from each of \
              {nodes} hosts. To survive at least the stalls so far, {verb} these timers on all nodes:",
-            time(self.goal / per_second)
+            time(self.goal * needed_goals)
         )
     }
 
@@ -222,9 +219,8 @@ impl Advice<'_> {
                 self.file.token()
             )
         };
-        let end = "Fencing and the start of resources come on top";
         format!(
-            "When a node loses power, the others then have a new ring after {}{before}. {end}.",
+            "When a node loses power, the others then have a new ring after {}{before}. Fencing and the start of resources come on top.",
             range(self.token)
         )
     }
