@@ -317,24 +317,20 @@ impl JobQueue {
         which: impl Fn(String) -> bool,
     ) -> Vec<ExecutorRequest> {
         let is_meant = |key: &OperationKey| key.resource == resource && which(key_name(key));
-        let keys: Vec<_> = self
-            .recurring
-            .keys()
-            .filter(|key| is_meant(key))
-            .cloned()
-            .collect();
+        let is_run = |job: &Job| !job.action.interval.is_zero() && is_meant(&job.key());
+        self.recurring.retain(|key, _| !is_meant(key));
+        self.due.retain(|job| !is_run(job));
+        // An operation enters `recurring` only when its first run ends. A new ring plans without waiting for the first run, which would
+        // then bring the operation back after the resource's stop.
         let mut ended = Vec::new();
-        for key in keys {
-            self.recurring.remove(&key);
-            self.due.retain(|job| job.key() != key);
-            let mut running = self.running.iter();
-            let in_progress = running.find(|(_, running)| running.job.key() == key);
-            if let Some((&attempt, running)) = in_progress {
-                ended.extend(running.job.step.map(ExecutorRequest::Drop));
-                ended.push(ExecutorRequest::Cancel(attempt));
-                self.running.remove(&attempt);
-            }
+        for (attempt, running) in self.running.iter().filter(|(_, it)| is_run(&it.job)) {
+            ended.extend(running.job.step.map(ExecutorRequest::Drop));
+            ended.push(ExecutorRequest::Cancel(*attempt));
         }
+        self.running.retain(|_, running| !is_run(&running.job));
+        let waiting = self.waiting.iter().filter(|job| is_run(job));
+        ended.extend(waiting.filter_map(|job| job.step.map(ExecutorRequest::Drop)));
+        self.waiting.retain(|job| !is_run(job));
         ended
     }
 

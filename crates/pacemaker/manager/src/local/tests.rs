@@ -106,6 +106,24 @@ fn unchanged_monitor_results_are_quiet() {
 }
 
 #[test]
+fn a_monitor_does_not_recur_after_a_stop_during_its_first_run() {
+    for has_begun in [false, true] {
+        let mut local = JobQueue::default();
+        local.push(job(Operation::Monitor, 30));
+        if has_begun {
+            local.begin(at(0), open);
+        }
+        let ended = names(local.push(job(Operation::Stop, 0)));
+        for attempt in 1..=2 {
+            local.begin(at(1), open);
+            local.on_action_done(at(1), AttemptId(attempt), ok());
+        }
+        assert_eq!(names(local.begin(at(60), open)), Vec::<String>::new());
+        assert_eq!(ended[0], "#1", "the members learn that the step has ended");
+    }
+}
+
+#[test]
 fn stop_cancels_running_monitor() {
     let mut local = JobQueue::default();
     local.push(job(Operation::Monitor, 30));

@@ -478,14 +478,15 @@ impl ResourceHandler<'_> {
     /// Reports that a resource is no longer held here, as if a probe had found it stopped.
     fn report_as_stopped(&mut self, resource: &str, reason: &str) {
         self.leases.release(resource);
+        // Also if the stop is known already: a monitor that was planned before the stop may have begun since.
+        let ended = self.local.cancel_recurring(resource, |_| true);
+        self.out.emit(ended);
         let Some(history) = self.history_if_held(resource) else {
             return;
         };
         let agent = history.agent.clone();
         let last = history.records().get("last_0");
         let digests = last.map(|last| last.digests.clone()).unwrap_or_default();
-        let ended = self.local.cancel_recurring(resource, |_| true);
-        self.out.emit(ended);
         *self.last_call_id += 1;
         let found = Outcome::done(ExitCode::NotRunning).because(reason);
         let job = Job {
