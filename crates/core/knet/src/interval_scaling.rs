@@ -7,6 +7,9 @@ use core::time::Duration;
 
 use ringwright_totem::tuning::{BACKGROUND_INTERVAL, PING_INTERVAL, SETUP_INTERVAL, SMALL_CLUSTER};
 
+/// The time for one datagram if all nodes share a slow processor.
+const DATAGRAM_TIME: Duration = Duration::from_micros(300);
+
 /// Computes the intervals of a cluster with more than 16 nodes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct IntervalScaling {
@@ -25,6 +28,11 @@ impl IntervalScaling {
     /// waits two and a half times as long for a member.
     pub(crate) fn grace(self) -> Duration {
         PING_INTERVAL * self.nodes
+    }
+
+    /// Returns how long a rotation may take in which every node sends to all other nodes, and at least [`Self::grace`].
+    pub(crate) fn busy_rotation(self) -> Duration {
+        self.grace().max(DATAGRAM_TIME * self.nodes * self.nodes)
     }
 
     /// Returns the shortest time between two pings of a link.

@@ -65,7 +65,10 @@ struct Refusal {
 enum CheckNeed {
     /// No check is needed: no message was sent since the last ping, or since the node's last message to us.
     None,
-    /// The first unconfirmed message was sent at this time.
+    /// Only ordered messages are unconfirmed, the first from this time. The node's own message may be a whole rotation away, and the ring
+    /// repairs their loss meanwhile.
+    OrderedSince(Instant),
+    /// The first unconfirmed message of another type was sent at this time.
     Since(Instant),
     /// There are other signs that the path is broken.
     Urgent,
@@ -239,6 +242,8 @@ impl Link {
     fn check_after(&self, pinged: Instant, usual: Duration) -> Duration {
         match (self.scaling, self.need) {
             (None, _) | (_, CheckNeed::Urgent) => usual,
+            (Some(scaling), CheckNeed::OrderedSince(since)) => usual
+                .max(since + scaling.busy_rotation().max(self.answer_timeout() * MARGIN) - pinged),
             (Some(scaling), CheckNeed::Since(since)) => {
                 // Under overload, the node's own message is as late as its answers. Pings would only add to the load.
                 let grace = scaling.grace().max(self.answer_timeout() * MARGIN);
@@ -345,7 +350,15 @@ impl Link {
             self.ignore_refusals(now);
             return false;
         }
-        let wait = LinkHint::CHECK_TIME.max(self.round_trip.late_after() * 2);
+        let late = match self.scaling {
+            None => self.round_trip.late_after(),
+            // A large cluster pings so rarely that the average would remember an overload for minutes.
+            Some(_) => self
+                .round_trip
+                .late_after()
+                .min(self.round_trip.last() * MARGIN),
+        };
+        let wait = LinkHint::CHECK_TIME.max(late * 2);
         let (since, until) = (now, now + wait);
         let is_new = self.refusal.is_none();
         self.refusal.get_or_insert(Refusal { since, until });
@@ -465,11 +478,13 @@ impl Link {
         }
     }
 
-    /// Records that a message of this many bytes is sent on this link.
-    pub(crate) fn on_message_sent(&mut self, now: Instant, bytes: usize) {
-        if self.need == CheckNeed::None {
-            self.need = CheckNeed::Since(now);
-        }
+    /// Records that a message of this many bytes is sent on this link. `is_ordered` is true for an MCAST of this node.
+    pub(crate) fn on_message_sent(&mut self, now: Instant, bytes: usize, is_ordered: bool) {
+        self.need = match (self.need, is_ordered) {
+            (CheckNeed::None, true) => CheckNeed::OrderedSince(now),
+            (CheckNeed::None | CheckNeed::OrderedSince(_), false) => CheckNeed::Since(now),
+            (need, _) => need,
+        };
         self.carried = Some(now);
         self.load = self.load.saturating_add(1);
         self.stats.sent.data.add(bytes);

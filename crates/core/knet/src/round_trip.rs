@@ -10,6 +10,8 @@ pub(crate) struct RoundTrip {
     smoothed: Duration,
     /// The moving average of the samples' distance from `smoothed`.
     deviation: Duration,
+    /// The newest sample.
+    last: Duration,
 }
 
 impl RoundTrip {
@@ -18,12 +20,19 @@ impl RoundTrip {
         Self {
             smoothed: first,
             deviation: first / 8,
+            last: first,
         }
     }
 
     pub(crate) fn add(&mut self, time: Duration) {
         self.deviation = (self.deviation * 3 + self.smoothed.abs_diff(time)) / 4;
         self.smoothed = (self.smoothed * 7 + time) / 8;
+        self.last = time;
+    }
+
+    /// Returns the newest sample.
+    pub(crate) fn last(&self) -> Duration {
+        self.last
     }
 
     /// Returns the time after which an answer is late. It includes the lateness of both processes.

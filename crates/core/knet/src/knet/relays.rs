@@ -204,7 +204,7 @@ impl Knet {
         let host = &mut self.hosts[index];
         let links = host.choose(now, &self.config);
         for link in host.links.iter_mut().filter(|link| links.has(link.number)) {
-            link.on_message_sent(now, bytes.len());
+            link.on_message_sent(now, bytes.len(), false);
             self.outbox.transmit(link, PacketType::Data, bytes.clone());
         }
         self.wake = self.wake.min(host.next_ping(links, now));

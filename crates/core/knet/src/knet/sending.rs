@@ -2,6 +2,7 @@
 //! through a relay if the links are silent.
 
 use bytes::Bytes;
+use ringwright_totem::wire::Kind;
 use ringwright_totem::{Instant, Target};
 
 use super::{Knet, MESSAGE_LEN_MAX, MESSAGE_LEN_MIN, TARGET};
@@ -15,6 +16,8 @@ use crate::{PacketType, Rejected};
 /// After this many messages, an extra ping goes to all nodes. It keeps the nodes that receive none of these messages up to date with the
 /// sequence number.
 const EXTRA_PING: u16 = 8191;
+/// The offset of the type in a Totem frame.
+const FRAME_TYPE: usize = 3;
 
 impl Knet {
     pub(super) fn send(
@@ -50,12 +53,13 @@ impl Knet {
             _ => rotating_index(copy, hosts.len() * fragments),
         };
         self.datagrams.rotate_left(place % fragments);
+        let is_ordered = message[FRAME_TYPE] == Kind::Mcast.number();
         let first = hosts.start + place / fragments;
         for index in (first..hosts.end).chain(hosts.start..first) {
             let host = &mut self.hosts[index];
             let links = host.choose(now, &self.config);
             for bytes in &self.datagrams {
-                send_on_links(&mut self.outbox, host, now, links, bytes);
+                send_on_links(&mut self.outbox, host, now, links, bytes, is_ordered);
             }
             self.wake = self.wake.min(host.next_ping(links, now));
             if self.uses_relay(now, index) {
@@ -149,9 +153,10 @@ pub(super) fn send_on_links(
     now: Instant,
     links: LinkSet,
     bytes: &Bytes,
+    is_ordered: bool,
 ) {
     for link in host.links.iter_mut().filter(|link| links.has(link.number)) {
-        link.on_message_sent(now, bytes.len());
+        link.on_message_sent(now, bytes.len(), is_ordered);
         outbox.transmit(link, PacketType::Data, bytes.clone());
     }
     // A datagram that also goes through a relay isn't kept. It would be stale by the time the link goes down, and a message of an earlier

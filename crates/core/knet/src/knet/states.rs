@@ -50,7 +50,7 @@ impl Knet {
             let host = &mut self.hosts[index];
             for link in &mut host.links {
                 if link.number != number && links.has(link.number) {
-                    link.on_message_sent(now, bytes.len());
+                    link.on_message_sent(now, bytes.len(), false);
                     self.outbox.transmit(link, PacketType::Data, bytes.clone());
                 }
             }

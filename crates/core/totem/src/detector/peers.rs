@@ -111,8 +111,10 @@ pub(super) enum Sign {
     Refusal,
     /// The node has excluded this node.
     Exclusion,
-    /// The node's host doesn't answer pings, or another member has excluded the node.
+    /// The node's host doesn't answer pings, or the node has been silent for long and another member has excluded it.
     Silence,
+    /// The node hasn't answered at all, and a member that was able to hear it has excluded it.
+    Witness,
 }
 
 /// The contents of a node's last JOIN, as the detector needs them.
@@ -213,6 +215,16 @@ impl Peers {
 }
 
 impl Candidate {
+    /// Records a sign of failure that counts from `due`. The first sign stays, unless the new sign depends less on this node's own health.
+    pub(super) fn suspect(&mut self, sign: Sign, due: Instant) {
+        if matches!(
+            (self.suspicion, sign),
+            (None, _) | (Some((Sign::Silence, _)), Sign::Refusal | Sign::Witness)
+        ) {
+            self.suspicion = Some((sign, due));
+        }
+    }
+
     /// Returns since when this node has waited for the candidate's next answer.
     pub(super) fn unanswered_since(&self) -> Option<Instant> {
         self.answered.max(self.since)

@@ -460,6 +460,7 @@ impl Ring {
                 stats.mcast_rx += 1;
                 if mcast.ring_id == self.cx.ring_id {
                     self.observe(Observation::Message);
+                    self.cx.postpone_retransmission();
                 }
                 self.on_mcast(&mcast, datagram);
             }

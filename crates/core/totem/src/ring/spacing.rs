@@ -9,7 +9,7 @@ use core::time::Duration;
 use super::Target;
 use super::context::Context;
 use super::timers::Timer;
-use crate::tuning::{AGREED_FACTOR, CHANGES_MAX};
+use crate::tuning::{AGREED_FACTOR, CHANGES_MAX, MARGIN, SMALL_CLUSTER};
 use crate::wire::Join;
 
 /// In a small ring, the pause before a token's next retransmission is the time since its first transmission, divided by this number.
@@ -91,6 +91,18 @@ impl Context {
                         .max(due),
                 );
             }
+        }
+    }
+
+    /// Postpones the token's retransmission in a large ring, because a message has just arrived. If the token is lost, the messages stop.
+    pub(super) fn postpone_retransmission(&mut self) {
+        if let Some(due) = self.timers.at(Timer::TokenRetransmit)
+            && self.installed.members.len() > SMALL_CLUSTER
+        {
+            let quiet_until =
+                self.now + (self.timing.retransmit() * MARGIN).min(self.timing.token_retransmit);
+            self.timers
+                .set(Timer::TokenRetransmit, due.max(quiet_until));
         }
     }
 

@@ -5,7 +5,8 @@
 //! barrier.
 //!
 //! Each barrier costs a rotation and n² datagrams. So among ringwright's nodes a member sends the messages of all services without
-//! waiting, in one packet. The services are activated in the same order, each once all its barriers have arrived.
+//! waiting, in one packet. The services are activated in the same order, each once all its barriers have arrived. A large ring of
+//! ringwright's nodes also saves the rotation of the service lists, and processes a fixed list.
 
 mod config_version;
 
@@ -14,11 +15,15 @@ use alloc::vec::Vec;
 
 use ringwright_map::VecMap;
 
+use crate::tuning::SMALL_CLUSTER;
+use crate::wire::service::{CMAP, CPG, QUORUM, VOTEQUORUM};
 use crate::{NodeId, RingId};
 pub use config_version::{ConfigVersion, Verdict};
 
 /// Maximum number of services in the union.
 pub const SERVICES_MAX: usize = 64;
+/// All services that a ringwright node can have. Large rings don't announce their services, so this list is part of the protocol.
+const FIXED_SERVICES: [u32; 4] = [CMAP, CPG, QUORUM, VOTEQUORUM];
 
 /// An action requested by the barrier engine, to be carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,6 +98,11 @@ impl Sync {
         self.services = self.local.clone();
         self.is_pipelined = is_pipelined;
         self.barriers.clear();
+        if is_pipelined && members.len() > SMALL_CLUSTER {
+            self.services = FIXED_SERVICES.to_vec();
+            self.barriers = members.iter().map(|member| (*member, 0)).collect();
+            return self.advance(0, 0);
+        }
         self.stage = Stage::Building;
         self.actions
             .push_back(Action::Build(ring_id, self.local.clone()));
@@ -247,6 +257,25 @@ mod tests {
         assert_eq!(actions(&mut sync), [Action::Activate(2)]);
         sync.on_barrier(two, RING);
         assert_eq!(actions(&mut sync), [Action::Activate(5), Action::Complete]);
+    }
+
+    #[test]
+    fn a_large_ring_needs_no_service_lists_unless_it_has_a_corosync() {
+        let members: Vec<_> = (1..=17).map(NodeId).collect();
+        let mut sync = Sync::new(vec![CMAP]);
+        sync.start(RING, &members, false);
+        assert_eq!(actions(&mut sync), [Action::Build(RING, vec![CMAP])]);
+        sync.start(RING, &members, true);
+        while sync.pending().is_some() {
+            sync.processed();
+        }
+        assert_eq!(actions(&mut sync), vec![Action::Barrier(RING); 4]);
+        for member in members {
+            assert_eq!(sync.poll_action(), None);
+            (0..4).for_each(|_| sync.on_barrier(member, RING));
+        }
+        assert_eq!(actions(&mut sync)[..4], [0, 2, 3, 5].map(Action::Activate));
+        assert!(!sync.is_running());
     }
 
     #[test]

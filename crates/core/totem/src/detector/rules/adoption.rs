@@ -22,9 +22,11 @@ pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, join: &
         view.deadlines().answer_timeout(),
         view.is_member(join.system_from),
     );
-    // A sender that was paused or cut off has probably excluded nodes because of its own outage.
+    // A sender that was paused or cut off has probably excluded nodes because of its own outage. That doesn't hold in a large ring,
+    // whose own traffic delays all members so much that they count as paused.
     let sender = peers.candidate(join.system_from).proposal.as_ref();
-    let is_witness = is_from_member && sender.is_some_and(|it| !it.rank.was_away);
+    let is_witness =
+        is_from_member && sender.is_some_and(|it| !it.rank.was_away || view.deadlines().is_large());
     let is_recent = |at| view.now < at + wait;
     // A node from outside the ring can't make this node suspect a member.
     for &node in join.failed_list.iter().filter(|node| {
@@ -50,7 +52,12 @@ pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, join: &
         let is_immediate =
             is_witness && candidate.answered.is_none() && view.timing.suspect_timeout().is_some();
         if !is_alive && (is_immediate || !candidate.unanswered_since().is_none_or(is_recent)) {
-            candidate.suspicion.get_or_insert((Sign::Silence, view.now));
+            let sign = if is_immediate {
+                Sign::Witness
+            } else {
+                Sign::Silence
+            };
+            candidate.suspect(sign, view.now);
         }
     }
 }

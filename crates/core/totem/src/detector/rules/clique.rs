@@ -4,20 +4,20 @@
 //! The members of the first such clique hear each other's JOINs, so all of them compute that same clique, whomever else they hear.
 //! Sources: Suresh and others, "Stable and Consistent Membership at Scale with Rapid"; Ng and others, "Omni-Paxos".
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use super::silence::path_timeout;
-use crate::NodeId;
 use crate::detector::observation::View;
 use crate::detector::peers::{Candidate, Peers, Proposal};
+use crate::{Instant, NodeId};
 
 /// Returns the candidates that answer this node, but have to be excluded because the path between them and a better candidate is broken.
 pub(in crate::detector) fn losers(peers: &Peers, view: &View<'_>) -> Vec<NodeId> {
     let is_live = |it: &Candidate| it.since.is_some() && it.answered.is_some() && !it.is_overdue;
     let live = peers.candidates.values().filter(|it| is_live(it));
     let mut proposals: Vec<_> = live.filter_map(|it| it.proposal.as_ref()).collect();
-    // Usually only dead nodes are unheard, which spares the comparison of all pairs.
+    // Usually only dead nodes are unheard.
     let mut unheard = proposals.iter().flat_map(|it| it.unheard.keys());
     if !unheard.any(|node| *node == view.me || peers.candidates.get(node).is_some_and(is_live)) {
         return Vec::new();
@@ -27,27 +27,35 @@ pub(in crate::detector) fn losers(peers: &Peers, view: &View<'_>) -> Vec<NodeId>
     proposals.sort_unstable_by_key(|it| (view.now >= it.received + answer, it.rank));
     // A node only reports a peer as unheard after the answer timeout, so that part of the wait has already passed.
     let timeout = path_timeout(view).saturating_sub(answer);
-    let (mut kept, mut losers) = (Vec::<&Proposal>::new(), Vec::new());
+    // A node that the last ring was formed without gets no grace period.
+    let grace = |node| timeout * u32::from(!peers.was_excluded(node));
+    // corosync only lists a node after its own timeout, so the only further wait is for the other nodes' JOINs to arrive.
+    let has_lasted = |report: &Proposal, since: Instant, wait| {
+        report.received
+            >= since
+                + if report.rank.is_corosync {
+                    answer
+                } else {
+                    wait
+                }
+    };
+    // This runs for each JOIN, so it only visits the reported paths. Comparing all pairs would overload a large ring.
+    let (mut kept, mut missed_by_kept) = (BTreeSet::from([view.me]), BTreeSet::new());
+    let mut losers = Vec::new();
     for next in proposals {
-        // A node that the last ring was formed without gets no grace period.
-        let wait = if peers.was_excluded(next.rank.node) {
-            Duration::ZERO
-        } else {
-            timeout
+        let (node, wait) = (next.rank.node, grace(next.rank.node));
+        let misses_kept = |(other, since): (&NodeId, &Instant)| {
+            has_lasted(next, *since, wait) && kept.contains(other)
         };
-        let misses = |one: &Proposal, other: NodeId| {
-            // corosync only lists a node after its own timeout, so the only further wait is for the other nodes' JOINs to arrive.
-            let wait = if one.rank.is_corosync { answer } else { wait };
-            one.unheard
-                .get(&other)
-                .is_some_and(|since| one.received >= *since + wait)
-        };
-        let is_apart =
-            |other: &&Proposal| misses(next, other.rank.node) || misses(other, next.rank.node);
-        if misses(next, view.me) || kept.iter().any(is_apart) {
-            losers.push(next.rank.node);
+        if missed_by_kept.contains(&node) || next.unheard.iter().any(misses_kept) {
+            losers.push(node);
         } else {
-            kept.push(next);
+            kept.insert(node);
+            let missed = next
+                .unheard
+                .iter()
+                .filter(|(other, since)| has_lasted(next, **since, grace(**other)));
+            missed_by_kept.extend(missed.map(|(other, _)| *other));
         }
     }
     losers

@@ -34,10 +34,10 @@ pub(super) fn suspect(
     peers: &mut Peers,
     view: &mut View<'_>,
     node: NodeId,
-    sign: (Sign, Instant),
+    (sign, due): (Sign, Instant),
     reason: GatherReason,
 ) {
-    peers.candidate(node).suspicion.get_or_insert(sign);
+    peers.candidate(node).suspect(sign, due);
     if peers.stage != Stage::Gather {
         view.decide(Verdict::Gather(reason));
     }
@@ -78,10 +78,7 @@ pub(in crate::detector) fn on_exclusion(peers: &mut Peers, view: &View<'_>, by: 
         .last_pause
         .map_or(began, |(end, _)| end.max(began));
     let due = resumed + view.deadlines().join_interval() * 2;
-    peers
-        .candidate(by)
-        .suspicion
-        .get_or_insert((Sign::Exclusion, due));
+    peers.candidate(by).suspect(Sign::Exclusion, due);
 }
 
 /// Suspects all other candidates, because this node's own address or carrier is gone and no token can arrive.

@@ -46,6 +46,8 @@ struct Limits {
     grown: Instant,
     /// The deadline of the token timeout that was running when the gather phase began.
     token_due: Instant,
+    /// Until this time, this node doubts its own hearing, because it misses most members.
+    doubts_until: Instant,
     /// No node is excluded for silence or for unanswered pings before this time.
     earliest: Instant,
     /// Totem's consensus timeout doesn't exclude a node before this time.
@@ -72,6 +74,7 @@ impl Limits {
             has_answers || peers.monitored.values().any(|host| host.answered.is_some());
         // If a node is connected but misses most members, the fault is more likely its own (Dadgar, Phillips and Currey, "Lifeguard").
         let doubt = DOUBT_FACTOR * u32::from(misses_most && is_connected);
+        let doubts_until = peers.gather_began + suspect.unwrap_or_default() * doubt;
         // After a pause, the answers still wait in the socket. After an outage, libknet only uses its end of a link again after
         // about `consensus`.
         let returned = outage_end(peers, view);
@@ -87,8 +90,8 @@ impl Limits {
             began: peers.gather_began,
             grown: peers.join_list_grew,
             token_due: peers.token_due,
-            earliest: (peers.gather_began + suspect.unwrap_or_default() * doubt)
-                .max(after_return(deadlines.answer_timeout())),
+            doubts_until,
+            earliest: doubts_until.max(after_return(deadlines.answer_timeout())),
             earliest_by_consensus: after_return(links),
         }
     }
@@ -124,6 +127,8 @@ impl Limits {
         let by_sign = candidate.suspicion.map(|(sign, due)| match sign {
             Sign::Refusal | Sign::Exclusion => due,
             Sign::Silence => due.max(self.earliest),
+            // A pause of this node doesn't matter: an answer in its socket would have been read before the witness's JOIN.
+            Sign::Witness => due.max(self.doubts_until),
         });
         // corosync starts its consensus timeout again whenever it learns of another node.
         let consensus = since.max(self.grown) + view.timing.consensus;
