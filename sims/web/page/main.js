@@ -6,6 +6,8 @@ const LINKED_NODES_MAX = 8;
 const SPACING_MIN = 10;
 /** The pause in typing after which a file is simulated, in ms. */
 const TYPING_PAUSE = 500;
+/** The end of every complete link. Chat and mail programs cut long links off. */
+const LINK_END = "&end";
 const SECONDS = { s: 1, ms: 1e-3, us: 1e-6, ns: 1e-9 };
 const REPORT = "A student's master1 sometimes started in a group of its own. The most likely cause is simulated here: another machine, "
   + "a twin, has master1's address. Add faults, or paste your own corosync.conf.";
@@ -56,7 +58,7 @@ function state() {
 
 function change(changes) {
   const entries = Object.entries({ ...state(), ...changes }).filter(([, value]) => value !== null);
-  history.pushState(null, "", "#" + new URLSearchParams(entries));
+  history.pushState(null, "", "#" + new URLSearchParams(entries) + LINK_END);
   show();
 }
 
@@ -152,6 +154,9 @@ async function show() {
   document.body.ariaBusy = "true";
   part("status").textContent = "Simulating…";
   part("story").textContent = conf === null && script.includes("twin") ? REPORT : "The same faults hit corosync and ringwright.";
+  if (location.hash && !location.hash.endsWith(LINK_END)) {
+    part("story").prepend(element("b", {}, "This link seems to be cut off, so it may show another run than its author saw. "));
+  }
   part("program").value = program;
   if (withoutKey(part("conf").value) !== (conf ?? start.conf)) part("conf").value = conf ?? start.conf;
   const checked = await ask({ ask: "check", conf, program }), nodes = checked.nodes ?? [];

@@ -205,7 +205,8 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
         "Detection time against false exclusions, with {nodes} nodes"
     ));
     document.text(format!(
-        "Each protocol runs with all of its timers scaled by one factor; 100 % is its default. The factors aim at the same detection times \
+        "Each protocol runs with all of its timers scaled by one factor; 100 % is its default. Only the fast mode's pulse is \
+         never lengthened. The factors aim at the same detection times \
          for all protocols, but a daemon may refuse the shortest timers. A cluster first idles, and then a node is cut off. Compare \
          protocols at the same rate of exclusions (Chen, Toueg and Aguilera, 2002), and mind the bytes. {TRADE_OFF_LEGEND}"
     ));
@@ -242,7 +243,7 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
             (_, 0.0) => "hosts that stall".into(),
             (_, loss) => format!("stalls and {loss} % loss"),
         };
-        lines.push(best_possible(nodes, profile));
+        lines.push(best_possible(nodes, &runs));
         panels.push((heading, lines));
         let caption = format!(
             "Each row covers up to {} hours, with {profile}.",
@@ -264,16 +265,35 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
     document.0.extend(tables);
 }
 
+/// The shortest detection time on the best possible curve, in seconds.
+const BEST_TIME_MIN: f64 = 0.05;
+/// The most points of that curve.
+const BEST_POINTS_MAX: usize = 32;
+
 /// Returns the curve of a detector that excludes only the hosts whose stalls outlast its detection time. Loss sets no such limit, because
 /// more probes make up for it.
-fn best_possible(nodes: u32, profile: Profile) -> Vec<Point> {
-    let longest = f64::from(profile.stall_max_ms) / 1000.0;
-    let times = [0.02, 0.1, 0.25, 0.5, 0.75, 1.0]
-        .map(|share| longest * share)
-        .into_iter()
-        .filter(|_| profile.stall_interval_s > 0);
-    times
-        .filter_map(|time| Some(Sample::new([time])?.point(profile.stalls_per_hour(nodes, time))))
+fn best_possible(nodes: u32, runs: &Runs<'_>) -> Vec<Point> {
+    // Of the trials with one seed, the longest has the stalls of the shorter trials too.
+    let by_seed = runs.group_by(|job| job.trial.seed).into_iter();
+    let trials: Vec<_> = by_seed
+        .filter_map(|(_, runs)| Some(runs.group_by(|job| job.trial).pop()?.0))
+        .collect();
+    let hours: f64 = trials
+        .iter()
+        .map(|it| f64::from(it.idle_seconds) / 3600.0)
+        .sum();
+    let mut stalls: Vec<_> = trials
+        .iter()
+        .flat_map(|it| it.idle_stalls(nodes))
+        .map(|it| it.as_secs_f64())
+        .filter(|it| *it >= BEST_TIME_MIN)
+        .collect();
+    stalls.sort_by(|one, other| other.total_cmp(one));
+    let step = stalls.len().div_ceil(BEST_POINTS_MAX).max(1);
+    (0..)
+        .zip(stalls)
+        .step_by(step)
+        .filter_map(|(longer, time)| Some(Sample::new([time])?.point(f64::from(longer) / hours)))
         .collect()
 }
 

@@ -391,6 +391,7 @@ impl Reader<'_> {
 
     /// Handles a line that may be a log message. Returns false if it is none.
     fn read_message(&mut self, place: Place, line: &str) -> bool {
+        let (searched, line) = Line::split_grep_prefix(line);
         let mut parsed = Line::parse(line);
         parsed.at = parsed.at.map(|at| at.after(self.clock));
         self.clock = parsed.at.or(self.clock);
@@ -422,7 +423,7 @@ impl Reader<'_> {
                 || matches!(found[..], [LogEvent::Paused(_)])
             {
                 self.input.stalls.add(
-                    (&self.input.files[self.file], place),
+                    (searched.unwrap_or(&self.input.files[self.file]), place),
                     (line, &named),
                     &found,
                 );

@@ -1,6 +1,7 @@
 //! Splits a log line into its time, host, program and message. It knows the formats of corosync, ringwright, syslog, the journal and
 //! Pacemaker. The module `event` then interprets the message.
 
+use std::path::Path;
 use std::sync::LazyLock;
 
 use regex::Regex;
@@ -81,6 +82,23 @@ pub struct Line<'a> {
 }
 
 impl<'a> Line<'a> {
+    /// Splits `FILE:` or `FILE:NUMBER:`, which grep puts before a match, from a line with a timestamp. Returns the file and the line.
+    pub(crate) fn split_grep_prefix(line: &str) -> (Option<&Path>, &str) {
+        let is_file = |(file, _): &(&str, &str)| file.contains(['.', '/']) && !file.contains(' ');
+        let Some((file, rest)) = line.split_once(':').filter(is_file) else {
+            return (None, line);
+        };
+        let numbered = rest
+            .split_once(':')
+            .filter(|(number, _)| number.parse::<u64>().is_ok());
+        let rest = numbered.map_or(rest, |(_, rest)| rest);
+        if Moment::parse(line).is_none() && Moment::parse(rest).is_some() {
+            (Some(Path::new(file)), rest)
+        } else {
+            (None, line)
+        }
+    }
+
     pub fn parse(line: &'a str) -> Self {
         let (at, rest) = match Moment::parse(line) {
             Some((at, rest)) => (Some(at), rest),

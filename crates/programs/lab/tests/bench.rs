@@ -253,7 +253,8 @@ fn years_count_and_doubtful_logs_lower_no_timer() {
         );
         (status, unwrapped(&(out + &err)))
     };
-    let (_, text) = ask(2920);
+    let (status, text) = ask(2920);
+    assert_eq!(status, 3, "{text}");
     for said in [
         "4 stalls on 1 host, in 5 years",
         "token: 3000",
@@ -265,5 +266,24 @@ fn years_count_and_doubtful_logs_lower_no_timer() {
     assert!(
         status == 2 && text.contains("token timeout of 30.0 s"),
         "{text}"
+    );
+}
+
+#[test]
+fn the_output_of_grep_keeps_its_hosts_and_times() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let lines = ["a.log:Mar 01", "a.log.1:Mar 03", "b.log:17:Mar 01"].map(|start| {
+        format!("{start} 10:00:00 notice  [MAIN  ] Corosync main process was not scheduled for 3000.0 ms (threshold is 2920.0000 ms).\n")
+    });
+    let (_, out, _) = run(
+        PROGRAM,
+        "bench",
+        dir.path(),
+        &["timers", "-"],
+        lines.concat().as_bytes(),
+    );
+    assert!(
+        unwrapped(&out).contains("3 stalls on 2 hosts, in 2 days"),
+        "{out}"
     );
 }

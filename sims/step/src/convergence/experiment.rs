@@ -102,12 +102,32 @@ pub(super) fn survives_stall(
     experiment.until_agreed().is_some() && experiment.period().exclusions == 0
 }
 
+/// Returns the order of a trial's victims, the generator of its stalls, and the generator of its times.
+fn draw(trial: &Trial, all: &[NodeId]) -> (Vec<NodeId>, Rng, Rng) {
+    let (mut rng, mut victims) = (Rng::new(trial.seed ^ 0xC0_4E26), all.to_vec());
+    victims.sort_by_cached_key(|_| rng.bits());
+    (victims, Rng::new(rng.bits()), rng)
+}
+
+/// Returns the lengths of the stalls that begin in a trial's idle period, without running the trial.
+pub(super) fn idle_stalls(trial: &Trial, nodes: u32) -> Vec<Duration> {
+    let all: Vec<_> = (1..=nodes).map(NodeId).collect();
+    let (_, mut rng, _) = draw(trial, &all);
+    let mut left = Duration::from_secs(trial.idle_seconds.into());
+    std::iter::from_fn(|| {
+        let (wait, length) = trial.profile.next_stall(all.len(), &mut rng)?;
+        left = left.checked_sub(wait)?;
+        // A run draws the stalling host here.
+        rng.pick(&all);
+        Some(length)
+    })
+    .collect()
+}
+
 impl<'a> Experiment<'a> {
     fn new(trial: &Trial, driver: &'a mut dyn Driver, waits: Waits) -> Self {
-        let mut rng = Rng::new(trial.seed ^ 0xC0_4E26);
         let all = driver.nodes();
-        let mut victims = all.clone();
-        victims.sort_by_cached_key(|_| rng.bits());
+        let (victims, stall_rng, rng) = draw(trial, &all);
         let mut experiment = Experiment {
             driver,
             views: Views::new(&all),
@@ -117,7 +137,7 @@ impl<'a> Experiment<'a> {
             waits,
             agenda: BTreeMap::new(),
             next_stall: None,
-            stall_rng: Rng::new(rng.bits()),
+            stall_rng,
             rng,
             bytes_before: 0,
         };

@@ -123,6 +123,12 @@ impl Trial {
     pub fn run(&self, driver: &mut dyn Driver, waits: Waits) -> Measurement {
         experiment::run(self, driver, waits)
     }
+
+    /// Returns the lengths of the stalls that a cluster of `nodes` has while it idles, whatever its protocol.
+    #[must_use]
+    pub fn idle_stalls(&self, nodes: u32) -> Vec<Duration> {
+        experiment::idle_stalls(self, nodes)
+    }
 }
 
 /// The result of a [`Trial`].

@@ -86,18 +86,6 @@ impl Profile {
         }
     }
 
-    /// Returns how often in an hour one of `nodes` hosts stalls for longer than `seconds`, on average. A stalled host looks like a dead
-    /// host, so a protocol that always notices a dead host within that time excludes at least as many healthy nodes.
-    #[must_use]
-    pub fn stalls_per_hour(&self, nodes: u32, seconds: f64) -> f64 {
-        let longest = f64::from(self.stall_max_ms) / 1000.0;
-        if self.stall_interval_s == 0 || seconds >= longest {
-            return 0.0;
-        }
-        let share = (longest / seconds).ln() / (longest / STALL_MIN.as_secs_f64()).ln();
-        share.min(1.0) * f64::from(nodes) * 3600.0 / f64::from(self.stall_interval_s)
-    }
-
     /// Returns the link between the nodes at two positions of a nodelist with `nodes` entries.
     pub(super) fn link(&self, from: usize, to: usize, nodes: usize) -> Link {
         let region = |position: usize| position * 3 / nodes;

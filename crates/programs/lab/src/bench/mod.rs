@@ -2,4 +2,5 @@
 
 pub(crate) mod convergence;
 mod file;
+mod text;
 pub(crate) mod timers;

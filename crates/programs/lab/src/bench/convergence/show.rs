@@ -6,18 +6,16 @@ use std::io::{self, Write};
 
 use ringwright_sims::convergence::{LASTING, Scenario};
 use ringwright_stack::ring::Cause;
-use ringwright_term::{counted, width};
+use ringwright_term::counted;
 use ringwright_trace::bench::chart::Chart;
 use ringwright_trace::bench::convergence::{
     Summary, TRADE_OFF_HEAD, TRADE_OFF_LEGEND, trade_off_chart,
 };
-use ringwright_trace::bench::table::{self, Table, wrapped};
+use ringwright_trace::bench::table::{self, Table};
 
 use super::Results;
 use crate::bench::file::{Program, Variant};
-
-/// The most columns of any line.
-const WIDTH: usize = 100;
+use crate::bench::text::{list_item, paragraph};
 
 pub(super) fn print(results: &Results<'_>) -> io::Result<()> {
     let out = &mut anstream::stdout().lock();
@@ -28,11 +26,7 @@ pub(super) fn print(results: &Results<'_>) -> io::Result<()> {
         .map(|&it| fault_sentence(results, it))
         .chain([exclusion_sentence(results)])
     {
-        writeln!(
-            out,
-            "* {}",
-            wrapped(&sentence, width(WIDTH) - 2).replace('\n', "\n  ")
-        )?;
+        list_item(out, &sentence)?;
     }
     if let Some((caption, table)) = fault_table(results) {
         writeln!(out)?;
@@ -49,10 +43,6 @@ pub(super) fn print(results: &Results<'_>) -> io::Result<()> {
     writeln!(out)?;
     paragraph(out, &method(results))?;
     out.flush()
-}
-
-fn paragraph(out: &mut dyn Write, text: &str) -> io::Result<()> {
-    writeln!(out, "{}", wrapped(text, width(WIDTH)))
 }
 
 /// Says which cluster was measured, and in which mode.

@@ -11,23 +11,22 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use ringwright_stack::ring::FailureDetection;
-use ringwright_term::{Failure, Outcome, UNUSABLE, counted, width};
+use ringwright_term::{Failure, Outcome, UNUSABLE, counted};
 use ringwright_trace::bench::sample::count_interval;
-use ringwright_trace::bench::table::{seconds, wrapped};
+use ringwright_trace::bench::table::seconds;
 
 use super::file::{ConfFile, Program};
+use super::text::{list_item, paragraph};
 use evidence::Evidence;
 
-/// The exit status if the evidence is too short for the goal.
-const TOO_SHORT: u8 = 3;
+/// The exit status if the evidence is too short or too doubtful for the goal.
+const NOT_SHOWN: u8 = 3;
 /// The number of nodes if there is no corosync.conf.
 const NODES_DEFAULT: u32 = 3;
 /// The number of the longest stalls that are listed.
 const LISTED_MAX: usize = 5;
 /// The most `token` and `consensus` together that leave Proxmox HA some time before its watchdog fires.
 const PROXMOX_TIMEOUTS_MAX: Duration = Duration::from_secs(45);
-/// The most columns of any line.
-const WIDTH: usize = 100;
 
 /// The question.
 #[derive(Debug)]
@@ -92,8 +91,9 @@ pub(crate) fn run(options: &Options) -> Outcome {
         ));
     }
     let doubts = doubts(options, &file, &evidence);
+    let is_shown = accepted.is_some() && doubts.is_empty();
     // Short or doubtful evidence can show that the present timers are too short, but not that they are too long.
-    let least = if accepted.is_some() && doubts.is_empty() {
+    let least = if is_shown {
         replay::TOKEN_MIN
     } else {
         file.token()
@@ -114,7 +114,7 @@ pub(crate) fn run(options: &Options) -> Outcome {
         doubts,
     }
     .print()?;
-    Ok(ExitCode::from(accepted.map_or(TOO_SHORT, |_| 0)))
+    Ok(ExitCode::from(if is_shown { 0 } else { NOT_SHOWN }))
 }
 
 /// Returns a sentence for each reason why logs may not show all stalls.
@@ -149,11 +149,8 @@ fn time(value: f64) -> String {
 impl Advice<'_> {
     fn print(&self) -> io::Result<()> {
         let out = &mut anstream::stdout().lock();
-        writeln!(
-            out,
-            "{}\n\n    totem {{",
-            wrapped(&self.verdict(), width(WIDTH))
-        )?;
+        paragraph(out, &self.verdict())?;
+        writeln!(out, "\n    totem {{")?;
         for (key, ms) in self.file.timers(self.token) {
             writeln!(out, "        {key}: {ms}")?;
         }
@@ -161,16 +158,14 @@ impl Advice<'_> {
             writeln!(out, "        failure_detection: patient")?;
         }
         writeln!(out, "    }}")?;
-        writeln!(out, "\n{}", wrapped(&self.cost(), width(WIDTH)))?;
+        writeln!(out)?;
+        paragraph(out, &self.cost())?;
         for caution in self.cautions() {
-            writeln!(
-                out,
-                "* {}",
-                wrapped(&caution, width(WIDTH) - 2).replace('\n', "\n  ")
-            )?;
+            list_item(out, &caution)?;
         }
-        for paragraph in [self.reasons(), self.assumptions()] {
-            writeln!(out, "\n{}", wrapped(&paragraph, width(WIDTH)))?;
+        for text in [self.reasons(), self.assumptions()] {
+            writeln!(out)?;
+            paragraph(out, &text)?;
         }
         Ok(())
     }

@@ -12,7 +12,7 @@ use crate::bench::timers::{self, Options};
 ///
 /// A host that stands still for too long is excluded, although it is healthy. This command reads such stalls from corosync's logs, or
 /// measures them on this host. It then finds the shortest `token` that meets your goal, by replaying stalls in a simulation of your cluster.
-/// The exit status is 3 if the evidence is too short to show that any timers meet the goal.
+/// The exit status is 3 if the evidence is too short or too doubtful to show that any timers meet the goal.
 #[derive(Debug, Args)]
 #[command(
     group = ArgGroup::new("evidence").args(["logs", "measure"]).required(true),
