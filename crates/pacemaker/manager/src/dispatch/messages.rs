@@ -148,7 +148,7 @@ impl Manager {
                 .as_ref()
                 .is_some_and(|t| t.abandoned().is_none())
         {
-            // The step was dropped although the transition is still valid. That happens to a start or a first monitor whose lease had expired.
+            // The step was dropped although the transition is still valid. The lease of its start or first monitor had expired.
             self.abandon(AbandonReason::StartTooLate);
         }
     }
