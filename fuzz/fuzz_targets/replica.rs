@@ -6,7 +6,7 @@ use std::time::Duration;
 use ringwright_cluster::{Command, Datagram, Registry};
 use ringwright_replica::format::backup::Manifest;
 use ringwright_replica::format::{FileKind, log_file};
-use ringwright_replica::{Config, Failure, Log, Output, Replica, SnapshotFile, State};
+use ringwright_replica::{Config, Failure, Log, Output, Peers, Replica, SnapshotFile, State};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The decoder of a program's snapshots, which is private to its crate.
@@ -82,28 +82,18 @@ fn datagram(mut turn: u8, bits: &[u8]) {
     replicas
         .iter_mut()
         .for_each(|it| it.on_members(now, &[0, 1].into()));
+    let mut all_peers = [0, 1].map(|me| Peers::new(me, Vec::new()));
     for round in 0..40 {
         now += Duration::from_millis(10);
         replicas.reverse();
+        all_peers.reverse();
+        let [peers, other_peers] = &mut all_peers;
         let [replica, other] = &mut replicas;
         replica.on_timeout(now);
         replica.command(vec![1]);
         replica.read(now, round);
-        while let Some(output) = replica.poll_output(now) {
+        while let Some(output) = replica.poll_output(now, peers) {
             match output {
-                Output::Send { to, mut bytes } if turn == 0 => {
-                    bytes.resize(bytes.len().max(bits.len()), 0);
-                    bytes
-                        .iter_mut()
-                        .zip(bits)
-                        .for_each(|(byte, bits)| *byte ^= bits);
-                    other.on_datagram(now, 1 - to, &bytes);
-                    return;
-                }
-                Output::Send { to, bytes } => {
-                    assert!(other.on_datagram(now, 1 - to, &bytes));
-                    turn -= 1;
-                }
                 Output::Save { id, .. } => replica.on_saved(now, id),
                 Output::Apply(batch) => replica.on_applied(now, batch.run(&mut Nothing)),
                 Output::Compact(_) => replica.on_compacted::<()>(
@@ -119,6 +109,25 @@ fn datagram(mut turn: u8, bits: &[u8]) {
                 Output::Load { .. } => replica.on_loaded(now, true),
                 _ => {}
             }
+        }
+        while let Some((to, mut bytes)) = peers.poll_transmit(now) {
+            if turn == 0 {
+                bytes.resize(bytes.len().max(bits.len()), 0);
+                bytes
+                    .iter_mut()
+                    .zip(bits)
+                    .for_each(|(byte, bits)| *byte ^= bits);
+            }
+            let packets = other_peers.on_datagram(now, 1 - to, &bytes);
+            let is_decoded = packets.is_some_and(|all| {
+                all.into_iter()
+                    .all(|it| other.on_packet(now, other_peers, it))
+            });
+            if turn == 0 {
+                return;
+            }
+            assert!(is_decoded);
+            turn -= 1;
         }
     }
 }

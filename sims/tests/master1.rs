@@ -47,7 +47,7 @@ fn on_some_days_all_three_meet() {
 fn on_the_reported_day_only_master2_and_master3_meet_and_nobody_has_the_address() {
     let split = day(REPORTED_DAY);
     assert_eq!(split.outcome.words(), BLOCKED);
-    assert_eq!(split.timeline.holders(), []);
+    assert_eq!(split.timeline.holders(), [0; 0]);
     let rings = &split.timeline.lanes[0].rings;
     assert!(rings.iter().all(|ring| ring.members == [1]), "{rings:?}");
 }

@@ -48,7 +48,7 @@ const TASKS: &[(&str, &str)] = &[
     ),
     (
         "outside",
-        "use the packaged crates and the examples as a new user would; readme, lockd or kubestore",
+        "use the packaged crates and the examples as a new user would; readme, lockd, runbooks or kubestore",
     ),
     (
         "pictures",

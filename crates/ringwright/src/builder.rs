@@ -73,6 +73,9 @@ pub struct Builder {
     hang_timeout: Duration,
     /// See [`Builder::quorum`].
     quorum: Option<Quorum>,
+    /// The path of the admin socket, if any.
+    #[cfg(feature = "admin")]
+    admin_socket: Option<PathBuf>,
     /// The resources with their agents and constraints.
     #[cfg(feature = "resources")]
     pub(crate) resources: crate::DeclaredResources,
@@ -138,6 +141,9 @@ pub enum BuildError {
     /// The node's thread can't be started.
     #[error("the node's thread can't be started: {0}")]
     Thread(io::Error),
+    /// The admin socket can't be opened at this path.
+    #[error("the admin socket {shown} can't be opened: {1}", shown = .0.display())]
+    AdminSocket(PathBuf, io::Error),
 }
 
 impl BuildError {
@@ -166,6 +172,8 @@ impl Builder {
         Self {
             me,
             peers: Vec::new(),
+            #[cfg(feature = "admin")]
+            admin_socket: None,
             listen: None,
             socket: None,
             name: String::new(),
@@ -215,6 +223,17 @@ impl Builder {
     /// cluster. Such a cluster can also grow to any size without restarts.
     pub fn found_on_request(mut self) -> Self {
         self.founds_on_request = true;
+        self
+    }
+
+    /// Opens a Unix socket at this path, through which the command `ringwright admin` shows the cluster, backs it up, drains this node,
+    /// changes the peers, and recovers from a lost majority. Only root and this process's user can use the socket. Default: none.
+    ///
+    /// A missing directory is created, and a lock file is kept beside the socket. On Windows, the start fails with
+    /// [`BuildError::AdminSocket`]. A simulated host opens no socket. `docs/embedding/operating.md` describes the commands.
+    #[cfg(feature = "admin")]
+    pub fn admin_socket(mut self, path: impl Into<PathBuf>) -> Self {
+        self.admin_socket = Some(path.into());
         self
     }
 
@@ -362,7 +381,11 @@ impl Builder {
                     .await
                     .map_err(BuildError::Invalid)?,
             };
+            #[cfg(feature = "admin")]
+            let admin_socket = self.admin_socket.clone();
             let (runtime, launch) = (event_loop.thread.runtime(), self.launch(event_loop, places));
+            #[cfg(feature = "admin")]
+            let launch = crate::admin::with_socket(admin_socket, Box::pin(launch));
             let node = if host::simulated().is_some() {
                 launch.await?
             } else {

@@ -36,6 +36,9 @@ pub enum Refusal {
     /// The node has 4096 sessions and replicas already.
     #[error("a node has at most 4096 sessions and replicas")]
     TooManyGroups,
+    /// The cluster has 4096 replicas already. A stored replica counts until it is deleted, and a replica in memory while it is open.
+    #[error("{}", UnavailabilityReason::TooMany)]
+    TooManyReplicas,
     /// The node was started without resources.
     #[error("this node has no resources")]
     NoResources,

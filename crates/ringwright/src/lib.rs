@@ -28,6 +28,7 @@
 //! | work that is spread over the nodes | [`Node::assign`] |
 //! | state that loses no acknowledged command | [`Node::replica`] |
 //! | founding, growing, shrinking, replacing | [`Node::found`], [`Node::add_peer`], [`Node::remove_peer`], [`Node::force_peers`] |
+//! | running it in production | [`Node::readiness`], [`Node::metrics`], [`Node::drain`] |
 //! | messages in one order | [`Node::join`] |
 //!
 //! The node runs on a thread of its own. Your agents, your states, and the closures that read them, run on your tokio runtime.
@@ -39,6 +40,7 @@
 //!
 //! | feature | adds |
 //! |---|---|
+//! | `admin` | `Builder::admin_socket`, for the command `ringwright admin` |
 //! | `resources` | the module `resource`, with Pacemaker's scheduler |
 //! | `floating-address` | `Builder::floating_address`; includes `resources` |
 //! | `corosync-conf` | the module `corosync`: a node from a corosync.conf, in a ring of corosync nodes |
@@ -54,6 +56,8 @@
 #![warn(clippy::missing_errors_doc)]
 
 mod address;
+#[cfg(feature = "admin")]
+mod admin;
 mod builder;
 mod cluster;
 mod coordination;
@@ -62,6 +66,7 @@ pub mod corosync;
 mod directory;
 mod error;
 pub mod group;
+mod health;
 mod heartbeat;
 mod node;
 pub mod replica;
@@ -84,8 +89,9 @@ pub use cluster::{
 };
 use coordination::Request as CoordinationRequest;
 pub use error::{Effect, Ended, Refusal};
+pub use health::ReadinessError;
 pub use node::Node;
-use replica::Progress as StateProgress;
+use replica::{Progress as StateProgress, Replicas};
 pub use replica::{Replica, State};
 #[cfg(feature = "resources")]
 use resource::{
@@ -145,4 +151,5 @@ struct ProjectReadme;
 #[doc = include_str!("../../../docs/embedding/replicas.md")]
 #[doc = include_str!("../../../docs/embedding/kubernetes.md")]
 #[doc = include_str!("../../../docs/embedding/systems.md")]
+#[doc = include_str!("../../../docs/embedding/operating.md")]
 struct Book;

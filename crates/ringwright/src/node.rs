@@ -28,6 +28,11 @@ pub struct Node {
     /// The handle for resources; `None` on a node without resources.
     #[cfg(feature = "resources")]
     pub(crate) resources: Option<crate::ResourceHandle>,
+    /// The program's replicas.
+    pub(crate) replicas: Arc<crate::Replicas>,
+    /// The handle that the admin socket uses. The socket's task only has a weak reference, so that it doesn't keep the node running.
+    #[cfg(feature = "admin")]
+    pub(crate) admin: Option<Arc<Self>>,
     /// Tells the node that the program still runs.
     pub(crate) heartbeat: Heartbeat,
     /// The `tracing` span in which the node logs.
@@ -68,6 +73,9 @@ impl Node {
             coordination,
             #[cfg(feature = "resources")]
             resources: None,
+            replicas: Arc::default(),
+            #[cfg(feature = "admin")]
+            admin: None,
             heartbeat: Heartbeat::default(),
             span: tracing::Span::current(),
         }
@@ -90,6 +98,8 @@ impl Node {
     pub(crate) fn without_cluster(&self) -> Self {
         Self {
             cluster: Arc::default(),
+            #[cfg(feature = "admin")]
+            admin: None,
             ..self.clone()
         }
     }

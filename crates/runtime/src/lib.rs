@@ -23,6 +23,8 @@
 )]
 
 pub mod clock;
+#[cfg(feature = "control")]
+pub mod control;
 mod driver;
 mod ended;
 mod feed;

@@ -37,17 +37,29 @@ impl From<Refusal> for Status {
             Refusal::KeyNotFound => (Code::InvalidArgument, "key not found"),
             Refusal::ValueProvided => (Code::InvalidArgument, "value is provided"),
             Refusal::LeaseProvided => (Code::InvalidArgument, "lease is provided"),
-            Refusal::TooManyOperations => (Code::InvalidArgument, "too many operations in txn request"),
+            Refusal::TooManyOperations => {
+                (Code::InvalidArgument, "too many operations in txn request")
+            }
             Refusal::DuplicateKey => (Code::InvalidArgument, "duplicate key given in txn request"),
             Refusal::InvalidSortOption => (Code::InvalidArgument, "invalid sort option"),
             Refusal::TooLarge => (Code::InvalidArgument, "request is too large"),
-            Refusal::Compacted => (Code::OutOfRange, "mvcc: required revision has been compacted"),
-            Refusal::FutureRevision => (Code::OutOfRange, "mvcc: required revision is a future revision"),
+            Refusal::Compacted => (
+                Code::OutOfRange,
+                "mvcc: required revision has been compacted",
+            ),
+            Refusal::FutureRevision => (
+                Code::OutOfRange,
+                "mvcc: required revision is a future revision",
+            ),
             Refusal::LeaseNotFound => (Code::NotFound, "requested lease not found"),
             Refusal::LeaseExists => (Code::FailedPrecondition, "lease already exists"),
             Refusal::LeaseTooLong => (Code::OutOfRange, "too large lease TTL"),
             Refusal::NoLeader => (Code::Unavailable, "no leader"),
-            Refusal::ReadsTooMuch => return Status::resource_exhausted("kubestore: a transaction or a deletion may read at most 16 MiB"),
+            Refusal::ReadsTooMuch => {
+                return Status::resource_exhausted(
+                    "kubestore: a transaction or a deletion may read at most 16 MiB",
+                );
+            }
         };
         Status::new(code, format!("etcdserver: {text}"))
     }
@@ -78,7 +90,9 @@ impl From<Error> for Status {
     fn from(error: Error) -> Self {
         match error {
             Error::Refused(refusal) => refusal.into(),
-            Error::Database(error) => Status::internal(format!("kubestore: the database has failed: {error}")),
+            Error::Database(error) => {
+                Status::internal(format!("kubestore: the database has failed: {error}"))
+            }
         }
     }
 }
@@ -102,6 +116,7 @@ pub fn unavailable(error: ApplyError) -> Status {
     match error {
         ApplyError::Unavailable(_) => Refusal::NoLeader.into(),
         ApplyError::Unknown(_) => Status::unavailable("etcdserver: request timed out"),
+        ApplyError::Overloaded => Status::resource_exhausted("etcdserver: too many requests"),
         ApplyError::Ended(_) => Status::unavailable("etcdserver: server stopped"),
         other => Status::internal(format!("kubestore: {other}")),
     }

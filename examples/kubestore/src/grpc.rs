@@ -1,4 +1,4 @@
-//! Routes gRPC calls to their handlers by name, and refuses all other calls.
+//! Routes gRPC calls and plain HTTP requests to their handlers by name, and refuses all other calls.
 
 use std::future::ready;
 
@@ -12,16 +12,60 @@ use tonic::{Request, Response, Status, Streaming};
 use tonic_prost::ProstCodec;
 use tower::service_fn;
 
-use crate::member::{Answer, Member};
+use crate::member::{Answer, ETCD_VERSION, Member};
 use crate::validate::REQUEST_BYTES_MAX;
 use crate::watch;
 
 /// The number of responses that may wait for the client of a stream.
 const RESPONSES_MAX: usize = 4;
 
+/// The content type of JSON.
+const JSON: &str = "application/json";
+
+/// Returns the answer to a plain HTTP request.
+fn page(status: u16, content_type: &str, text: String) -> http::Response<Body> {
+    http::Response::builder()
+        .status(status)
+        .header("content-type", content_type)
+        .body(Body::new(text))
+        .expect("the status and the header are valid")
+}
+
 /// Answers one call.
 pub async fn route(member: &Member, call: http::Request<Body>) -> http::Response<Body> {
     match call.uri().path().trim_start_matches("/etcdserverpb.") {
+        "/version" => page(
+            200,
+            JSON,
+            format!(r#"{{"etcdserver":"{ETCD_VERSION}","etcdcluster":"3.5.0"}}"#),
+        ),
+        "/health" => match member.node.readiness().await {
+            Ok(()) => page(200, JSON, r#"{"health":"true","reason":""}"#.into()),
+            Err(why) => page(
+                503,
+                JSON,
+                serde_json::json!({"health": "false", "reason": why.to_string()}).to_string(),
+            ),
+        },
+        "/metrics" => page(
+            200,
+            "text/plain; version=0.0.4",
+            member.node.metrics().await,
+        ),
+        // A refusal in gRPC has the HTTP status 200, which a probe would take for success.
+        path if call
+            .headers()
+            .get("content-type")
+            .is_none_or(|it| !it.as_bytes().starts_with(b"application/grpc")) =>
+        {
+            page(
+                404,
+                "text/plain",
+                format!("kubestore does not support {path}\n"),
+            )
+        }
+        "Cluster/MemberList" => unary(call, |it| member.members(it)).await,
+        "Maintenance/Alarm" => unary(call, |it| member.alarms(it)).await,
         "KV/Range" => unary(call, |it| member.range(it)).await,
         "KV/Put" => unary(call, |it| member.put(it)).await,
         "KV/DeleteRange" => unary(call, |it| member.delete(it)).await,
@@ -33,23 +77,31 @@ pub async fn route(member: &Member, call: http::Request<Body>) -> http::Response
         "Lease/LeaseLeases" => unary(call, |it| member.leases(it)).await,
         "Maintenance/Status" => unary(call, |it| member.status(it)).await,
         "Lease/LeaseKeepAlive" => {
-            let renew = async |member: Member, mut requests: Streaming<_>, responses: mpsc::Sender<_>| {
-                while let Some(request) = requests.message().await? {
-                    // If the client is gone, its requests end too.
-                    let _ = responses.send(Ok(member.renew(request).await?)).await;
-                }
-                Ok(())
-            };
-            streaming(call, |requests, responses| renew(member.clone(), requests, responses)).await
+            let renew =
+                async |member: Member, mut requests: Streaming<_>, responses: mpsc::Sender<_>| {
+                    while let Some(request) = requests.message().await? {
+                        // If the client is gone, its requests end too.
+                        let _ = responses.send(Ok(member.renew(request).await?)).await;
+                    }
+                    Ok(())
+                };
+            streaming(call, |requests, responses| {
+                renew(member.clone(), requests, responses)
+            })
+            .await
         }
         "Watch/Watch" => {
-            let needs_leader = call.headers().get("hasleader").is_some_and(|it| it == "true");
+            let needs_leader = call
+                .headers()
+                .get("hasleader")
+                .is_some_and(|it| it == "true");
             streaming(call, |requests, responses| {
                 watch::Stream::serve(member.clone(), requests, responses, needs_leader)
             })
             .await
         }
-        _ => Status::unimplemented(format!("kubestore does not support {}", call.uri().path())).into_http(),
+        _ => Status::unimplemented(format!("kubestore does not support {}", call.uri().path()))
+            .into_http(),
     }
 }
 
@@ -59,7 +111,10 @@ fn grpc<In: Message + Default + 'static, Out: Message + 'static>() -> Grpc<Prost
 }
 
 /// Answers a call that has one request and one response.
-async fn unary<In, Out, F>(call: http::Request<Body>, answer: impl Fn(In) -> F) -> http::Response<Body>
+async fn unary<In, Out, F>(
+    call: http::Request<Body>,
+    answer: impl Fn(In) -> F,
+) -> http::Response<Body>
 where
     In: Message + Default + 'static,
     Out: Message + 'static,

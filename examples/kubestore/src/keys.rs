@@ -27,6 +27,9 @@ pub const VERSIONS: TableDefinition<VersionKey, Option<i64>> = TableDefinition::
 /// One call of [`Keys::events`] ends with the revision that exceeds this many bytes of records.
 const EVENT_BYTES: usize = 512 << 10;
 
+/// A range reads at most this many versions of a key one by one. Searching for the right version and for the next key is then cheaper.
+const SCANNED_MAX: usize = 8;
+
 /// A range of keys in etcd's notation.
 #[derive(Clone, Copy)]
 pub struct KeyRange<'a> {
@@ -69,7 +72,8 @@ pub struct Keys<V, R> {
 }
 
 /// The history at one moment. It can be read on any thread while commands go on.
-pub type View = Keys<ReadOnlyTable<VersionKey, Option<i64>>, ReadOnlyTable<Position, &'static [u8]>>;
+pub type View =
+    Keys<ReadOnlyTable<VersionKey, Option<i64>>, ReadOnlyTable<Position, &'static [u8]>>;
 
 /// Returns the header of a response that belongs to a revision.
 pub fn header(revision: i64) -> Option<PbResponseHeader> {
@@ -79,7 +83,9 @@ pub fn header(revision: i64) -> Option<PbResponseHeader> {
     })
 }
 
-impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'static [u8]>> Keys<V, R> {
+impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'static [u8]>>
+    Keys<V, R>
+{
     /// Returns the position and the lease of a key's value at a revision; `None` if the key doesn't exist then.
     pub fn find(&self, key: &[u8], revision: i64) -> Result<Option<(Position, i64)>> {
         let last = self
@@ -87,7 +93,9 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
             .range((key, 0, 0)..=(key, revision, u32::MAX))?
             .next_back()
             .transpose()?;
-        Ok(last.and_then(|(version, lease)| Some(((version.value().1, version.value().2), lease.value()?))))
+        Ok(last.and_then(|(version, lease)| {
+            Some(((version.value().1, version.value().2), lease.value()?))
+        }))
     }
 
     /// Returns the record of a change.
@@ -101,27 +109,44 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
 
     /// Returns a key's value at a revision.
     pub fn get(&self, key: &[u8], revision: i64) -> Result<Option<PbKeyValue>> {
-        self.find(key, revision)?.map(|(position, _)| self.record(position)).transpose()
+        self.find(key, revision)?
+            .map(|(position, _)| self.record(position))
+            .transpose()
     }
 
     /// Returns the positions of the values that a range has at a revision, in the order of their keys.
     pub fn positions(&self, range: KeyRange, revision: i64) -> Result<Vec<Position>> {
         let end = match range.end {
-            [] => return Ok(self.find(range.key, revision)?.map(|it| it.0).into_iter().collect()),
+            [] => {
+                return Ok(self
+                    .find(range.key, revision)?
+                    .map(|it| it.0)
+                    .into_iter()
+                    .collect());
+            }
             [0] => Unbounded,
             end if end <= range.key => return Ok(Vec::new()),
             end => Excluded((end, 0, 0)),
         };
         // `latest` is the last version so far of the key `current`. No key is empty.
         let (mut found, mut current, mut latest) = (Vec::new(), Vec::new(), None);
-        for entry in self.versions.range((Included((range.key, 0, 0)), end))? {
+        let (mut entries, mut scanned) =
+            (self.versions.range((Included((range.key, 0, 0)), end))?, 0);
+        while let Some(entry) = entries.next() {
             let (version, lease) = entry?;
             let (key, changed, number) = version.value();
             if key != current {
                 found.extend(latest.take());
                 key.clone_into(&mut current);
+                scanned = 0;
             }
-            if changed <= revision {
+            scanned += 1;
+            if scanned > SCANNED_MAX {
+                latest = self.find(key, revision)?.map(|it| it.0);
+                entries = self
+                    .versions
+                    .range((Excluded((key, i64::MAX, u32::MAX)), end))?;
+            } else if changed <= revision {
                 latest = lease.value().map(|_| (changed, number));
             }
         }
@@ -132,21 +157,33 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
     /// Returns the revision that a request names, if that revision can be read. Zero and less stand for the latest revision.
     pub fn resolve(&self, revision: i64) -> Result<i64> {
         ensure(revision <= self.revision, Refusal::FutureRevision)?;
-        ensure(revision <= 0 || revision >= self.compacted, Refusal::Compacted)?;
-        Ok(if revision > 0 { revision } else { self.revision })
+        ensure(
+            revision <= 0 || revision >= self.compacted,
+            Refusal::Compacted,
+        )?;
+        Ok(if revision > 0 {
+            revision
+        } else {
+            self.revision
+        })
     }
 
     /// Answers a range request.
     pub fn range(&self, request: &PbRangeRequest) -> Result<PbRangeResponse> {
         let revision = self.resolve(request.revision)?;
-        let positions = self.positions(KeyRange::new(&request.key, &request.range_end), revision)?;
-        let limit = usize::try_from(request.limit).ok().filter(|it| *it > 0).unwrap_or(usize::MAX);
+        let positions =
+            self.positions(KeyRange::new(&request.key, &request.range_end), revision)?;
+        let limit = usize::try_from(request.limit)
+            .ok()
+            .filter(|it| *it > 0)
+            .unwrap_or(usize::MAX);
         let (modified, created) = (
             (request.min_mod_revision, request.max_mod_revision),
             (request.min_create_revision, request.max_create_revision),
         );
         // Without an explicit order, etcd applies the limit before it sorts, even if the request names something to sort by.
-        let needs_all = request.sort_order() != SortOrder::None || modified != (0, 0) || created != (0, 0);
+        let needs_all =
+            request.sort_order() != SortOrder::None || modified != (0, 0) || created != (0, 0);
         let wanted = match (request.count_only, needs_all) {
             (true, _) => 0,
             (false, true) => usize::MAX,
@@ -179,10 +216,18 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
     }
 
     /// Returns the events of a range in the first of these revisions, and the revision to continue with. A revision is never split.
-    pub fn events(&self, range: KeyRange, revisions: RangeInclusive<i64>, with_previous: bool) -> Result<(Vec<PbEvent>, i64)> {
+    pub fn events(
+        &self,
+        range: KeyRange,
+        revisions: RangeInclusive<i64>,
+        with_previous: bool,
+    ) -> Result<(Vec<PbEvent>, i64)> {
         let (mut events, mut bytes) = (Vec::new(), 0);
         let mut last = *revisions.start();
-        for entry in self.records.range((last, 0)..=(*revisions.end(), u32::MAX))? {
+        for entry in self
+            .records
+            .range((last, 0)..=(*revisions.end(), u32::MAX))?
+        {
             let (position, record) = entry?;
             let (revision, _) = position.value();
             if std::mem::replace(&mut last, revision) != revision && bytes > EVENT_BYTES {
@@ -193,9 +238,17 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
             if range.contains(&kv.key) {
                 // A compacted value may still be in the table, but all members must give the same answer.
                 let has_previous = with_previous && kv.version != 1 && revision > self.compacted;
-                let prev_kv = if has_previous { self.get(&kv.key, revision - 1)? } else { None };
+                let prev_kv = if has_previous {
+                    self.get(&kv.key, revision - 1)?
+                } else {
+                    None
+                };
                 bytes += prev_kv.as_ref().map_or(0, |it| it.value.len());
-                let kind = if kv.version == 0 { EventType::Delete } else { EventType::Put };
+                let kind = if kv.version == 0 {
+                    EventType::Delete
+                } else {
+                    EventType::Put
+                };
                 events.push(PbEvent {
                     r#type: kind.into(),
                     kv: Some(kv),

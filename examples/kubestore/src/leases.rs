@@ -1,7 +1,10 @@
 //! etcd's leases: keys that are deleted unless their lease is renewed in time. Deadlines are in the replica's agreed time, so no member has
 //! to lead the expiry, and a lease keeps its deadline when members fail.
 
-use etcd_client::proto::{PbLeaseGrantResponse, PbLeaseKeepAliveResponse, PbLeaseLeasesResponse, PbLeaseStatus, PbLeaseTimeToLiveResponse};
+use etcd_client::proto::{
+    PbLeaseGrantResponse, PbLeaseKeepAliveResponse, PbLeaseLeasesResponse, PbLeaseStatus,
+    PbLeaseTimeToLiveResponse,
+};
 use redb::{ReadableTable, TableDefinition};
 
 use crate::error::{Refusal, Result, ensure};
@@ -23,12 +26,19 @@ const LEASES_PER_STEP: usize = 100;
 impl Writer<'_> {
     /// Returns a lease's time to live and its deadline.
     fn lease(&self, id: i64) -> Result<Option<(i64, i64)>> {
-        Ok(self.transaction.open_table(LEASES)?.get(id)?.map(|it| it.value()))
+        Ok(self
+            .transaction
+            .open_table(LEASES)?
+            .get(id)?
+            .map(|it| it.value()))
     }
 
     /// Sets a lease's time to live and its deadline; `None` removes the lease.
     pub fn set_lease(&mut self, id: i64, lease: Option<(i64, i64)>) -> Result<()> {
-        let (mut leases, mut deadlines) = (self.transaction.open_table(LEASES)?, self.transaction.open_table(DEADLINES)?);
+        let (mut leases, mut deadlines) = (
+            self.transaction.open_table(LEASES)?,
+            self.transaction.open_table(DEADLINES)?,
+        );
         if let Some(old) = leases.remove(id)? {
             deadlines.remove((old.value().1, id))?;
         }
@@ -46,7 +56,13 @@ impl Writer<'_> {
     }
 
     /// Creates a lease. If `id` is 0, an id is derived from the command's index, which no other command has.
-    pub fn grant(&mut self, mut id: i64, ttl: i64, index: u64, now: i64) -> Result<PbLeaseGrantResponse> {
+    pub fn grant(
+        &mut self,
+        mut id: i64,
+        ttl: i64,
+        index: u64,
+        now: i64,
+    ) -> Result<PbLeaseGrantResponse> {
         ensure(ttl <= TTL_MAX, Refusal::LeaseTooLong)?;
         if id == 0 {
             // The high bit keeps these ids away from the small numbers that clients choose.
@@ -71,7 +87,11 @@ impl Writer<'_> {
         if ttl > 0 {
             self.extend(id, ttl, now)?;
         }
-        Ok(PbLeaseKeepAliveResponse { header: None, id, ttl })
+        Ok(PbLeaseKeepAliveResponse {
+            header: None,
+            id,
+            ttl,
+        })
     }
 
     /// Removes a lease, and deletes its keys in one revision.
@@ -86,7 +106,11 @@ impl Writer<'_> {
 
     fn keys_of(&self, id: i64) -> Result<Vec<Vec<u8>>> {
         let mut keys = Vec::new();
-        for entry in self.transaction.open_table(LEASED_KEYS)?.range((id, &[][..])..)? {
+        for entry in self
+            .transaction
+            .open_table(LEASED_KEYS)?
+            .range((id, &[][..])..)?
+        {
             match entry?.0.value() {
                 (lease, key) if lease == id => keys.push(key.to_vec()),
                 _ => break,
@@ -96,11 +120,20 @@ impl Writer<'_> {
     }
 
     /// Returns the whole seconds that a lease has left. A missing lease is reported as -1.
-    pub fn time_to_live(&self, id: i64, with_keys: bool, now: i64) -> Result<PbLeaseTimeToLiveResponse> {
-        let (granted_ttl, ttl) = self
-            .lease(id)?
-            .map_or((0, -1), |(ttl, deadline)| (ttl, (deadline - now).max(0) / SECOND));
-        let keys = if with_keys { self.keys_of(id)? } else { Vec::new() };
+    pub fn time_to_live(
+        &self,
+        id: i64,
+        with_keys: bool,
+        now: i64,
+    ) -> Result<PbLeaseTimeToLiveResponse> {
+        let (granted_ttl, ttl) = self.lease(id)?.map_or((0, -1), |(ttl, deadline)| {
+            (ttl, (deadline - now).max(0) / SECOND)
+        });
+        let keys = if with_keys {
+            self.keys_of(id)?
+        } else {
+            Vec::new()
+        };
         Ok(PbLeaseTimeToLiveResponse {
             header: None,
             id,
@@ -112,7 +145,11 @@ impl Writer<'_> {
 
     pub fn list_leases(&self) -> Result<PbLeaseLeasesResponse> {
         let deadlines = self.transaction.open_table(DEADLINES)?;
-        let leases = deadlines.iter()?.map(|it| Ok(PbLeaseStatus { id: it?.0.value().1 }));
+        let leases = deadlines.iter()?.map(|it| {
+            Ok(PbLeaseStatus {
+                id: it?.0.value().1,
+            })
+        });
         Ok(PbLeaseLeasesResponse {
             header: None,
             leases: leases.collect::<Result<_>>()?,
@@ -121,7 +158,11 @@ impl Writer<'_> {
 
     /// Returns the earliest deadline, and its lease.
     pub fn next_expiry(&self) -> Result<Option<(i64, i64)>> {
-        Ok(self.transaction.open_table(DEADLINES)?.first()?.map(|it| it.0.value()))
+        Ok(self
+            .transaction
+            .open_table(DEADLINES)?
+            .first()?
+            .map(|it| it.0.value()))
     }
 
     /// Revokes some of the leases whose deadlines have passed.

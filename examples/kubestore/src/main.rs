@@ -24,6 +24,7 @@ use std::time::Duration;
 use clap::Parser;
 use ringwright::Node;
 use ringwright::replica::{ApplyError, WithStorage};
+
 use tokio::signal::unix::{SignalKind, signal};
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Certificate, Identity, Server, ServerTlsConfig};
@@ -52,6 +53,9 @@ struct Options {
     /// The address for clients; without TLS, it must be a loopback address
     #[arg(long, default_value = "127.0.0.1:2379", value_name = "IP:PORT")]
     listen: SocketAddr,
+    /// A socket for the command `ringwright admin`
+    #[arg(long, value_name = "PATH")]
+    admin_socket: Option<PathBuf>,
     /// The server's TLS certificate, in PEM
     #[arg(long, value_name = "FILE", requires_all = ["key_file", "trusted_ca_file"])]
     cert_file: Option<PathBuf>,
@@ -77,6 +81,8 @@ fn read(path: &Path) -> Result<Vec<u8>, String> {
 /// Returns the gRPC server's settings.
 fn server(options: &Options) -> Result<Server, Box<dyn Error>> {
     let server = Server::builder()
+        // Probes and kubeadm ask for `/health` and `/version` in HTTP/1.1.
+        .accept_http1(true)
         // Pings find the connections of clients whose hosts are gone, and so end their watches.
         .http2_keepalive_interval(Some(Duration::from_secs(30)))
         // An API server cancels many calls at once when its own clients leave. By default, 20 such calls close the connection.
@@ -109,11 +115,22 @@ async fn ended(member: &Member) -> ApplyError {
 async fn run(options: Options) -> Result<(), Box<dyn Error>> {
     // A lone node has to be founded by an operator, because it might be a member of a larger cluster that has lost its disk.
     if options.peers.len() < 2 {
-        return Err("a cluster of one member is not supported: list three members in --peers".into());
+        return Err(
+            "a cluster of one member is not supported: list three members in --peers".into(),
+        );
     }
     let server = server(&options)?;
-    let clients = TcpIncoming::bind(options.listen).map_err(|error| format!("can't listen on {}: {error}", options.listen))?;
-    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let clients = TcpIncoming::bind(options.listen)
+        .map_err(|error| format!("can't listen on {}: {error}", options.listen))?;
+    let scheme = if options.cert_file.is_some() {
+        "https"
+    } else {
+        "http"
+    };
+    let (mut terminate, mut interrupt) = (
+        signal(SignalKind::terminate())?,
+        signal(SignalKind::interrupt())?,
+    );
 
     let path = options.data_dir.join("keys.redb");
     // A member with data already has a secret, so a missing file is a mistake.
@@ -121,15 +138,19 @@ async fn run(options: Options) -> Result<(), Box<dyn Error>> {
         read(&options.secret_file)?;
     }
     let secret = ringwright::key_file(&options.secret_file)?;
-    let node = Node::builder(options.id)
+    let mut builder = Node::builder(options.id)
         .peers(options.peers)
         .key(secret)
         .store(&options.data_dir)
-        .start()
-        .await?;
-    let store = Store::open(&path).map_err(|error| format!("{}: {}", path.display(), io::Error::from(error)))?;
+        .data(format!("{scheme}://{}", options.listen));
+    if let Some(path) = options.admin_socket {
+        builder = builder.admin_socket(path);
+    }
+    let node = builder.start().await?;
+    let store = Store::open(&path)
+        .map_err(|error| format!("{}: {}", path.display(), io::Error::from(error)))?;
     let member = Member {
-        id: options.id,
+        node: node.clone(),
         replica: node.replica("keys", WithStorage(store)).await?,
     };
 
@@ -146,9 +167,19 @@ async fn run(options: Options) -> Result<(), Box<dyn Error>> {
         let member = serving.clone();
         async move { Ok::<_, Infallible>(grpc::route(&member, call).await) }
     });
-    tracing::info!("serving clients on {}", options.listen);
+    let serve = async {
+        // As in etcd, connections wait until then. A gRPC client only sends calls to the members that have answered its handshake.
+        while node.readiness().await.is_err() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+
+        tracing::info!("serving clients on {}", options.listen);
+        server
+            .serve_with_incoming(service, clients.with_nodelay(Some(true)))
+            .await
+    };
     tokio::select! {
-        result = server.serve_with_incoming(service, clients.with_nodelay(Some(true))) => result?,
+        result = serve => result?,
         error = ended(&member) => return Err(error.into()),
         _ = terminate.recv() => {}
         _ = interrupt.recv() => {}
@@ -163,7 +194,9 @@ async fn main() -> ExitCode {
     let levels = Targets::new()
         .with_default(Level::INFO)
         .with_target("tonic::transport::server::io_stream", Level::DEBUG);
-    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_target(false);
+    let log = tracing_subscriber::fmt::layer()
+        .with_writer(io::stderr)
+        .with_target(false);
     tracing_subscriber::registry().with(log).with(levels).init();
     // A panic could leave half a command in the database's open transaction, so it has to end the process: see store.rs.
     std::panic::set_hook(Box::new(|panic| {

@@ -13,7 +13,8 @@ use std::time::Duration;
 use etcd_client::proto::{PbKeyValue, PbResponseOp, PbTxnRequestOp};
 use prost::Message;
 use redb::{
-    Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition, WriteTransaction,
+    Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable, ReadableTableMetadata,
+    TableDefinition, WriteTransaction,
 };
 use ringwright::replica::{Checkpoint, Storage};
 use serde::{Deserialize, Serialize};
@@ -25,7 +26,8 @@ use crate::leases::DEADLINES;
 use crate::writer::{LEASED_KEYS, LEASES, Writer};
 
 /// The fields of [`Counters`], in their order.
-const COUNTERS: TableDefinition<(), (u64, i64, i64, Position, Option<i64>)> = TableDefinition::new("counters");
+const COUNTERS: TableDefinition<(), (u64, i64, i64, Position, Option<i64>)> =
+    TableDefinition::new("counters");
 /// The size of redb's cache, in bytes. Other pages are read from the kernel's cache.
 const CACHE_BYTES: usize = 32 << 20;
 
@@ -107,8 +109,14 @@ impl Shared {
 
     /// Makes a transaction the open transaction.
     fn keep(&mut self, transaction: WriteTransaction) -> Result<()> {
-        let Counters { revision, compacted, .. } = self.counters;
-        self.open = Some(Open::try_new(transaction, |it| Writer::new(it, revision, compacted))?);
+        let Counters {
+            revision,
+            compacted,
+            ..
+        } = self.counters;
+        self.open = Some(Open::try_new(transaction, |it| {
+            Writer::new(it, revision, compacted)
+        })?);
         Ok(())
     }
 
@@ -142,7 +150,10 @@ impl Shared {
 /// Returns a result of the database, or ends the process.
 fn or_exit<T>(result: Result<T>) -> T {
     result.unwrap_or_else(|error| {
-        tracing::error!("the database has failed, so this member stops: {}", io::Error::from(error));
+        tracing::error!(
+            "the database has failed, so this member stops: {}",
+            io::Error::from(error)
+        );
         std::process::exit(1)
     })
 }
@@ -165,7 +176,11 @@ impl Store {
     /// Opens or creates the database.
     pub fn open(path: &Path) -> Result<Self> {
         // Kubernetes keeps its secrets here, so only the owner may read the file.
-        std::fs::File::options().create(true).append(true).mode(0o600).open(path)?;
+        std::fs::File::options()
+            .create(true)
+            .append(true)
+            .mode(0o600)
+            .open(path)?;
         let database = Database::builder()
             .set_cache_size(CACHE_BYTES)
             .set_check_integrity_on_open(true)
@@ -173,9 +188,13 @@ impl Store {
         let transaction = database.begin_write()?;
         // Opening a table creates it, which a read transaction can't do. The writer opens the other tables that are read.
         drop(transaction.open_table(LEASES)?);
-        let stored = transaction.open_table(COUNTERS)?.get(())?.map(|it| it.value());
+        let stored = transaction
+            .open_table(COUNTERS)?
+            .get(())?
+            .map(|it| it.value());
         // An empty etcd is at revision 1.
-        let (index, revision, compacted, cleaned, wakeup) = stored.unwrap_or((0, 1, -1, (0, 0), None));
+        let (index, revision, compacted, cleaned, wakeup) =
+            stored.unwrap_or((0, 1, -1, (0, 0), None));
         let counters = Counters {
             index,
             revision,
@@ -209,8 +228,18 @@ impl Store {
     /// Returns the history as it is now.
     pub fn view(&self) -> Result<View> {
         let mut shared = lock(&self.shared);
-        let (transaction, Counters { revision, compacted, .. }) = (shared.read()?, shared.counters);
-        let (versions, records) = (transaction.open_table(VERSIONS)?, transaction.open_table(RECORDS)?);
+        let (
+            transaction,
+            Counters {
+                revision,
+                compacted,
+                ..
+            },
+        ) = (shared.read()?, shared.counters);
+        let (versions, records) = (
+            transaction.open_table(VERSIONS)?,
+            transaction.open_table(RECORDS)?,
+        );
         Ok(Keys {
             versions,
             records,
@@ -220,7 +249,12 @@ impl Store {
     }
 
     /// Applies a command, and updates the counters.
-    fn execute(&self, writer: &mut Writer, counters: &mut Counters, command: &Command) -> Result<Reply> {
+    fn execute(
+        &self,
+        writer: &mut Writer,
+        counters: &mut Counters,
+        command: &Command,
+    ) -> Result<Reply> {
         writer.changes = 0;
         let response = match self.respond(writer, counters, command) {
             Ok(response) => Ok(response.into()),
@@ -232,10 +266,15 @@ impl Store {
         if !matches!(command, Command::Write(_)) {
             let cleanup = (counters.cleaned.0 < counters.compacted).then_some(self.now);
             // With work left over, the timer is set to the present. A timer that stayed the same would only be repeated after a pause.
-            let expiry = writer.next_expiry()?.map(|(deadline, _)| deadline.max(self.now));
+            let expiry = writer
+                .next_expiry()?
+                .map(|(deadline, _)| deadline.max(self.now));
             counters.wakeup = cleanup.or(expiry);
         }
-        let changed = writer.changed.take().map(|(lowest, highest)| (lowest.into(), highest.into()));
+        let changed = writer
+            .changed
+            .take()
+            .map(|(lowest, highest)| (lowest.into(), highest.into()));
         Ok(Reply {
             revision: counters.revision,
             changed,
@@ -244,19 +283,33 @@ impl Store {
     }
 
     /// Carries out a command, and returns its encoded response.
-    fn respond(&self, writer: &mut Writer, counters: &mut Counters, command: &Command) -> Result<Vec<u8>> {
+    fn respond(
+        &self,
+        writer: &mut Writer,
+        counters: &mut Counters,
+        command: &Command,
+    ) -> Result<Vec<u8>> {
         Ok(match *command {
             Command::Write(ref bytes) => {
-                let operation = PbTxnRequestOp::decode(&bytes[..]).ok().and_then(|it| it.request);
+                let operation = PbTxnRequestOp::decode(&bytes[..])
+                    .ok()
+                    .and_then(|it| it.request);
                 // Wrapping a transaction in a `RequestOp` may have exceeded prost's limit for nesting.
                 let response = writer.write(&operation.ok_or(Refusal::TooManyOperations)?)?;
-                PbResponseOp { response: Some(response) }.encode_to_vec()
+                PbResponseOp {
+                    response: Some(response),
+                }
+                .encode_to_vec()
             }
             Command::Compact(revision) => writer.compact(revision)?.encode_to_vec(),
-            Command::Grant(id, ttl) => writer.grant(id, ttl, counters.index, self.now)?.encode_to_vec(),
+            Command::Grant(id, ttl) => writer
+                .grant(id, ttl, counters.index, self.now)?
+                .encode_to_vec(),
             Command::Renew(id) => writer.renew(id, self.now)?.encode_to_vec(),
             Command::Revoke(id) => writer.revoke(id)?.encode_to_vec(),
-            Command::TimeToLive(id, with_keys) => writer.time_to_live(id, with_keys, self.now)?.encode_to_vec(),
+            Command::TimeToLive(id, with_keys) => writer
+                .time_to_live(id, with_keys, self.now)?
+                .encode_to_vec(),
             Command::ListLeases => writer.list_leases()?.encode_to_vec(),
             Command::Wake => {
                 counters.cleaned = writer.remove_compacted(counters.cleaned)?;
@@ -287,7 +340,8 @@ impl Storage for Store {
         }
         shared.counters.index = index;
         let open = shared.open.as_mut().expect("it was just opened");
-        let reply = open.with_dependent_mut(|_, writer| self.execute(writer, &mut shared.counters, &command));
+        let reply = open
+            .with_dependent_mut(|_, writer| self.execute(writer, &mut shared.counters, &command));
         Ok(or_exit(reply))
     }
 
@@ -352,8 +406,15 @@ impl Checkpoint for Snapshot {
 impl Snapshot {
     /// Hashes all that a client can read. Compacted versions are left out, because a member that has fetched a snapshot frees them later.
     fn hash_visible_data(&self) -> Result<u64> {
-        let Counters { revision, compacted, .. } = self.counters;
-        let (versions, records) = (self.data.open_table(VERSIONS)?, self.data.open_table(RECORDS)?);
+        let Counters {
+            revision,
+            compacted,
+            ..
+        } = self.counters;
+        let (versions, records) = (
+            self.data.open_table(VERSIONS)?,
+            self.data.open_table(RECORDS)?,
+        );
         let keys = Keys {
             versions,
             records,
@@ -380,7 +441,10 @@ impl Snapshot {
     }
 
     fn write_tables(&self, to: &mut dyn Write) -> Result<()> {
-        let (leases, records) = (self.data.open_table(LEASES)?, self.data.open_table(RECORDS)?);
+        let (leases, records) = (
+            self.data.open_table(LEASES)?,
+            self.data.open_table(RECORDS)?,
+        );
         let head = [
             self.counters.revision,
             self.counters.compacted,

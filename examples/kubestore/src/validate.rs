@@ -20,13 +20,17 @@ pub fn write(operation: &Operation) -> Result<()> {
         written_keys(&txn.success)?;
         written_keys(&txn.failure)?;
     }
-    ensure(operation.encoded_len() <= REQUEST_BYTES_MAX, Refusal::TooLarge)
+    ensure(
+        operation.encoded_len() <= REQUEST_BYTES_MAX,
+        Refusal::TooLarge,
+    )
 }
 
 /// Checks a range request.
 pub fn range(request: &PbRangeRequest) -> Result<()> {
     ensure(!request.key.is_empty(), Refusal::EmptyKey)?;
-    let is_known = SortOrder::try_from(request.sort_order).is_ok() && SortTarget::try_from(request.sort_target).is_ok();
+    let is_known = SortOrder::try_from(request.sort_order).is_ok()
+        && SortTarget::try_from(request.sort_target).is_ok();
     ensure(is_known, Refusal::InvalidSortOption)
 }
 
@@ -34,18 +38,38 @@ pub fn range(request: &PbRangeRequest) -> Result<()> {
 fn fields(operation: &Operation, limit: usize) -> Result<()> {
     match operation {
         Operation::RequestRange(request) => range(request),
-        Operation::RequestDeleteRange(request) => ensure(!request.key.is_empty(), Refusal::EmptyKey),
+        Operation::RequestDeleteRange(request) => {
+            ensure(!request.key.is_empty(), Refusal::EmptyKey)
+        }
         Operation::RequestPut(request) => {
             ensure(!request.key.is_empty(), Refusal::EmptyKey)?;
-            ensure(!request.ignore_value || request.value.is_empty(), Refusal::ValueProvided)?;
-            ensure(!request.ignore_lease || request.lease == 0, Refusal::LeaseProvided)
+            ensure(
+                !request.ignore_value || request.value.is_empty(),
+                Refusal::ValueProvided,
+            )?;
+            ensure(
+                !request.ignore_lease || request.lease == 0,
+                Refusal::LeaseProvided,
+            )
         }
         Operation::RequestTxn(txn) => {
-            let count = txn.compare.len().max(txn.success.len()).max(txn.failure.len());
+            let count = txn
+                .compare
+                .len()
+                .max(txn.success.len())
+                .max(txn.failure.len());
             ensure(count <= limit, Refusal::TooManyOperations)?;
-            ensure(txn.compare.iter().all(|it| !it.key.is_empty()), Refusal::EmptyKey)?;
+            ensure(
+                txn.compare.iter().all(|it| !it.key.is_empty()),
+                Refusal::EmptyKey,
+            )?;
             let mut inner = txn.success.iter().chain(&txn.failure);
-            inner.try_for_each(|it| fields(it.request.as_ref().ok_or(Refusal::KeyNotFound)?, limit - count))
+            inner.try_for_each(|it| {
+                fields(
+                    it.request.as_ref().ok_or(Refusal::KeyNotFound)?,
+                    limit - count,
+                )
+            })
         }
     }
 }
@@ -73,20 +97,29 @@ impl<'a> Written<'a> {
 /// Like etcd, this lets two cases pass: a deletion without an end, and a deletion in a nested transaction after the nested transaction
 /// with the put. The key then has two changes in one revision.
 fn written_keys(branch: &[PbTxnRequestOp]) -> Result<Written<'_>> {
-    let (mut written, operations) = (Written::default(), || branch.iter().filter_map(|it| it.request.as_ref()));
+    let (mut written, operations) = (Written::default(), || {
+        branch.iter().filter_map(|it| it.request.as_ref())
+    });
     for operation in operations() {
         if let Operation::RequestDeleteRange(request) = operation
             && request.range_end != [0]
         {
-            written.deletions.push(KeyRange::new(&request.key, &request.range_end));
+            written
+                .deletions
+                .push(KeyRange::new(&request.key, &request.range_end));
         }
     }
     for operation in operations() {
         if let Operation::RequestTxn(txn) = operation {
             let (success, failure) = (written_keys(&txn.success)?, written_keys(&txn.failure)?);
             // Only one of the two branches runs, so both may put the same key.
-            success.puts.union(&failure.puts).try_for_each(|key| written.put(key))?;
-            written.deletions.extend(success.deletions.into_iter().chain(failure.deletions));
+            success
+                .puts
+                .union(&failure.puts)
+                .try_for_each(|key| written.put(key))?;
+            written
+                .deletions
+                .extend(success.deletions.into_iter().chain(failure.deletions));
         }
     }
     for operation in operations() {

@@ -62,7 +62,11 @@ pub struct Stream {
 
 /// Returns the store's revision, and the changes after it.
 async fn follow(member: &Member) -> Answer<(i64, Changes<WithStorage<Store>>)> {
-    let (index, revision) = member.replica.read_indexed(|it| it.revision()).await.map_err(unavailable)?;
+    let (index, revision) = member
+        .replica
+        .read_indexed(|it| it.revision())
+        .await
+        .map_err(unavailable)?;
     Ok((revision, member.replica.changes(index)))
 }
 
@@ -130,22 +134,36 @@ impl Stream {
         Ok(())
     }
 
-    async fn on_change(&mut self, change: Result<Change<Command, Reply>, ChangesError>) -> Answer<()> {
+    async fn on_change(
+        &mut self,
+        change: Result<Change<Command, Reply>, ChangesError>,
+    ) -> Answer<()> {
         match change {
             Ok(Change {
-                reply: Reply { revision, changed, .. },
+                reply: Reply {
+                    revision, changed, ..
+                },
                 ..
             }) => {
-                for watch in self.watches.values_mut().filter(|it| it.next > self.revision) {
+                for watch in self
+                    .watches
+                    .values_mut()
+                    .filter(|it| it.next > self.revision)
+                {
                     let range = KeyRange::new(&watch.key, &watch.end);
-                    if !changed.as_ref().is_some_and(|(lowest, highest)| range.overlaps(lowest, highest)) {
+                    if !changed
+                        .as_ref()
+                        .is_some_and(|(lowest, highest)| range.overlaps(lowest, highest))
+                    {
                         watch.next = watch.next.max(revision + 1);
                     }
                 }
                 self.revision = revision;
             }
             // The watches stay where they are, and find what they have missed in the database.
-            Err(ChangesError::Behind { .. }) => (self.revision, self.changes) = follow(&self.member).await?,
+            Err(ChangesError::Behind { .. }) => {
+                (self.revision, self.changes) = follow(&self.member).await?
+            }
             Err(_) => return Err(Status::unavailable("etcdserver: server stopped")),
         }
         Ok(())
@@ -163,7 +181,12 @@ impl Stream {
         for id in behind {
             let keys = match view.take() {
                 Some(keys) => keys,
-                None => self.member.replica.peek(|it| it.view()).await.map_err(unavailable)??,
+                None => self
+                    .member
+                    .replica
+                    .peek(|it| it.view())
+                    .await
+                    .map_err(unavailable)??,
             };
             let watch = self.watches.get_mut(&id).expect("it was just listed");
             let mut response = PbWatchResponse::default();
@@ -173,8 +196,14 @@ impl Stream {
                 self.compacted.insert(id);
             } else {
                 let revisions = watch.next..=self.revision.min(keys.revision);
-                (response.events, watch.next) = keys.events(KeyRange::new(&watch.key, &watch.end), revisions, watch.with_previous)?;
-                response.events.retain(|it| !watch.filters.contains(&it.r#type));
+                (response.events, watch.next) = keys.events(
+                    KeyRange::new(&watch.key, &watch.end),
+                    revisions,
+                    watch.with_previous,
+                )?;
+                response
+                    .events
+                    .retain(|it| !watch.filters.contains(&it.r#type));
                 watch.has_had_events |= !response.events.is_empty();
             }
             // While a view exists, the database can't reuse its space. So no view is kept while the stream waits for its client.
@@ -192,7 +221,11 @@ impl Stream {
         match request.request_union {
             Some(PbWatchRequestUnion::CreateRequest(request)) => {
                 let watch = Watch {
-                    key: if request.key.is_empty() { vec![0] } else { request.key },
+                    key: if request.key.is_empty() {
+                        vec![0]
+                    } else {
+                        request.key
+                    },
                     end: request.range_end,
                     next: if request.start_revision == 0 {
                         self.revision + 1
@@ -207,7 +240,8 @@ impl Stream {
                 self.create(request.watch_id, watch).await?;
             }
             Some(PbWatchRequestUnion::CancelRequest(request))
-                if self.watches.remove(&request.watch_id).is_some() || self.compacted.remove(&request.watch_id) =>
+                if self.watches.remove(&request.watch_id).is_some()
+                    || self.compacted.remove(&request.watch_id) =>
             {
                 self.send(
                     request.watch_id,
@@ -234,7 +268,8 @@ impl Stream {
         } else if watch.next < 0 {
             Some("etcdserver: mvcc: required revision has been compacted")
         } else {
-            (id != 0 && self.watches.contains_key(&id)).then_some("mvcc: duplicate watch ID provided on the WatchStream")
+            (id != 0 && self.watches.contains_key(&id))
+                .then_some("mvcc: duplicate watch ID provided on the WatchStream")
         };
         if let Some(reason) = refusal {
             return self
@@ -271,12 +306,28 @@ impl Stream {
     /// Checks for a majority, and reports the revision to the watches that have had no events since the last interval.
     async fn on_tick(&mut self, needs_leader: bool) -> Answer<()> {
         // Only a member without a sequencer has to wait for a read, which fails unless a majority is back within the replica's timeout.
-        if needs_leader && self.member.replica.status().await.map_err(unavailable)?.sequencer.is_none() {
-            self.member.replica.read(|_| ()).await.map_err(|_| Refusal::NoLeader)?;
+        if needs_leader
+            && self
+                .member
+                .replica
+                .status()
+                .await
+                .map_err(unavailable)?
+                .sequencer
+                .is_none()
+        {
+            self.member
+                .replica
+                .read(|_| ())
+                .await
+                .map_err(|_| Refusal::NoLeader)?;
         }
         let mut idle = Vec::new();
         for (id, watch) in &mut self.watches {
-            if !std::mem::take(&mut watch.has_had_events) && watch.wants_progress && watch.next == self.revision + 1 {
+            if !std::mem::take(&mut watch.has_had_events)
+                && watch.wants_progress
+                && watch.next == self.revision + 1
+            {
                 idle.push(*id);
             }
         }

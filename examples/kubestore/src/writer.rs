@@ -4,8 +4,9 @@ use std::cmp::Ordering;
 
 use etcd_client::CompareOp;
 use etcd_client::proto::{
-    PbCompare, PbCompareTarget, PbDeleteRequest, PbDeleteResponse, PbKeyValue, PbPutRequest, PbPutResponse, PbResponseOp, PbTargetUnion,
-    PbTxnOpRequest as Operation, PbTxnOpResponse as Response, PbTxnResponse,
+    PbCompare, PbCompareTarget, PbDeleteRequest, PbDeleteResponse, PbKeyValue, PbPutRequest,
+    PbPutResponse, PbResponseOp, PbTargetUnion, PbTxnOpRequest as Operation,
+    PbTxnOpResponse as Response, PbTxnResponse,
 };
 use prost::Message;
 use redb::{ReadableTable, Table, TableDefinition, WriteTransaction};
@@ -60,7 +61,10 @@ pub struct Writer<'t> {
 
 impl<'t> Writer<'t> {
     pub fn new(transaction: &'t WriteTransaction, revision: i64, compacted: i64) -> Result<Self> {
-        let (versions, records) = (transaction.open_table(VERSIONS)?, transaction.open_table(RECORDS)?);
+        let (versions, records) = (
+            transaction.open_table(VERSIONS)?,
+            transaction.open_table(RECORDS)?,
+        );
         let keys = Keys {
             versions,
             records,
@@ -83,10 +87,13 @@ impl<'t> Writer<'t> {
     /// Appends a change to the history. The key has had the lease `old_lease` so far; 0 for none.
     pub fn append(&mut self, kv: &PbKeyValue, old_lease: i64) -> Result<()> {
         let (key, revision) = (&kv.key[..], kv.mod_revision);
-        self.keys.records.insert((revision, self.changes), &kv.encode_to_vec()[..])?;
         self.keys
-            .versions
-            .insert((key, revision, self.changes), (kv.version > 0).then_some(kv.lease))?;
+            .records
+            .insert((revision, self.changes), &kv.encode_to_vec()[..])?;
+        self.keys.versions.insert(
+            (key, revision, self.changes),
+            (kv.version > 0).then_some(kv.lease),
+        )?;
         (self.keys.revision, self.changes) = (revision, self.changes + 1);
         if kv.lease != old_lease {
             let mut leased = self.transaction.open_table(LEASED_KEYS)?;
@@ -139,12 +146,15 @@ impl<'t> Writer<'t> {
             };
             let (range, revision) = match it {
                 Operation::RequestRange(it) => (KeyRange::new(&it.key, &it.range_end), it.revision),
-                Operation::RequestDeleteRange(it) if it.prev_kv => (KeyRange::new(&it.key, &it.range_end), 0),
+                Operation::RequestDeleteRange(it) if it.prev_kv => {
+                    (KeyRange::new(&it.key, &it.range_end), 0)
+                }
                 Operation::RequestPut(it) if it.prev_kv => (KeyRange::new(&it.key, &[]), 0),
                 _ => return Ok(()),
             };
             budget = budget.checked_sub(earlier).ok_or(Refusal::ReadsTooMuch)?;
-            self.charge(range, self.keys.resolve(revision)?, &mut budget).map(drop)
+            self.charge(range, self.keys.resolve(revision)?, &mut budget)
+                .map(drop)
         })?;
         self.run(&plan)
     }
@@ -153,8 +163,14 @@ impl<'t> Writer<'t> {
     fn charge(&self, range: KeyRange, revision: i64, budget: &mut usize) -> Result<Vec<Position>> {
         let positions = self.keys.positions(range, revision)?;
         for position in &positions {
-            let bytes = self.keys.records.get(position)?.map_or(0, |it| it.value().len());
-            *budget = budget.checked_sub(RECORD_OVERHEAD + bytes).ok_or(Refusal::ReadsTooMuch)?;
+            let bytes = self
+                .keys
+                .records
+                .get(position)?
+                .map_or(0, |it| it.value().len());
+            *budget = budget
+                .checked_sub(RECORD_OVERHEAD + bytes)
+                .ok_or(Refusal::ReadsTooMuch)?;
         }
         Ok(positions)
     }
@@ -169,20 +185,29 @@ impl<'t> Writer<'t> {
             holds = holds && self.compare(compare, budget)?;
         }
         let branch = if holds { &txn.success } else { &txn.failure };
-        let branch = branch.iter().filter_map(|it| it.request.as_ref()).map(|it| self.plan(it, budget));
+        let branch = branch
+            .iter()
+            .filter_map(|it| it.request.as_ref())
+            .map(|it| self.plan(it, budget));
         Ok(Plan::Txn(holds, branch.collect::<Result<_>>()?))
     }
 
     /// Returns true if a comparison holds for all keys of its range.
     fn compare(&self, compare: &PbCompare, budget: &mut usize) -> Result<bool> {
-        let positions = self.charge(KeyRange::new(&compare.key, &compare.range_end), self.keys.revision, budget)?;
+        let positions = self.charge(
+            KeyRange::new(&compare.key, &compare.range_end),
+            self.keys.revision,
+            budget,
+        )?;
         for position in &positions {
             if !holds_for(compare, &self.keys.record(*position)?) {
                 return Ok(false);
             }
         }
         // The numbers of a missing key are zero, but it has no value that could be compared.
-        Ok(!positions.is_empty() || compare.target() != PbCompareTarget::Value && holds_for(compare, &PbKeyValue::default()))
+        Ok(!positions.is_empty()
+            || compare.target() != PbCompareTarget::Value
+                && holds_for(compare, &PbKeyValue::default()))
     }
 
     fn check_lease(&self, id: i64) -> Result<()> {
@@ -203,10 +228,18 @@ impl<'t> Writer<'t> {
 
     fn run(&mut self, plan: &Plan) -> Result<Response> {
         Ok(match plan {
-            Plan::Single(Operation::RequestRange(request)) => Response::ResponseRange(self.keys.range(request)?),
-            Plan::Single(Operation::RequestPut(request)) => Response::ResponsePut(self.put(request)?),
-            Plan::Single(Operation::RequestDeleteRange(request)) => Response::ResponseDeleteRange(self.delete(request)?),
-            Plan::Single(Operation::RequestTxn(_)) => unreachable!("a transaction has a plan of its own"),
+            Plan::Single(Operation::RequestRange(request)) => {
+                Response::ResponseRange(self.keys.range(request)?)
+            }
+            Plan::Single(Operation::RequestPut(request)) => {
+                Response::ResponsePut(self.put(request)?)
+            }
+            Plan::Single(Operation::RequestDeleteRange(request)) => {
+                Response::ResponseDeleteRange(self.delete(request)?)
+            }
+            Plan::Single(Operation::RequestTxn(_)) => {
+                unreachable!("a transaction has a plan of its own")
+            }
             Plan::Txn(succeeded, branch) => {
                 let responses = branch.iter().map(|it| {
                     Ok(PbResponseOp {
@@ -225,7 +258,10 @@ impl<'t> Writer<'t> {
     }
 
     fn put(&mut self, request: &PbPutRequest) -> Result<PbPutResponse> {
-        let (revision, previous) = (self.next_revision(), self.keys.get(&request.key, self.keys.revision)?);
+        let (revision, previous) = (
+            self.next_revision(),
+            self.keys.get(&request.key, self.keys.revision)?,
+        );
         let missing = PbKeyValue {
             create_revision: revision,
             ..Default::default()
@@ -236,8 +272,17 @@ impl<'t> Writer<'t> {
             create_revision: old.create_revision,
             mod_revision: revision,
             version: old.version + 1,
-            value: if request.ignore_value { &old.value } else { &request.value }.clone(),
-            lease: if request.ignore_lease { old.lease } else { request.lease },
+            value: if request.ignore_value {
+                &old.value
+            } else {
+                &request.value
+            }
+            .clone(),
+            lease: if request.ignore_lease {
+                old.lease
+            } else {
+                request.lease
+            },
         };
         self.append(&kv, old.lease)?;
         Ok(PbPutResponse {
@@ -247,9 +292,10 @@ impl<'t> Writer<'t> {
     }
 
     fn delete(&mut self, request: &PbDeleteRequest) -> Result<PbDeleteResponse> {
-        let positions = self
-            .keys
-            .positions(KeyRange::new(&request.key, &request.range_end), self.keys.revision)?;
+        let positions = self.keys.positions(
+            KeyRange::new(&request.key, &request.range_end),
+            self.keys.revision,
+        )?;
         let mut prev_kvs = Vec::new();
         for position in &positions {
             let old = self.keys.record(*position)?;
@@ -275,16 +321,25 @@ impl<'t> Writer<'t> {
     pub fn remove_compacted(&mut self, from: Position) -> Result<Position> {
         let (mut next, end) = (from, (self.keys.compacted, 0));
         for _ in 0..RECORDS_PER_STEP {
-            let first = self.keys.records.range(next..)?.next().transpose()?.map(|it| it.0.value());
+            let first = self
+                .keys
+                .records
+                .range(next..)?
+                .next()
+                .transpose()?
+                .map(|it| it.0.value());
             let Some((revision, number)) = first.filter(|it| *it < end) else {
                 return Ok(next.max(end));
             };
             // A value makes the earlier versions of its key needless. A deletion is needless itself, too.
             let kv = self.keys.record((revision, number))?;
-            let needless = (&kv.key[..], 0, 0)..(&kv.key[..], revision, number + u32::from(kv.version == 0));
+            let needless =
+                (&kv.key[..], 0, 0)..(&kv.key[..], revision, number + u32::from(kv.version == 0));
             for version in self.keys.versions.extract_if(needless, |_, _| true)? {
                 let (version, _) = version?;
-                self.keys.records.remove((version.value().1, version.value().2))?;
+                self.keys
+                    .records
+                    .remove((version.value().1, version.value().2))?;
             }
             next = (revision, number + 1);
         }
@@ -295,11 +350,17 @@ impl<'t> Writer<'t> {
 /// Returns true if a comparison holds for one key. An operand that doesn't belong to the target counts as zero or as empty.
 fn holds_for(compare: &PbCompare, kv: &PbKeyValue) -> bool {
     let order = match (compare.target(), &compare.target_union) {
-        (PbCompareTarget::Version, Some(PbTargetUnion::Version(operand))) => kv.version.cmp(operand),
+        (PbCompareTarget::Version, Some(PbTargetUnion::Version(operand))) => {
+            kv.version.cmp(operand)
+        }
         (PbCompareTarget::Version, _) => kv.version.cmp(&0),
-        (PbCompareTarget::Create, Some(PbTargetUnion::CreateRevision(operand))) => kv.create_revision.cmp(operand),
+        (PbCompareTarget::Create, Some(PbTargetUnion::CreateRevision(operand))) => {
+            kv.create_revision.cmp(operand)
+        }
         (PbCompareTarget::Create, _) => kv.create_revision.cmp(&0),
-        (PbCompareTarget::Mod, Some(PbTargetUnion::ModRevision(operand))) => kv.mod_revision.cmp(operand),
+        (PbCompareTarget::Mod, Some(PbTargetUnion::ModRevision(operand))) => {
+            kv.mod_revision.cmp(operand)
+        }
         (PbCompareTarget::Mod, _) => kv.mod_revision.cmp(&0),
         (PbCompareTarget::Lease, Some(PbTargetUnion::Lease(operand))) => kv.lease.cmp(operand),
         (PbCompareTarget::Lease, _) => kv.lease.cmp(&0),

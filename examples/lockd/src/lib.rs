@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright::replica::ApplyError;
+use ringwright::replica::{ApplyError, Earlier};
 use ringwright::{ClusterError, Node, Replica, State};
 use serde::{Deserialize, Serialize};
 
@@ -50,6 +50,13 @@ impl State for Locks {
     type Command = Command;
     /// The new session, the lock's token, or another number that only rises.
     type Reply = Result<u64, Denied>;
+
+    const VERSION: u32 = if cfg!(feature = "next-release") { 1 } else { 0 };
+
+    fn migrate(earlier: Earlier<'_>) -> std::io::Result<Self> {
+        // Both versions have the same fields. A real release would convert the earlier fields here.
+        earlier.read()
+    }
 
     fn set_time(&mut self, now: Duration) {
         self.now = now;

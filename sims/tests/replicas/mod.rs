@@ -8,6 +8,7 @@ mod damage;
 mod divergence;
 mod formats;
 mod handles;
+mod health;
 mod identity;
 mod lifecycle;
 mod own_resources;

@@ -58,7 +58,7 @@ fn a_host_that_is_cut_off_stops_its_service_and_lives() {
     let waited = until_moved(c.isolate(&[1]));
     assert!((seconds(19)..seconds(23)).contains(&waited), "{waited:?}");
     c.pass(seconds(60)).heal().until("whole", Step::is_whole);
-    assert_eq!(resets(&c), []);
+    assert_eq!(resets(&c), [0; 0]);
     assert_eq!(c.manager(1).warnings(), [""; 0]);
 }
 
@@ -122,7 +122,7 @@ fn an_outage_of_the_whole_network_resets_nobody() {
         c.isolate(&[1]).isolate(&[2]).pass(seconds(outage)).heal();
         c.pass(seconds(20))
             .until("running", |c| c.is_whole() && c.holders("web").len() == 1);
-        assert_eq!(resets(&c), [], "{outage} s");
+        assert_eq!(resets(&c), [0; 0], "{outage} s");
     }
 }
 
@@ -135,7 +135,7 @@ fn a_restart_or_an_orderly_stop_resets_nobody() {
         c.leave(id).until("gone", |c| is_down(c, id));
     }
     c.pass(seconds(60));
-    assert_eq!(resets(&c), []);
+    assert_eq!(resets(&c), [0; 0]);
 }
 
 /// The node's host goes on running the service, so the others must not assume that its watchdog has reset it.

@@ -38,7 +38,7 @@ impl Control {
     }
 
     /// Sends a request and waits for its single answer.
-    pub fn ask<T: DeserializeOwned>(&self, request: &Request) -> Result<T, Failure> {
+    pub fn ask<T: DeserializeOwned>(&self, request: &impl Serialize) -> Result<T, Failure> {
         let mut connection = self.connect(request)?;
         connection.answer()?.ok_or_else(|| connection.hung_up())
     }
@@ -83,7 +83,7 @@ impl Control {
     }
 
     /// Sends a request and returns the open connection. Use this if the request has several answers, or more input follows.
-    pub fn connect(&self, request: &Request) -> Result<Connection, Failure> {
+    pub fn connect(&self, request: &impl Serialize) -> Result<Connection, Failure> {
         let stream =
             UnixStream::connect(&self.path).map_err(|error| connect_error(&self.path, &error))?;
         let connection = Connection {
@@ -96,6 +96,11 @@ impl Control {
 }
 
 impl Connection {
+    /// Waits until an answer begins to arrive, or the connection ends. Returns false if that takes longer than `limit`.
+    pub fn is_answered_within(&mut self, limit: Duration) -> bool {
+        self.input.get_ref().set_read_timeout(Some(limit)).is_ok() && self.input.fill_buf().is_ok()
+    }
+
     /// Sends a line of JSON.
     pub fn send(&self, value: &impl Serialize) -> Result<(), Failure> {
         let mut line = serde_json::to_vec(value).map_err(Failure::new)?;

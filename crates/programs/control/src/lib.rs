@@ -15,6 +15,7 @@ use std::env;
 use std::path::PathBuf;
 
 use nix::unistd::geteuid;
+pub use ringwright_runtime::control::Answer;
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of simultaneous clients. The remaining file descriptors are for leases, stores and agents.
@@ -107,16 +108,6 @@ impl Request {
             Self::Watch { .. } | Self::Send { .. } | Self::ResourceEvents
         )
     }
-}
-
-/// The answer to a request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Answer<T> {
-    /// The request has succeeded, with this result.
-    Ok(T),
-    /// The request has failed, with this message. For a call that corosync also has, the message is only the name of corosync's error code.
-    Error(String),
 }
 
 /// Pacemaker commands that agents call. `ringwright` implements them when called by these names.

@@ -6,12 +6,12 @@ use std::io;
 use bytes::Bytes;
 use ringwright_control::report::Payload;
 use ringwright_control::{Answer, REQUEST_MAX};
+use ringwright_runtime::control::{Client, error};
 use ringwright_runtime::{GroupSender, GroupSession, NodeHandle, SessionEnded};
 use ringwright_stack::{GroupName, group};
 use tokio::sync::mpsc;
 
 use crate::answers::ring::group_event;
-use crate::client::{Client, error};
 
 /// The most messages that are read from the client before the ring has accepted them. Beyond that, the client has to wait.
 const READ_AHEAD: usize = 16;

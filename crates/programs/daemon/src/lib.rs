@@ -9,7 +9,7 @@
 mod answers;
 mod attributes;
 mod blocking;
-mod client;
+
 mod commands;
 mod conf;
 mod crypto_keys;
@@ -131,7 +131,7 @@ async fn start(options: &Options) -> Result<Ended, Failure> {
     scheduling::apply(config.scheduling);
     descriptors::raise_limit();
     let _lock = lock::take(&options.control)?;
-    let listener = server::listen(&options.control).map_err(|error| {
+    let listener = ringwright_runtime::control::listen(&options.control).map_err(|error| {
         let path = options.control.display();
         Failure::with_status(status::FATAL, format!("control socket {path}: {error}"))
     })?;

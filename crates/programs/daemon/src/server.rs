@@ -5,16 +5,16 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::fs;
+
 use std::io;
-use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+
 use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright_control::report::{CmapEntry, Dropped, Status};
 use ringwright_control::resources::{Change, DescribedEvent, ResourceEvent, Resources};
 use ringwright_control::{Answer, CLIENTS_MAX, REQUEST_MAX, Request, STREAMING_CLIENTS_MAX};
+use ringwright_runtime::control::{Client, error};
 use ringwright_runtime::{NodeHandle, RequestError};
 use ringwright_stack::manager::{self, ChangeError, Manager};
 use ringwright_stack::{GroupName, QuorumCall, Rejected};
@@ -27,7 +27,7 @@ use tracing::{debug, info, warn};
 
 use crate::answers::{resources, ring, stats};
 use crate::attributes::{Attributes, SetRequest};
-use crate::client::{Client, error};
+
 use crate::conf::POLL_INTERVAL;
 use crate::crypto_keys;
 use crate::ipc_clients::IpcClients;
@@ -67,17 +67,6 @@ pub(crate) struct Daemon {
     streaming_clients: Rc<()>,
     /// Notified when the resources have stopped ahead of the daemon's own stop.
     pub(crate) resources_stopped: Notify,
-}
-
-/// Binds the control socket, replacing an existing one. The caller must ensure that no other daemon is listening.
-pub(crate) fn listen(path: &Path) -> io::Result<UnixListener> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let listener = UnixListener::bind(path)?;
-    fs::set_permissions(path, fs::Permissions::from_mode(0o600))?;
-    Ok(listener)
 }
 
 /// Refuses every client with the reason `why` while the daemon has no node. Never returns.

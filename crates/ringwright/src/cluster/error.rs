@@ -43,6 +43,7 @@ impl ClusterError {
     pub(super) fn of_registry(error: ApplyError) -> Self {
         match error {
             ApplyError::Unavailable(waiting) => Self::Unavailable(waiting),
+            ApplyError::Overloaded => Self::Unavailable(Waiting::default()),
             ApplyError::Unknown(waiting) => Self::Unknown(waiting),
             ApplyError::Ended(why) => Self::Ended(why),
             ApplyError::Refused(why) => Self::Refused(why),

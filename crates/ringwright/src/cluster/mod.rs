@@ -47,7 +47,7 @@ const NAME: &str = "ringwright.cluster";
 #[derive(Debug)]
 pub(crate) struct Handle {
     /// The replica that holds the registry. Commands that change peers or hand over a leadership go to it.
-    registry: replica::Handle,
+    pub(crate) registry: replica::Handle,
     /// The channels through which the event loop publishes the cluster's state.
     published: PublishedChannels,
     /// The program's leaderships and assignments.
@@ -201,6 +201,14 @@ impl Node {
         Ok(())
     }
 
+    /// Returns false if this replica doesn't exist, and the cluster is known to have no room for another replica.
+    pub(crate) fn has_room_for_replica(&self, name: &str) -> bool {
+        self.cluster.get().is_none_or(|cluster| {
+            let view = cluster.published.view.borrow();
+            !view.registry.replicas().is_full() || view.registry.replicas().get(name).is_some()
+        })
+    }
+
     /// Returns the histories of the deleted replicas with this name, as far as this node knows.
     pub(crate) fn deleted_histories(&self, name: &str) -> Vec<u64> {
         let Some(cluster) = self.cluster.get() else {
@@ -217,7 +225,7 @@ impl Node {
     }
 
     /// Waits until the program can see the effects of all earlier requests.
-    async fn flush(&self) {
+    pub(crate) async fn flush(&self) {
         let (sender, flushed) = oneshot::channel();
         self.coordinate(CoordinationRequest::Flush(sender));
         // The event loop answers by dropping the sender.

@@ -50,6 +50,7 @@ impl Callers {
             let result = match answer {
                 Answer::Reply(reply) => Ok(reply),
                 Answer::Panicked => Err(ApplyError::Panicked),
+                Answer::Overloaded => Err(ApplyError::Overloaded),
                 Answer::Deposed => Err(ApplyError::Deposed),
                 Answer::RequestExpired => Err(ApplyError::RequestExpired),
                 Answer::RequestReused => Err(ApplyError::RequestReused),

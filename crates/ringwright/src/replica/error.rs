@@ -67,6 +67,10 @@ pub enum ApplyError {
     /// No majority of the voters was available in time. The command was not applied, and never will be.
     #[error("timeout: nothing was changed{0}")]
     Unavailable(Waiting),
+    /// Commands arrive faster than the replica can store or apply them, so this command was refused at once. It was not applied, and never
+    /// will be. Try again after a pause.
+    #[error("the replica is overloaded: nothing was changed")]
+    Overloaded,
     /// The reply timed out. The command may have been applied, or may be later.
     #[error("timeout: the command may have been applied, or may be later{0}")]
     Unknown(Waiting),
@@ -106,6 +110,7 @@ impl ApplyError {
     pub fn effect(&self) -> Effect {
         match self {
             Self::Unavailable(_)
+            | Self::Overloaded
             | Self::Panicked
             | Self::Deposed
             | Self::RequestReused

@@ -1,30 +1,31 @@
 //! The part of a [`Replica`](super::Replica) that doesn't depend on the type of its state. It starts the replica, and sends the program's
 //! requests to the node's event loop.
 
-use std::collections::BTreeSet;
-use std::io;
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::Deref;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use ringwright_cluster::Registry;
-use ringwright_replica::{Condition, Identity, Status};
+use ringwright_replica::{Condition, Identity};
 use ringwright_runtime::{BoxFuture, RequestError, watch};
 use ringwright_stack::coordination::{Input, Open, ReplicaId, group_name};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::callers::{Caller, Callers};
 use super::changes::History;
 use super::error::{ApplyError, OpenError};
 use super::hosted::{Description, HandleChannels, HostedReplica};
 use super::jobs::Files;
-use super::message::{BackupRequest, ForcedVoters, Mailbox, Message, Query};
+use super::message::{Mailbox, Message};
 use super::open;
+use super::remote::Remote;
 use super::state::{Applier, DynMachine, RegistryState};
+
 use super::worker::Worker;
-use crate::error::Ended;
 use crate::{ClusterError, CoordinationRequest, Node, Refusal};
 
 /// Backpressure: at most 4 MiB of a process's commands are uncommitted at a time, and `apply` waits beyond that. A command counts as at
@@ -128,6 +129,7 @@ impl PreparedReplica {
             Ok(opened) => opened.map_err(|why| OpenError::of_node(RequestError::Rejected(why)))?,
             Err(_) => return Err(OpenError::Cluster(ClusterError::Ended(node.ended().await))),
         }
+        node.replicas.insert(handle.remote.clone());
         handle.node = Some(node);
         Ok(Arc::new(handle))
     }
@@ -153,18 +155,18 @@ impl PreparedReplica {
         let (name, opened) = (self.name, self.opened);
         let history = watch::Sender::new(History::new(opened.index(), self.history_bytes));
         let config = opened.config(node.me(), voters);
-        let (queue, callers) = (node.coordination.clone(), Callers::default());
-        let (mailbox, claim, changes) = (
-            Mailbox { id, queue },
-            Arc::new(self.claim),
-            watch::Sender::default(),
-        );
+        let (queue, meters) = (node.coordination.clone(), Arc::default());
+        let (mailbox, claim) = (Mailbox { id, queue, meters }, Arc::new(self.claim));
+        let (callers, changes) = (Callers::default(), watch::Sender::default());
         let handle = Handle {
-            name: name.clone(),
-            mailbox: mailbox.clone(),
+            remote: Remote {
+                name: name.clone(),
+                mailbox: mailbox.clone(),
+                end: Arc::default(),
+            },
+            waiting: Mutex::default(),
             changes: changes.subscribe(),
             history: history.subscribe(),
-            end: Arc::default(),
             node: None,
             claim,
             in_flight: Arc::new(Semaphore::new(IN_FLIGHT_KIB_MAX as usize)),
@@ -193,6 +195,7 @@ impl PreparedReplica {
         let files = Files::new(
             shown.clone(),
             mailbox.clone(),
+            node.replicas.threads_for(id),
             opened.file,
             whole,
             opened.snapshots,
@@ -221,22 +224,21 @@ impl PreparedReplica {
 
 /// The untyped handle to a replica. Dropping it closes the replica, unless the replica is the registry.
 pub(crate) struct Handle {
-    /// The replica's name.
-    pub(super) name: String,
     /// Sends requests to the replica on the node's thread.
-    mailbox: Mailbox,
+    remote: Remote,
     /// The index of the last command that this node's copy has applied.
     pub(super) changes: watch::Receiver<u64>,
     /// The latest changes of this node's copy.
     pub(super) history: watch::Receiver<History>,
-    /// Why the replica has ended.
-    end: Arc<OnceLock<Ended>>,
+
     /// Keeps the node running; `None` for the registry, whose handle belongs to the node.
     node: Option<Node>,
     /// Keeps other replicas from opening the same files.
     claim: Arc<open::InUseLock>,
     /// The permits for commands in flight, one for each KiB of [`IN_FLIGHT_KIB_MAX`].
     in_flight: Arc<Semaphore>,
+    /// When each command that waits for a permit began to wait, oldest first. A command that has stopped waiting has dropped its time.
+    waiting: Mutex<VecDeque<Weak<Instant>>>,
     /// The timeout of commands and reads.
     timeout: Duration,
 }
@@ -247,8 +249,19 @@ impl std::fmt::Debug for Handle {
     }
 }
 
+impl Deref for Handle {
+    type Target = Remote;
+
+    fn deref(&self) -> &Remote {
+        &self.remote
+    }
+}
+
 impl Drop for Handle {
     fn drop(&mut self) {
+        if let Some(node) = &self.node {
+            node.replicas.remove(&self.remote);
+        }
         // The registry stays open until the node ends, because it has to tell the other nodes that this node is leaving.
         if self.mailbox.id != ReplicaId::REGISTRY {
             self.mailbox.send(Message::Close);
@@ -263,7 +276,7 @@ impl Handle {
         command: Vec<u8>,
         condition: Option<Condition>,
     ) -> BoxFuture<'_, Result<Vec<u8>, ApplyError>> {
-        Box::pin(async move {
+        let issue = async move {
             let share = u32::try_from(command.len() >> 10)
                 .map_or(IN_FLIGHT_KIB_MAX, |it| it.clamp(1, IN_FLIGHT_KIB_MAX));
             let permit = match self.in_flight.clone().try_acquire_many_owned(share) {
@@ -277,11 +290,37 @@ impl Handle {
             };
             self.ask(|reply| Message::Command(command, condition, caller(reply)))
                 .await?
+        };
+        Box::pin(async move {
+            let began = Instant::now();
+            let result = issue.await;
+            self.mailbox
+                .meters
+                .on_command(began.elapsed(), result.as_ref().err());
+            result
         })
+    }
+
+    /// Notes that a command waits for a permit. Returns false instead if an earlier command has waited for a tenth of the timeout.
+    fn join_queue(&self, since: &Arc<Instant>) -> bool {
+        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        while waiting.pop_front_if(|it| it.strong_count() == 0).is_some() {}
+        let has_room = waiting
+            .front()
+            .and_then(Weak::upgrade)
+            .is_none_or(|first| **since - *first < self.timeout / 10);
+        waiting.extend(has_room.then(|| Arc::downgrade(since)));
+        has_room
     }
 
     /// Waits until `share` KiB more may be in flight, or until the timeout.
     async fn wait_for_permit(&self, share: u32) -> Result<OwnedSemaphorePermit, ApplyError> {
+        let since = Arc::new(Instant::now());
+        if !self.join_queue(&since) {
+            // A caller that tries again at once must not keep its thread from the commands that are under way.
+            sleep(Duration::from_millis(1)).await;
+            return Err(ApplyError::Overloaded);
+        }
         match timeout(
             self.timeout,
             self.in_flight.clone().acquire_many_owned(share),
@@ -291,84 +330,5 @@ impl Handle {
             Ok(Ok(permit)) => Ok(permit),
             _ => Err(ApplyError::Unavailable(self.status().await?.into())),
         }
-    }
-
-    /// Asks the replica to call `query` with the state. If the replica has ended, `query` is dropped.
-    pub(super) fn query(&self, query: Query, linearizable: bool) {
-        self.mailbox.send(if linearizable {
-            Message::Read(query)
-        } else {
-            Message::Peek(query)
-        });
-    }
-
-    /// Adds a voter if `votes` is true, and otherwise removes it.
-    pub(super) fn change_voter(
-        &self,
-        node: u32,
-        votes: bool,
-    ) -> BoxFuture<'_, Result<(), ApplyError>> {
-        Box::pin(async move {
-            self.ask(|reply| Message::ChangeVoter(node, votes, reply))
-                .await?
-        })
-    }
-
-    /// Forces the replica to continue with these voters. Returns the number of commands that they have, and the former voters that are shut
-    /// out.
-    pub(crate) fn force(
-        &self,
-        voters: BTreeSet<u32>,
-    ) -> BoxFuture<'_, Result<ForcedVoters, ApplyError>> {
-        Box::pin(async move { self.ask(|reply| Message::Force(voters, reply)).await? })
-    }
-
-    /// Has the command with this index skipped.
-    pub(super) async fn skip(&self, index: u64) -> Result<(), ApplyError> {
-        self.ask(|reply| Message::Skip(index, reply)).await??;
-        tracing::warn!(
-            "replica {} has skipped command {index}, as the program has asked",
-            self.name
-        );
-        Ok(())
-    }
-
-    pub(super) fn trust(&self) {
-        self.mailbox.send(Message::Trust);
-    }
-
-    /// Writes a backup that reaches at least the index `least`, and returns the index of its last command.
-    pub(super) fn backup(&self, path: PathBuf, least: u64) -> BoxFuture<'_, io::Result<u64>> {
-        Box::pin(async move {
-            self.ask(|reply| Message::Backup(BackupRequest { path, least, reply }))
-                .await
-                .map_err(io::Error::other)?
-        })
-    }
-
-    pub(crate) fn status(&self) -> BoxFuture<'_, Result<Status, ApplyError>> {
-        Box::pin(self.ask(Message::Status))
-    }
-
-    /// Sends a request that carries a reply channel, and waits for the reply.
-    async fn ask<T>(
-        &self,
-        request: impl FnOnce(oneshot::Sender<T>) -> Message,
-    ) -> Result<T, ApplyError> {
-        let (reply, answer) = oneshot::channel();
-        self.mailbox.send(request(reply));
-        answer
-            .await
-            .map_err(|_| ApplyError::Ended(self.why_ended()))
-    }
-
-    /// Returns why the replica has ended; `None` while it runs.
-    pub(crate) fn end(&self) -> Option<Ended> {
-        self.end.get().cloned()
-    }
-
-    /// Returns the reason to report when a reply channel was closed without a reply.
-    pub(crate) fn why_ended(&self) -> Ended {
-        self.end().unwrap_or(Ended::with_node())
     }
 }

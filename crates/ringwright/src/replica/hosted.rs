@@ -23,10 +23,11 @@ use tracing::{error, info, warn};
 use super::callers::{Caller, Callers, Reply};
 use super::deletion;
 use super::error::ApplyError;
-use super::jobs::{Files, SnapshotThread};
+use super::jobs::Files;
 use super::message::{ForcedVoters, JobResult, Mailbox, Message, Query};
 use super::open::{self, InUseLock};
 use super::state::RegistryState;
+use super::threads::SnapshotJobs;
 use super::worker::Work;
 use crate::error::{Ended, Refusal, Waiting, list};
 
@@ -34,8 +35,8 @@ use crate::error::{Ended, Refusal, Waiting, list};
 enum Call {
     /// Queries that arrived in the same turn of the event loop, and whether they are linearizable.
     Queries(Vec<Query>, bool),
-    /// A call that adds or removes a voter, or skips a command.
-    Change(Reply<()>),
+    /// A call that adds or removes a voter, skips a command, or only waits for a read barrier.
+    Plain(Reply<()>),
     /// A call of `force`.
     Force(Reply<ForcedVoters>),
 }
@@ -92,7 +93,7 @@ pub(crate) struct HostedReplica {
     /// The queue of the task that owns the program's state; `None` for the registry, whose state the sans-IO node keeps.
     worker: Option<mpsc::UnboundedSender<Work>>,
     /// Makes and loads the registry's snapshots.
-    thread: SnapshotThread,
+    thread: SnapshotJobs,
     /// The callers that wait for replies to their commands.
     callers: Callers,
     /// The requests that haven't been passed to the sans-IO node yet.
@@ -135,12 +136,13 @@ impl HostedReplica {
         Self {
             name,
             mailbox,
+            thread: SnapshotJobs::new(files.threads.clone()),
             files,
             description,
             deleted: None,
             version: None,
             worker,
-            thread: SnapshotThread::default(),
+
             callers,
             gathered: GatheredRequests::default(),
             calls: VecMap::new(),
@@ -170,6 +172,16 @@ impl HostedReplica {
         let id = self.mailbox.id;
         let mut tell = |input| inputs.push_back(Input::Replica(id, input));
         match message {
+            Message::Command(.., caller)
+                if core
+                    .replica(id)
+                    .is_some_and(|it| it.room() <= self.gathered.commands.len()) =>
+            {
+                // The caller may be gone.
+                let _ = caller.reply.map(|it| it.send(Err(ApplyError::Overloaded)));
+            }
+            Message::Barrier(reply) => tell(ReplicaInput::Read(self.add_call(Call::Plain(reply)))),
+            Message::Compare => tell(ReplicaInput::Compare),
             Message::Command(payload, condition, caller) => {
                 self.gathered.commands.push((payload, condition));
                 self.gathered.callers.push(caller);
@@ -177,7 +189,7 @@ impl HostedReplica {
             Message::Read(query) => self.gathered.reads.push(query),
             Message::Peek(query) => self.gathered.peeks.push(query),
             Message::ChangeVoter(node, votes, reply) => {
-                let call = self.add_call(Call::Change(reply));
+                let call = self.add_call(Call::Plain(reply));
                 tell(ReplicaInput::ChangeVoter { call, node, votes });
             }
             Message::Force(voters, reply) => {
@@ -185,7 +197,7 @@ impl HostedReplica {
                 tell(ReplicaInput::Force { call, voters });
             }
             Message::Skip(index, reply) => {
-                let call = self.add_call(Call::Change(reply));
+                let call = self.add_call(Call::Plain(reply));
                 tell(ReplicaInput::Skip { call, index });
             }
             Message::Trust => tell(ReplicaInput::Trust),
@@ -272,6 +284,8 @@ impl HostedReplica {
                 self.send_work(Work::Load(self.files.load(file, commands)));
             }
             Output::Load { file, commands } => self.load_registry(file, commands),
+            Output::WriteArchive { offset, bytes } => self.files.write_archive(offset, bytes),
+            Output::ReadArchive(part) => self.files.read_archive(part),
             Output::ReadPart(part) => self.files.read_part(part),
             Output::WritePart {
                 file,
@@ -279,11 +293,14 @@ impl HostedReplica {
                 bytes,
             } => self.files.write_part(file, offset, bytes),
             Output::Answer { number, answer } => self.callers.answer([(number, answer)]),
-            Output::Read(call) => {
-                if let Some(Call::Queries(queries, is_linearizable)) = self.calls.remove(&call) {
+            Output::Read(call) => match self.calls.remove(&call) {
+                Some(Call::Queries(queries, is_linearizable)) => {
                     self.send_work(Work::Queries(queries, is_linearizable));
                 }
-            }
+                // The caller may be gone.
+                Some(Call::Plain(reply)) => drop(reply.send(Ok(()))),
+                Some(Call::Force(_)) | None => {}
+            },
             Output::Voters(voters) => self.log_voters(voters),
             // The registry has no worker. Its commands only fail if they can't be decoded.
             Output::Failed(command, _) if self.has_unknown_command || self.worker.is_none() => {
@@ -313,7 +330,6 @@ impl HostedReplica {
             | Output::Unrelated(_) => {
                 self.log_problem(&output);
             }
-            Output::Send { .. } => unreachable!("the node sends datagrams itself"),
         }
         Continue(())
     }
@@ -421,6 +437,16 @@ impl HostedReplica {
                 self.tell_observer(observer::Event::ReplicaReady);
             }
             Report::Serves(false) => info!("{} pauses commands", self.name),
+            Report::Trouble(Some(why)) => warn!("{} isn't ready: {why}", self.name),
+            Report::Trouble(None) => info!("{} keeps up again", self.name),
+            Report::Unfit(true) => warn!(
+                "{} is behind other nodes, so this node owns no leadership or shard for now",
+                self.name
+            ),
+            Report::Unfit(false) => info!(
+                "{} lets this node own leaderships and shards again",
+                self.name
+            ),
             Report::Unavailable => {
                 let waiting = self.waiting_reason(core);
                 warn!("{} takes no commands{waiting}", self.name);
@@ -503,7 +529,7 @@ impl HostedReplica {
         // The caller may be gone.
         match (self.calls.remove(&call), result) {
             (Some(Call::Force(reply)), result) => drop(reply.send(result)),
-            (Some(Call::Change(reply)), result) => drop(reply.send(result.map(drop))),
+            (Some(Call::Plain(reply)), result) => drop(reply.send(result.map(drop))),
             (Some(Call::Queries(queries, _)), Err(error)) => {
                 for query in queries {
                     query(Err(error.clone()));

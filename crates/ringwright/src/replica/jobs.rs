@@ -4,25 +4,26 @@
 //! Each job reports its result to the replica as a [`JobResult`] message.
 
 use std::io::{self, Write};
-use std::panic::AssertUnwindSafe;
+
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_replica::format::FileKind;
 use ringwright_replica::format::backup::Manifest;
-use ringwright_replica::{Compaction, Part, Record, Replica, SnapshotFile as Id};
-use ringwright_runtime::{files, host, observer};
+use ringwright_replica::{ArchivePart, Compaction, Part, Record, Replica, SnapshotFile as Id};
+use ringwright_runtime::{files, host};
 use ringwright_stack::coordination::ReplicaInput;
-use tokio::sync::oneshot;
+use tokio::time::Instant;
 use tracing::{error, info, warn};
 
 use super::backup;
 use super::log::LogFile;
-use super::message::{BackupRequest, JobResult, Mailbox, Message, Unsaved};
+use super::message::{BackupRequest, JobResult, Mailbox, Unsaved};
 use super::snapshots::{Slot, Snapshots, Writer};
 use super::state::{DynMachine, Job};
+use super::threads::{FileJob, Threads};
 use crate::error::Ended;
 
 /// If a state's last snapshot had at most this many bytes, the state itself is encoded for the next snapshot. That is faster than
@@ -30,93 +31,6 @@ use crate::error::Ended;
 const SMALL_STATE_BYTES: u64 = 1 << 20;
 /// Time between attempts to store the log after an error.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-
-/// A closure for another thread.
-type Call = Box<dyn FnOnce() + Send>;
-/// A job for another thread, which may return a result for the replica.
-pub(super) type FileJob = Box<dyn FnOnce() -> Option<JobResult> + Send>;
-
-fn panicked() -> Ended {
-    Ended::Failed("the work on a file or a snapshot has panicked".into())
-}
-
-/// Runs a job, and returns the message that reports its end.
-fn finish(job: FileJob) -> Option<Message> {
-    match observer::catch_panic(AssertUnwindSafe(job)) {
-        Ok(done) => done.map(|done| Message::Done(Box::new(done))),
-        Err(_) => Some(Message::Stop(panicked())),
-    }
-}
-
-/// Returns a closure that runs a job, and sends its result to a replica.
-fn job_with_report(mailbox: Mailbox, job: FileJob) -> Call {
-    Box::new(move || {
-        if let Some(message) = finish(job) {
-            mailbox.send(message);
-        }
-    })
-}
-
-/// Runs a job that waits for the disk, and reports its end to a replica.
-fn spawn(mailbox: &Mailbox, job: FileJob) {
-    let mailbox = mailbox.clone();
-    if host::simulated().is_none() {
-        tokio::task::spawn_blocking(job_with_report(mailbox, job));
-        return;
-    }
-    host::spawn(async move {
-        if let Ok(Some(message)) = host::on_disk(|| finish(job)).await {
-            mailbox.send(message);
-        }
-    });
-}
-
-/// The thread for the jobs that build a state in memory. It starts with the first job.
-///
-/// All such jobs of a replica run on one thread, because the allocator keeps freed memory separately for each thread, and a state may be
-/// large.
-#[derive(Clone, Default)]
-pub(super) struct SnapshotThread(Arc<Mutex<Option<mpsc::Sender<Call>>>>);
-
-impl SnapshotThread {
-    /// Returns the thread's queue; `None` in a simulation, or if no thread can be started.
-    fn sender(&self) -> Option<mpsc::Sender<Call>> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.is_none() && host::simulated().is_none() {
-            let (sender, calls) = mpsc::channel::<Call>();
-            let thread = std::thread::Builder::new().name("snapshots".into());
-            let started = thread.spawn(|| calls.into_iter().for_each(|call| call()));
-            *known = started.ok().map(|_| sender);
-        }
-        known.clone()
-    }
-
-    /// Runs a job, and reports its end to a replica.
-    pub(super) fn run(&self, mailbox: &Mailbox, job: FileJob) {
-        let Some(thread) = self.sender() else {
-            return spawn(mailbox, job);
-        };
-        // The thread runs as long as it has a sender.
-        let _ = thread.send(job_with_report(mailbox.clone(), job));
-    }
-
-    /// Runs a job, and returns its result.
-    pub(super) async fn result<T: Send + 'static>(
-        &self,
-        job: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Ended> {
-        let job = || observer::catch_panic(AssertUnwindSafe(job)).ok();
-        let result = if let Some(thread) = self.sender() {
-            let (done, result) = oneshot::channel();
-            // The thread runs as long as it has a sender, and the caller may be gone.
-            let _ = thread.send(Box::new(|| drop(done.send(job()))));
-            result.await.ok()
-        } else {
-            host::on_disk(job).await.ok()
-        };
-        result.flatten().ok_or_else(panicked)
-    }
-}
 
 /// A snapshot that is about to be made.
 pub(super) struct Snapshot {
@@ -300,6 +214,12 @@ pub(super) struct Files {
     name: String,
     /// Receives the results of the jobs.
     mailbox: Mailbox,
+    /// The threads on which the jobs run.
+    pub(super) threads: Threads,
+    /// When the last write of the log began.
+    write_began: Instant,
+    /// The slot of the archive of old entries, while other nodes need those.
+    archive: Option<Arc<Slot>>,
     /// True if the log has no file.
     in_memory: bool,
     /// The log's file; `None` while a job is writing to it.
@@ -329,6 +249,7 @@ impl Files {
     pub(super) fn new(
         name: String,
         mailbox: Mailbox,
+        threads: Threads,
         file: Option<LogFile>,
         first: Option<Record>,
         snapshots: Snapshots,
@@ -336,6 +257,9 @@ impl Files {
         Self {
             name,
             mailbox,
+            threads,
+            write_began: Instant::now(),
+            archive: None,
             in_memory: file.is_none(),
             file,
             unsaved: Unsaved {
@@ -354,7 +278,7 @@ impl Files {
     }
 
     fn spawn(&self, job: impl FnOnce() -> JobResult + Send + 'static) {
-        spawn(&self.mailbox, Box::new(|| Some(job())));
+        self.threads.spawn(&self.mailbox, Box::new(|| Some(job())));
     }
 
     /// Queues a record for [`Files::flush`].
@@ -447,6 +371,27 @@ impl Files {
         });
     }
 
+    /// Writes old entries that another node is going to fetch.
+    pub(super) fn write_archive(&mut self, offset: u64, bytes: Bytes) {
+        let slot = self
+            .archive
+            .take()
+            .map_or_else(|| self.snapshots.writer().map(|it| it.slot), Ok);
+        self.archive = slot.as_ref().ok().cloned();
+        self.spawn(move || JobResult::Archived(slot.and_then(|it| it.write_at(&bytes, offset))));
+    }
+
+    pub(super) fn read_archive(&self, part: ArchivePart) {
+        let slot = self.archive.clone();
+        self.spawn(move || {
+            let mut bytes = vec![0; part.len];
+            if slot.is_none_or(|it| it.read_at(&mut bytes, part.offset).is_err()) {
+                bytes.clear();
+            }
+            JobResult::ArchiveRead(part, bytes)
+        });
+    }
+
     /// Writes the waiting backups for which a snapshot is complete.
     pub(super) fn write_backups(&mut self, manifest: &Manifest) {
         let complete = self
@@ -466,7 +411,7 @@ impl Files {
                     written.map(|()| manifest.commands),
                 ))
             };
-            spawn(&self.mailbox, Box::new(write));
+            self.threads.spawn(&self.mailbox, Box::new(write));
         }
     }
 
@@ -483,6 +428,7 @@ impl Files {
     /// Starts to write the queued records, and to delete the snapshots that the replica no longer needs. For a replica in memory, it
     /// returns the input that confirms the records at once.
     pub(super) fn flush(&mut self, replica: &Replica) -> Option<ReplicaInput> {
+        self.archive.take_if(|_| !replica.has_archive());
         while let Some((number, slot)) = self
             .snapshots
             .take_unused_slot(|id| replica.files().any(|it| it == id))
@@ -499,6 +445,7 @@ impl Files {
         let mut file = self
             .file
             .take_if(|_| !self.unsaved.records.is_empty() && !self.is_paused)?;
+        self.write_began = Instant::now();
         let (mut unsaved, last) = (std::mem::take(&mut self.unsaved), self.last.unwrap_or(0));
         self.spawn(move || {
             let mut write = || {
@@ -520,6 +467,10 @@ impl Files {
         match done {
             JobResult::Saved(file, Ok(last)) => {
                 (self.file, self.error) = (Some(file), None);
+                self.mailbox
+                    .meters
+                    .syncs
+                    .record(self.write_began.elapsed(), 1);
                 tell(ReplicaInput::Saved(last));
             }
             JobResult::Saved(file, Err((error, unsaved))) => {
@@ -537,6 +488,10 @@ impl Files {
             JobResult::NotDigested(id) => {
                 tell(self.on_damaged(id));
                 tell(ReplicaInput::Digested(None));
+            }
+            JobResult::Archived(written) => tell(self.on_archived(written)),
+            JobResult::ArchiveRead(part, bytes) => {
+                tell(ReplicaInput::ArchiveRead(part, bytes.into()));
             }
             JobResult::Retry => self.is_paused = false,
             JobResult::Compacted(made, damaged) => {
@@ -606,6 +561,16 @@ impl Files {
             tokio::time::sleep(RETRY_INTERVAL).await;
             mailbox.done(JobResult::Retry);
         });
+    }
+
+    fn on_archived(&self, written: io::Result<()>) -> ReplicaInput {
+        let log = |error| {
+            warn!(
+                "{} can't keep its old entries for a node that is catching up: {error}",
+                self.name
+            );
+        };
+        ReplicaInput::Archived(written.map_err(log).is_ok())
     }
 
     /// Forgets a damaged snapshot, and returns the input that makes the replica create a new one.

@@ -206,7 +206,7 @@ mod tests {
     use std::fs;
     use std::sync::Arc;
 
-    use ringwright_replica::{Config, Failure, Output, Replica};
+    use ringwright_replica::{Config, Failure, Output, Peers, Replica};
 
     use super::*;
 
@@ -236,7 +236,7 @@ mod tests {
         let mut records = Vec::new();
         for command in [vec![1; 20], vec![2; 1500]] {
             replica.command(command);
-            while let Some(output) = replica.poll_output(now) {
+            while let Some(output) = replica.poll_output(now, &mut Peers::default()) {
                 match output {
                     Output::Apply(batch) => replica.on_applied(now, batch.run(&mut Nothing)),
                     Output::Compact(_) => replica.on_compacted::<()>(now, Ok(None)),

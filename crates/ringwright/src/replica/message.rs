@@ -7,13 +7,16 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ringwright_replica::{Applied, Condition, Part, Record, SnapshotFile as Id, Status};
+use ringwright_replica::{
+    Applied, ArchivePart, Condition, Part, Record, SnapshotFile as Id, Status,
+};
 use ringwright_stack::coordination::ReplicaId;
 use tokio::sync::{mpsc, oneshot};
 
 use super::callers::{Caller, Reply};
 use super::error::ApplyError;
 use super::log::LogFile;
+use super::metrics::Meters;
 use super::snapshots::{Slot, Writer};
 use super::state::DynMachine;
 use crate::error::Ended;
@@ -50,6 +53,10 @@ pub(crate) enum Message {
     Skip(u64, Reply<()>),
     /// Declares that this node's state is right.
     Trust,
+    /// Has the nodes compare their states now.
+    Compare,
+    /// Answers once the state has every command that was acknowledged before.
+    Barrier(Reply<()>),
     /// Writes a backup.
     Backup(BackupRequest),
     /// Returns the replica's status.
@@ -99,6 +106,10 @@ pub(crate) enum JobResult {
     Checked(Id, bool),
     /// The snapshot in the slot with this number was deleted.
     Emptied(usize),
+    /// Old entries were written to the archive.
+    Archived(io::Result<()>),
+    /// A part of the archive was read; no bytes after an error.
+    ArchiveRead(ArchivePart, Vec<u8>),
 }
 
 /// Sends messages to one replica. The queue needs no limit, because each sender either waits for its answer or is bounded in another way.
@@ -108,6 +119,8 @@ pub(crate) struct Mailbox {
     pub(super) id: ReplicaId,
     /// The event loop's queue.
     pub(super) queue: mpsc::UnboundedSender<crate::CoordinationRequest>,
+    /// The replica's measurements, which all senders add to.
+    pub(super) meters: Arc<Meters>,
 }
 
 impl Mailbox {

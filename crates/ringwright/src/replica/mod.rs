@@ -16,10 +16,12 @@ mod hosted;
 mod jobs;
 mod log;
 mod message;
-mod metrics;
+pub(crate) mod metrics;
 mod open;
+mod remote;
 mod snapshots;
 mod state;
+mod threads;
 mod worker;
 
 use std::collections::BTreeSet;
@@ -35,7 +37,7 @@ use std::time::Duration;
 
 use ringwright_replica::Condition;
 pub use ringwright_replica::{
-    CommandExcerpt, Failure, LogCondition, ParseRequestIdError, RequestId, Status,
+    CommandExcerpt, Failure, LogCondition, NotReady, ParseRequestIdError, RequestId, Status,
     UnavailabilityReason,
 };
 use ringwright_runtime::{BoxFuture, host, observer, watch};
@@ -51,6 +53,9 @@ pub use error::{ApplyError, ChangesError, OpenError};
 pub(crate) use handle::{Handle, Parts, PreparedReplica, prepare};
 pub(crate) use hosted::HostedReplica;
 pub(crate) use message::Message;
+#[cfg(feature = "admin")]
+pub(crate) use open::log_path;
+pub(crate) use remote::{Remote, Replicas};
 use state::DynMachine;
 pub(crate) use state::RegistryState;
 pub use state::{Checkpoint, Earlier, Machine, State, Storage, WithStorage};
@@ -106,6 +111,9 @@ impl Settings {
         let start = async move {
             if self.directory.is_none() && !self.in_memory {
                 return Err(OpenError::NoDirectory);
+            }
+            if !self.node.has_room_for_replica(&self.name) {
+                return Err(OpenError::Refused(crate::Refusal::TooManyReplicas));
             }
             let deleted = self.node.deleted_histories(&self.name);
             let mut prepared =
@@ -212,6 +220,8 @@ impl<S: Machine> Replication<S> {
     }
 
     /// Sets the timeout of commands and reads. Default: 5 s.
+    ///
+    /// Commands are [refused](ApplyError::Overloaded) while the commands before them need half of this time, or a tenth under a lasting load.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.settings.timeout = timeout;
         self
@@ -304,7 +314,8 @@ impl<S: Machine> Replica<S> {
     /// # Errors
     ///
     /// [`ApplyError::Unavailable`] if the command was not applied and never will be, and [`ApplyError::Unknown`] if it may be. Both name
-    /// the nodes that the replica was waiting for. For any error, [`ApplyError::effect`] tells whether the command was applied.
+    /// the nodes that the replica was waiting for. [`ApplyError::Overloaded`] if too many commands wait already.
+    /// For any error, [`ApplyError::effect`] tells whether the command was applied.
     pub async fn apply(&self, command: S::Command) -> Result<S::Reply, ApplyError> {
         self.issue(command, None).await
     }
@@ -342,8 +353,8 @@ impl<S: Machine> Replica<S> {
     /// Like [`Replica::apply`], but safe to repeat. Of all calls with the same id, on any node and across restarts, only the first applies
     /// the command. The other calls return the first call's reply.
     ///
-    /// The replica remembers the 65,536 newest ids that were used, and the newest 4 MiB of their replies. Cancel safe, if the caller keeps
-    /// the id.
+    /// The replica remembers each id for at least 30 s after its first use, and the 65,536 newest ids for any time. It keeps the newest
+    /// 16 MiB of their replies. Cancel safe, if the caller keeps the id.
     ///
     /// # Errors
     ///
@@ -484,7 +495,7 @@ impl<S: Machine> Replica<S> {
     /// # Errors
     ///
     /// [`ApplyError::Refused`] while a majority is present, or if one of the new voters is absent; [`ApplyError::Unknown`] after the
-    /// timeout.
+    /// timeout. The call makes a single attempt, and may be repeated.
     pub async fn force(&self, voters: impl IntoIterator<Item = u32>) -> Result<Forced, ApplyError> {
         let (commands, shut_out) = self.0.force(voters.into_iter().collect()).await?;
         Ok(Forced { commands, shut_out })
@@ -524,8 +535,7 @@ impl<S: Machine> Replica<S> {
     /// Fails without a majority, because this node can't know then that it has everything. Also fails if this node's state is stuck or
     /// [in doubt](Status::is_in_doubt), if a file can't be written, or if the replica ends. An earlier file at this path is left as it was.
     pub async fn backup(&self, path: impl AsRef<Path>) -> io::Result<u64> {
-        let (least, ()) = self.read_indexed(|_| ()).await.map_err(io::Error::other)?;
-        self.0.backup(path.as_ref().to_owned(), least).await
+        self.0.backup(path.as_ref().to_owned()).await
     }
 
     /// Returns the replica's status: its voters, how far each has got, which nodes it is waiting for, and any problems. Cancel safe.
@@ -537,13 +547,13 @@ impl<S: Machine> Replica<S> {
         self.0.status().await
     }
 
-    /// Returns the [status](Replica::status) in the text format of Prometheus, as gauges whose names begin with `ringwright_replica_`.
-    /// Cancel safe.
+    /// Returns the [status](Replica::status) and the latencies in the text format of Prometheus. [`Node::metrics`] has those of all replicas
+    /// on one page. Cancel safe.
     ///
     /// # Errors
     /// [`ApplyError::Ended`], with the reason.
     pub async fn metrics(&self) -> Result<String, ApplyError> {
-        Ok(metrics::page(&self.0.name, &self.status().await?))
+        Ok(metrics::page(&[self.0.reading(self.status().await?)]))
     }
 
     /// Returns a receiver that is notified whenever this node's copy changes. Its value only rises, and is the index of the copy's

@@ -135,7 +135,7 @@ pub(super) struct OpenedReplica {
 }
 
 /// Returns the path of a replica's log. The name is percent-encoded, so that different names have different files.
-pub(super) fn log_path(directory: &Path, name: &str) -> PathBuf {
+pub(crate) fn log_path(directory: &Path, name: &str) -> PathBuf {
     let encode = |byte: u8| {
         if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
             char::from(byte).to_string()

@@ -16,7 +16,7 @@ use xxhash_rust::xxh3::Xxh3;
 use super::error::unreadable;
 
 /// The maximum number of snapshot files. They are needed for the current and the previous log, for a snapshot that is being made or
-/// fetched, and for older snapshots that other nodes are still fetching.
+/// fetched, and for older snapshots that other nodes are still fetching. The archive of old entries takes a slot too.
 const SLOTS: usize = 16;
 
 /// A long snapshot is synced after each this many bytes, so that a sync of the log never has to wait for the whole snapshot.
@@ -69,6 +69,33 @@ impl Slot {
                 .ok_or(io::ErrorKind::NotFound)?
                 .read_exact_at(buffer, CONTENT + offset),
         }
+    }
+
+    /// Returns the slot's file, and creates it at the first call; `None` for a slot in memory.
+    fn file(&self, kind: FileKind) -> io::Result<Option<&File>> {
+        let Slot::File(path, file, _) = self else {
+            return Ok(None);
+        };
+        if file.get().is_none() {
+            // The old file is removed and not overwritten, because it may have a second name that keeps it for an operator.
+            files::remove(path)?;
+            let new = files::open_or_create(path)?;
+            new.write_all_at(&kind.header(), 0)?;
+            let _ = file.set(new);
+        }
+        Ok(file.get())
+    }
+
+    /// Writes at any offset, without a sync.
+    pub(super) fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        if let Self::Memory(all) = self {
+            let mut all = all.write().unwrap_or_else(PoisonError::into_inner);
+            let mut cursor = io::Cursor::new(&mut *all);
+            cursor.set_position(offset);
+            return cursor.write_all(bytes);
+        }
+        self.file(FileKind::Snapshot)?
+            .map_or(Ok(()), |it| it.write_all_at(bytes, CONTENT + offset))
     }
 
     /// Returns a reader of `len` bytes from `offset` on.
@@ -147,24 +174,9 @@ impl Writer {
         }
     }
 
-    /// Returns the slot's file, and creates it at the first call; `None` for a slot in memory.
-    fn file(&self) -> io::Result<Option<&File>> {
-        let Slot::File(path, file, _) = &*self.slot else {
-            return Ok(None);
-        };
-        if file.get().is_none() {
-            // The old file is removed and not overwritten, because it may have a second name that keeps it for an operator.
-            files::remove(path)?;
-            let new = files::open_or_create(path)?;
-            new.write_all_at(&self.kind.header(), 0)?;
-            let _ = file.set(new);
-        }
-        Ok(file.get())
-    }
-
     /// Makes the bytes durable, and returns the snapshot's id.
     pub(super) fn finish(&mut self, version: u32) -> io::Result<Id> {
-        self.file()?.map_or(Ok(()), File::sync_data)?;
+        self.slot.file(self.kind)?.map_or(Ok(()), File::sync_data)?;
         let (len, sum) = (self.len, self.sum.digest());
         Ok(Id { len, sum, version })
     }
@@ -173,7 +185,7 @@ impl Writer {
 impl Write for Writer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let len = self.len + bytes.len() as u64;
-        if let Some(file) = self.file()? {
+        if let Some(file) = self.slot.file(self.kind)? {
             file.write_all_at(bytes, CONTENT + self.len)?;
             if len - self.synced >= SYNC_BYTES {
                 file.sync_data()?;
@@ -291,9 +303,6 @@ impl Snapshots {
         &mut self,
         is_needed: impl Fn(Id) -> bool,
     ) -> Option<(usize, Arc<Slot>)> {
-        if self.slots.len() < 2 {
-            return None;
-        }
         self.kept.retain(|id, _| is_needed(*id));
         self.slots.iter_mut().find_map(|(number, slot)| {
             let unused = slot.take_if(|slot| Arc::strong_count(slot) == 1)?;

@@ -8,12 +8,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use ringwright_replica::{Apply, Context, Failure, State, Timer};
 use ringwright_runtime::{host, observer, watch};
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::callers::Callers;
 use super::changes::{EncodedChange, History};
-use super::jobs::{Comparison, FileJob, Snapshot, SnapshotLoad, SnapshotThread};
+use super::jobs::{Comparison, Snapshot, SnapshotLoad};
 use super::message::{JobResult, Mailbox, Message, Query};
 use super::state::{Applier, DynMachine};
+use super::threads::{FileJob, SnapshotJobs};
 use crate::Node;
 use crate::error::Ended;
 
@@ -101,7 +103,7 @@ pub(super) struct Worker {
     /// Shows the node's heartbeat whether a call into the state hangs.
     progress: Arc<Progress>,
     /// Makes and loads snapshots.
-    thread: SnapshotThread,
+    thread: SnapshotJobs,
     /// True from a command's panic until a snapshot has replaced the state, which the panic may have left half changed.
     has_panicked: bool,
 }
@@ -130,7 +132,7 @@ impl Worker {
             callers,
             history,
             progress: node.heartbeat.watch_state(),
-            thread: SnapshotThread::default(),
+            thread: SnapshotJobs::new(node.replicas.threads.clone()),
             has_panicked: false,
         };
         observer::tell(observer::Event::ReplicaOpened);
@@ -157,6 +159,10 @@ impl Worker {
                     }
                 }
             }
+            // With a backlog, the queue never makes this task wait, and the callers' tasks on its thread would starve.
+            if !queue.is_empty() {
+                tokio::task::yield_now().await;
+            }
         }
     }
 
@@ -174,7 +180,13 @@ impl Worker {
             progress: &self.progress,
             changes: Vec::new(),
         };
+        let began = Instant::now();
         let mut applied = batch.run(&mut state);
+        applied.duration = began.elapsed();
+        self.mailbox
+            .meters
+            .applies
+            .record(applied.duration, state.changes.len());
         self.history.send_if_modified(|history| {
             history.extend(state.changes, applied.commands(), applied.epoch())
         });

@@ -8,6 +8,8 @@
 mod alarm;
 #[cfg(target_os = "linux")]
 mod linux;
+#[cfg(feature = "control")]
+pub(crate) mod local_socket;
 mod receiver;
 pub(crate) mod socket;
 mod suspension;

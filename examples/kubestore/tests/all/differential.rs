@@ -21,7 +21,18 @@ use tonic_prost::ProstCodec;
 use crate::{Cluster, Process, TIME_LIMIT};
 
 /// The keys of the requests. etcd only keeps the order of equal items while it sorts at most 12, and [`MARKER`] is one more.
-const KEYS: [&[u8]; 10] = [b"\0", b"a", b"a\0", b"a/1", b"a/2", b"a0", b"b", b"bb", b"c", b"\xff\xff"];
+const KEYS: [&[u8]; 10] = [
+    b"\0",
+    b"a",
+    b"a\0",
+    b"a/1",
+    b"a/2",
+    b"a0",
+    b"b",
+    b"bb",
+    b"c",
+    b"\xff\xff",
+];
 /// The key whose events show that a stream has delivered all earlier events.
 const MARKER: &[u8] = b"marker";
 
@@ -40,7 +51,11 @@ impl Generator {
 
     /// Returns `value` once in `count` calls, and otherwise the default.
     fn sometimes<T: Default>(&mut self, count: u32, value: impl FnOnce(&mut Self) -> T) -> T {
-        if self.one_in(count) { value(self) } else { T::default() }
+        if self.one_in(count) {
+            value(self)
+        } else {
+            T::default()
+        }
     }
 
     fn key(&mut self) -> Vec<u8> {
@@ -106,18 +121,31 @@ impl Generator {
 
     fn compare(&mut self) -> PbCompare {
         let (target, operand) = match self.rng.u8(..5) {
-            0 => (PbCompareTarget::Version, PbTargetUnion::Version(self.rng.i64(0..4))),
+            0 => (
+                PbCompareTarget::Version,
+                PbTargetUnion::Version(self.rng.i64(0..4)),
+            ),
             1 => (
                 PbCompareTarget::Create,
                 PbTargetUnion::CreateRevision(self.sometimes(2, Self::revision)),
             ),
-            2 => (PbCompareTarget::Mod, PbTargetUnion::ModRevision(self.sometimes(2, Self::revision))),
+            2 => (
+                PbCompareTarget::Mod,
+                PbTargetUnion::ModRevision(self.sometimes(2, Self::revision)),
+            ),
             3 => (PbCompareTarget::Value, PbTargetUnion::Value(self.value())),
-            _ => (PbCompareTarget::Lease, PbTargetUnion::Lease(self.sometimes(2, Self::lease))),
+            _ => (
+                PbCompareTarget::Lease,
+                PbTargetUnion::Lease(self.sometimes(2, Self::lease)),
+            ),
         };
         PbCompare {
             result: self.rng.i32(0..4),
-            target: if self.one_in(20) { self.rng.i32(0..5) } else { target.into() },
+            target: if self.one_in(20) {
+                self.rng.i32(0..5)
+            } else {
+                target.into()
+            },
             key: self.key(),
             range_end: self.sometimes(2, Self::end),
             target_union: Some(operand),
@@ -128,16 +156,27 @@ impl Generator {
     fn txn(&mut self, depth: u8) -> PbTxnRequest {
         let compare = (0..self.rng.u8(..3)).map(|_| self.compare()).collect();
         let [success, failure] = [(); 2].map(|()| {
-            let count = if self.one_in(300) { 129 } else { self.rng.u8(..4) };
+            let count = if self.one_in(300) {
+                129
+            } else {
+                self.rng.u8(..4)
+            };
             let operation = |_| match self.rng.u8(..8) {
                 0..3 => PbTxnOpRequest::RequestPut(self.put()),
                 3 => PbTxnOpRequest::RequestDeleteRange(self.delete()),
                 4 if depth > 0 => PbTxnOpRequest::RequestTxn(self.txn(depth - 1)),
                 _ => PbTxnOpRequest::RequestRange(self.range()),
             };
-            (0..count).map(operation).map(|it| PbTxnRequestOp { request: Some(it) }).collect()
+            (0..count)
+                .map(operation)
+                .map(|it| PbTxnRequestOp { request: Some(it) })
+                .collect()
         });
-        PbTxnRequest { compare, success, failure }
+        PbTxnRequest {
+            compare,
+            success,
+            failure,
+        }
     }
 }
 
@@ -171,19 +210,35 @@ responses!(
 );
 
 async fn connect(address: &str) -> Grpc<Channel> {
-    Grpc::new(Endpoint::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap())
+    Grpc::new(
+        Endpoint::from_shared(format!("http://{address}"))
+            .unwrap()
+            .connect()
+            .await
+            .unwrap(),
+    )
 }
 
-async fn call<In: Message + 'static, Out: Response>(client: &mut Grpc<Channel>, name: &str, request: In) -> Result<Out, (Code, String)> {
+async fn call<In: Message + 'static, Out: Response>(
+    client: &mut Grpc<Channel>,
+    name: &str,
+    request: In,
+) -> Result<Out, (Code, String)> {
     client.ready().await.unwrap();
     let path = format!("/etcdserverpb.{name}").parse().unwrap();
     let result = timeout(
         TIME_LIMIT,
-        client.unary(Request::new(request), path, ProstCodec::<In, Out>::default()),
+        client.unary(
+            Request::new(request),
+            path,
+            ProstCodec::<In, Out>::default(),
+        ),
     )
     .await
     .unwrap();
-    let mut response = result.map_err(|it| (it.code(), it.message().to_owned()))?.into_inner();
+    let mut response = result
+        .map_err(|it| (it.code(), it.message().to_owned()))?
+        .into_inner();
     response.normalize();
     Ok(response)
 }
@@ -211,13 +266,19 @@ impl Watches {
     async fn open(mut client: Grpc<Channel>) -> Self {
         let (requests, queue) = mpsc::unbounded_channel();
         // etcd only answers the call once it has a response to send.
-        requests.send(create(MARKER.into(), Vec::new(), 0, &[], false)).unwrap();
+        requests
+            .send(create(MARKER.into(), Vec::new(), 0, &[], false))
+            .unwrap();
         client.ready().await.unwrap();
         let (path, queue) = (
             "/etcdserverpb.Watch/Watch".parse().unwrap(),
             Request::new(UnboundedReceiverStream::new(queue)),
         );
-        let responses = client.streaming(queue, path, ProstCodec::default()).await.unwrap().into_inner();
+        let responses = client
+            .streaming(queue, path, ProstCodec::default())
+            .await
+            .unwrap()
+            .into_inner();
         let mut watches = Self {
             requests,
             responses,
@@ -230,13 +291,25 @@ impl Watches {
     /// Receives responses up to the first for which `is_last` holds, and returns the id of that response's watch.
     async fn until(&mut self, is_last: impl Fn(&PbWatchResponse) -> bool) -> i64 {
         loop {
-            let response = timeout(TIME_LIMIT, self.responses.message()).await.unwrap().unwrap().unwrap();
+            let response = timeout(TIME_LIMIT, self.responses.message())
+                .await
+                .unwrap()
+                .unwrap()
+                .unwrap();
             let (id, is_last) = (response.watch_id, is_last(&response));
             let received = self.received.entry(id).or_default();
             if response.events.is_empty() {
-                received.push(Received::Notice(PbWatchResponse { header: None, ..response }));
+                received.push(Received::Notice(PbWatchResponse {
+                    header: None,
+                    ..response
+                }));
             } else {
-                received.extend(response.events.into_iter().map(|it| Received::Event(Box::new(it))));
+                received.extend(
+                    response
+                        .events
+                        .into_iter()
+                        .map(|it| Received::Event(Box::new(it))),
+                );
             }
             if is_last {
                 return id;
@@ -257,11 +330,23 @@ impl Watches {
     }
 }
 
-fn create(key: Vec<u8>, end: Vec<u8>, start: i64, filters: &[i32], prev_kv: bool) -> PbWatchRequest {
+fn create(
+    key: Vec<u8>,
+    end: Vec<u8>,
+    start: i64,
+    filters: &[i32],
+    prev_kv: bool,
+) -> PbWatchRequest {
     // etcd-client doesn't export the name of this request's type.
     let mut request = PbWatchRequestUnion::CreateRequest(Default::default());
     if let PbWatchRequestUnion::CreateRequest(it) = &mut request {
-        (it.key, it.range_end, it.start_revision, it.filters, it.prev_kv) = (key, end, start, filters.into(), prev_kv);
+        (
+            it.key,
+            it.range_end,
+            it.start_revision,
+            it.filters,
+            it.prev_kv,
+        ) = (key, end, start, filters.into(), prev_kv);
     }
     PbWatchRequest {
         request_union: Some(request),
@@ -288,7 +373,11 @@ struct Comparison {
 
 impl Comparison {
     /// Sends a request to both servers, and returns the response if they have both accepted it.
-    async fn call<In: Message + Clone + Debug + 'static, Out: Response>(&mut self, name: &str, request: In) -> Option<Out> {
+    async fn call<In: Message + Clone + Debug + 'static, Out: Response>(
+        &mut self,
+        name: &str,
+        request: In,
+    ) -> Option<Out> {
         let expected = call::<In, Out>(&mut self.etcd, name, request.clone()).await;
         self.members.rotate_left(1);
         assert_eq!(
@@ -324,7 +413,10 @@ impl Comparison {
     async fn compare_watches(&mut self) {
         let (past, mut id) = (self.put_marker().await, 0);
         for watches in &mut self.watches {
-            watches.requests.send(create(MARKER.into(), Vec::new(), past, &[], false)).unwrap();
+            watches
+                .requests
+                .send(create(MARKER.into(), Vec::new(), past, &[], false))
+                .unwrap();
             id = watches.until(|it| it.created).await;
             watches.until(|it| it.watch_id == id).await;
         }
@@ -334,7 +426,10 @@ impl Comparison {
             watches.cancel(id);
             watches.until(|it| it.watch_id == id).await;
         }
-        let [expected, received] = self.watches.each_mut().map(|it| std::mem::take(&mut it.received));
+        let [expected, received] = self
+            .watches
+            .each_mut()
+            .map(|it| std::mem::take(&mut it.received));
         assert_eq!(
             Vec::from_iter(received.keys()),
             Vec::from_iter(expected.keys()),
@@ -342,7 +437,10 @@ impl Comparison {
         );
         for (id, expected) in expected {
             assert_eq!(received[&id], expected, "watch {id} differs from etcd's");
-            *self.outcomes.entry("watch events and notices".into()).or_default() += expected.len();
+            *self
+                .outcomes
+                .entry("watch events and notices".into())
+                .or_default() += expected.len();
         }
     }
 
@@ -360,7 +458,13 @@ impl Comparison {
         let mut start = random.sometimes(2, Generator::revision);
         start += i64::from(loses_compacted_deletions && start == self.compacted);
         let filters = random.sometimes(4, |it| vec![it.rng.i32(0..2)]);
-        let request = create(random.key(), random.end(), start, &filters, random.one_in(2));
+        let request = create(
+            random.key(),
+            random.end(),
+            start,
+            &filters,
+            random.one_in(2),
+        );
         let mut id = 0;
         for watches in &mut self.watches {
             watches.requests.send(request.clone()).unwrap();
@@ -378,29 +482,48 @@ impl Comparison {
     async fn step(&mut self, loses_compacted_deletions: bool) {
         let random = &mut self.generator;
         let (id, keys, revision) = (random.lease(), random.one_in(2), random.revision());
-        let ttl = random.rng.choice([10_000, 10_000, 20_000, 9_000_000_001]).unwrap();
-        let (range, mut put, delete, txn) = (random.range(), random.put(), random.delete(), random.txn(2));
+        let ttl = random
+            .rng
+            .choice([10_000, 10_000, 20_000, 9_000_000_001])
+            .unwrap();
+        let (range, mut put, delete, txn) =
+            (random.range(), random.put(), random.delete(), random.txn(2));
         (put.ignore_value, put.ignore_lease) = (random.one_in(20), random.one_in(12));
         match random.rng.u8(..100) {
             0..25 => drop(self.call::<_, PbRangeResponse>("KV/Range", range).await),
             25..50 => drop(self.call::<_, PbPutResponse>("KV/Put", put).await),
-            50..56 => drop(self.call::<_, PbDeleteResponse>("KV/DeleteRange", delete).await),
+            50..56 => drop(
+                self.call::<_, PbDeleteResponse>("KV/DeleteRange", delete)
+                    .await,
+            ),
             56..85 => drop(self.call::<_, PbTxnResponse>("KV/Txn", txn).await),
             85..89 => drop(
-                self.call::<_, PbLeaseGrantResponse>("Lease/LeaseGrant", PbLeaseGrantRequest { id, ttl })
-                    .await,
+                self.call::<_, PbLeaseGrantResponse>(
+                    "Lease/LeaseGrant",
+                    PbLeaseGrantRequest { id, ttl },
+                )
+                .await,
             ),
             89..91 => drop(
-                self.call::<_, PbLeaseRevokeResponse>("Lease/LeaseRevoke", PbLeaseRevokeRequest { id })
-                    .await,
+                self.call::<_, PbLeaseRevokeResponse>(
+                    "Lease/LeaseRevoke",
+                    PbLeaseRevokeRequest { id },
+                )
+                .await,
             ),
             91..94 => drop(
-                self.call::<_, PbLeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", PbLeaseTimeToLiveRequest { id, keys })
-                    .await,
+                self.call::<_, PbLeaseTimeToLiveResponse>(
+                    "Lease/LeaseTimeToLive",
+                    PbLeaseTimeToLiveRequest { id, keys },
+                )
+                .await,
             ),
             94 => drop(
-                self.call::<_, PbLeaseKeepAliveResponse>("Lease/LeaseKeepAlive", PbLeaseKeepAliveRequest { id })
-                    .await,
+                self.call::<_, PbLeaseKeepAliveResponse>(
+                    "Lease/LeaseKeepAlive",
+                    PbLeaseKeepAliveRequest { id },
+                )
+                .await,
             ),
             95 => drop(
                 self.call::<_, PbLeaseLeasesResponse>("Lease/LeaseLeases", PbLeaseLeasesRequest {})
@@ -410,8 +533,15 @@ impl Comparison {
             _ => {
                 // Both servers may cancel a watch that a compaction overtakes, or leave out previous values.
                 self.compare_watches().await;
-                let request = PbCompactionRequest { revision, physical: keys };
-                if self.call::<_, PbCompactionResponse>("KV/Compact", request).await.is_some() {
+                let request = PbCompactionRequest {
+                    revision,
+                    physical: keys,
+                };
+                if self
+                    .call::<_, PbCompactionResponse>("KV/Compact", request)
+                    .await
+                    .is_some()
+                {
                     self.compacted = revision;
                 }
             }
@@ -447,7 +577,10 @@ fn start_etcd(cluster: &Cluster) -> Process {
 
 #[tokio::test]
 async fn kubestore_answers_as_etcd_does() {
-    let (seed, steps) = (setting("KUBESTORE_SEED", 1), setting("KUBESTORE_STEPS", 1000));
+    let (seed, steps) = (
+        setting("KUBESTORE_SEED", 1),
+        setting("KUBESTORE_STEPS", 1000),
+    );
     let mut cluster = Cluster::new(0);
     let _etcd = start_etcd(&cluster);
     (1..=3).for_each(|id| cluster.start(id));
@@ -464,7 +597,10 @@ async fn kubestore_answers_as_etcd_does() {
         members.push(connect(&cluster.address(id)).await);
     }
     let mut both = Comparison {
-        watches: [Watches::open(etcd.clone()).await, Watches::open(members[1].clone()).await],
+        watches: [
+            Watches::open(etcd.clone()).await,
+            Watches::open(members[1].clone()).await,
+        ],
         etcd,
         members,
         ids: Vec::new(),

@@ -56,7 +56,9 @@ impl Cluster {
 
     /// Returns the command line of a member, without the address for its clients.
     fn command(&self, id: usize) -> Command {
-        let peers = [1, 2, 3].map(|id| format!("{id}={}.{id}:7410", self.network)).join(",");
+        let peers = [1, 2, 3]
+            .map(|id| format!("{id}={}.{id}:7410", self.network))
+            .join(",");
         let mut command = Command::new(env!("CARGO_BIN_EXE_kubestore"));
         command.args([
             "--id",
@@ -74,14 +76,21 @@ impl Cluster {
 
     fn start(&mut self, id: usize) {
         let log = std::env::var_os("KUBESTORE_LOG").map_or_else(Stdio::null, |_| Stdio::inherit());
-        let child = self.command(id).args(["--listen", &self.address(id)]).stderr(log).spawn();
+        let child = self
+            .command(id)
+            .args(["--listen", &self.address(id)])
+            .stderr(log)
+            .spawn();
         self.members[id - 1] = Some(Process(child.unwrap()));
     }
 
     /// Ends a member with SIGTERM.
     fn stop(&mut self, id: usize) {
         let mut member = self.members[id - 1].take().unwrap();
-        Command::new("kill").arg(member.0.id().to_string()).status().unwrap();
+        Command::new("kill")
+            .arg(member.0.id().to_string())
+            .status()
+            .unwrap();
         assert!(member.0.wait().unwrap().success());
     }
 
@@ -108,13 +117,18 @@ impl Cluster {
             if output.status.success() && holds(&text) {
                 return text;
             }
-            assert!(start.elapsed() < TIME_LIMIT, "`etcdctl {words}` gives {output:?}");
+            assert!(
+                start.elapsed() < TIME_LIMIT,
+                "`etcdctl {words}` gives {output:?}"
+            );
         }
     }
 
     /// Waits until a member serves reads, and has its vote.
     fn until_ready(&self, id: usize) {
         self.until(&self.address(id), "get key", |_| true);
-        self.until(&self.address(id), "endpoint status -w json", |it| !it.contains("isLearner"));
+        self.until(&self.address(id), "endpoint status -w json", |it| {
+            !it.contains("isLearner")
+        });
     }
 }

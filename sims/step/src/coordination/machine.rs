@@ -112,6 +112,8 @@ struct OpenReplica {
     reads: BTreeMap<u64, u64>,
     /// The bytes of the snapshot that it is fetching.
     download: Vec<u8>,
+    /// The chunks of the archive of old entries, by their offsets.
+    archive: BTreeMap<u64, Bytes>,
     /// The number of its commands that were acknowledged.
     writes: u64,
 }
@@ -315,7 +317,11 @@ impl Machine {
                 O::Load { .. } if id == ReplicaId::REGISTRY => {
                     self.disk_jobs.push_back((id, DiskJob::Output(output)));
                 }
-                O::Save { .. } | O::ReadPart(_) | O::WritePart { .. } => {
+                O::Save { .. }
+                | O::ReadPart(_)
+                | O::WritePart { .. }
+                | O::WriteArchive { .. }
+                | O::ReadArchive(_) => {
                     self.disk_jobs.push_back((id, DiskJob::Output(output)));
                 }
                 O::Apply(_) | O::Compact(_) | O::Load { .. } | O::Read(_) | O::Answer { .. } => {
@@ -330,7 +336,7 @@ impl Machine {
                 O::Failed(..) | O::Differs { .. } | O::Digest(_) | O::NoDonor(_) => {
                     panic!("{output:?}")
                 }
-                O::Voters(_) | O::Unrelated(_) | O::Send { .. } => {}
+                O::Voters(_) | O::Unrelated(_) => {}
             },
             Output::SaveRegistry(registry) => {
                 self.disk_jobs
@@ -403,6 +409,18 @@ impl Machine {
                         assert_eq!(disk.store_snapshot(std::mem::take(download).into()), file);
                     }
                     ReplicaInput::PartWritten(true)
+                }
+                DiskJob::Output(replica::Output::WriteArchive { offset, bytes }) => {
+                    self.replicas
+                        .entry(id)
+                        .or_default()
+                        .archive
+                        .insert(offset, bytes);
+                    ReplicaInput::Archived(true)
+                }
+                DiskJob::Output(replica::Output::ReadArchive(part)) => {
+                    let bytes = self.replicas[&id].archive[&part.offset].clone();
+                    ReplicaInput::ArchiveRead(part, bytes)
                 }
                 DiskJob::Output(output) => unreachable!("{output:?} needs no disk"),
             };

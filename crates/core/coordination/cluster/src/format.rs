@@ -184,7 +184,7 @@ pub struct CreatedReplica {
     pub voters: Vec<(u32, Option<u64>)>,
     /// Where it keeps its data.
     pub kind: ReplicaKind,
-    /// The nodes that have its data, or that it may count as voters.
+    /// The nodes that have its data, or that it may count as voters. For a replica in memory, the peers that have it open.
     pub holders: VecMap<u32, Holding>,
     /// True once a node has reported that it has stored the replica. Only a deletion removes such a record.
     pub is_final: bool,
@@ -235,6 +235,8 @@ pub struct Replicas {
     pub(crate) records: VecMap<String, CreatedReplica>,
     /// The names and histories of the replicas that were deleted last, oldest first.
     pub(crate) deleted: VecDeque<(String, u64)>,
+    /// True once the record of a replica in memory was dropped, so that any name may have been used before.
+    pub(crate) has_forgotten: bool,
 }
 
 /// One item for which a process is a candidate.

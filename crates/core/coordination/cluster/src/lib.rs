@@ -43,5 +43,5 @@ pub use format::{
 };
 pub use group::ITEMS_MAX;
 pub use lease::LEASE_MIN;
-pub use member::{Loss, Member, Output};
+pub use member::{Fitness, Loss, Member, Output};
 pub use replicas::REPLICAS_MAX;

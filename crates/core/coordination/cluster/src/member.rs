@@ -65,8 +65,20 @@ impl fmt::Display for Loss {
         })
     }
 }
-/// What the program wants to own in one group.
 
+/// Whether a process should own items.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum Fitness {
+    /// It can do their work.
+    Fit,
+    /// It is about to get its state. It keeps its candidacies, but makes no new candidacy.
+    Starting,
+    /// It can't do their work, or is being drained. Its candidacies are withdrawn, so its items are recalled.
+    Unfit,
+}
+
+/// What the program wants to own in one group.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct WantedGroup {
@@ -106,6 +118,8 @@ pub struct Member {
     is_leaving: bool,
     /// True while the program hangs. Its candidacies are withdrawn meanwhile.
     is_hung: bool,
+    /// Whether this process should own items.
+    fitness: Fitness,
     /// The highest token in a backup that this process has restored; 0 if there is none.
     restored_token: u64,
     /// The registry as it was when this node's replica was last up to date.
@@ -142,6 +156,7 @@ impl Member {
             versions: 0,
             is_leaving: false,
             is_hung: false,
+            fitness: Fitness::Fit,
             restored_token: 0,
             registry: None,
             voters: BTreeSet::new(),
@@ -174,6 +189,11 @@ impl Member {
     pub fn set_hung(&mut self, is_hung: bool) {
         self.is_hung = is_hung;
         self.lose(Loss::Hung, |_, _| is_hung);
+    }
+
+    /// Says whether this process should own items.
+    pub fn set_fitness(&mut self, fitness: Fitness) {
+        self.fitness = fitness;
     }
 
     /// Returns true while the local program hangs, as last reported through [`Member::set_hung`].
@@ -502,7 +522,9 @@ impl Member {
             .keys()
             .filter(|it| !self.wanted.contains_key(*it));
         for group in self.wanted.keys().chain(withdrawn) {
-            let wish = self.wanted_in(group);
+            let may_stand = self.fitness == Fitness::Fit
+                || self.fitness == Fitness::Starting && recorded_version(group).is_some();
+            let wish = self.wanted_in(group).filter(|_| may_stand);
             if recorded_version(group) != wish.map(|it| it.version) {
                 let candidacy = wish.map(|it| (it.version, it.candidacy.clone()));
                 commands.push(Command::Candidacy {

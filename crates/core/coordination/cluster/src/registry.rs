@@ -147,7 +147,7 @@ impl Registry {
     }
 
     /// Returns the items that have an owner, each with its group and key.
-    pub(crate) fn owned(&self) -> impl Iterator<Item = (&str, &[u8], Owner)> {
+    pub fn owned(&self) -> impl Iterator<Item = (&str, &[u8], Owner)> {
         self.groups.iter().flat_map(|(name, group)| {
             let items = group.items.iter();
             items.filter_map(move |(key, item)| Some((&**name, &**key, item.owner?)))
@@ -458,6 +458,7 @@ impl Registry {
             peer.role = Role::Voter;
         } else if let Some(node) = leaving {
             self.peers.remove(&node);
+            self.replicas.retain_nodes(|it| it != node);
         } else {
             return;
         }

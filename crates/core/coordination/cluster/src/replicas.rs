@@ -13,7 +13,30 @@ pub const REPLICAS_MAX: usize = 4096;
 /// The number of deleted replicas that a cluster remembers. A node that misses more deletions keeps the older replicas' files.
 const DELETED_MAX: usize = 1024;
 
+/// The number of records that are kept of replicas in memory that no peer has open. A program may be about to open such a replica again.
+const ENDED_MAX: usize = 64;
+
+impl CreatedReplica {
+    fn has_ended(&self) -> bool {
+        self.kind == ReplicaKind::InMemory && self.holders.is_empty()
+    }
+}
+
 impl Replicas {
+    /// Returns all records with their names.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &CreatedReplica)> {
+        self.records.iter().map(|(name, it)| (&**name, it))
+    }
+
+    /// Drops the records of ended replicas in memory, if there are many or their room is needed.
+    fn forget_ended(&mut self) {
+        let ended = self.records.values().filter(|it| it.has_ended()).count();
+        if ended > ENDED_MAX || ended > 0 && self.is_full() {
+            self.records.retain(|_, it| !it.has_ended());
+            self.has_forgotten = true;
+        }
+    }
+
     /// Returns a replica's record.
     pub fn get(&self, name: &str) -> Option<&CreatedReplica> {
         self.records.get(name)
@@ -49,7 +72,9 @@ impl Replicas {
     pub(crate) fn needing(&self, node: u32) -> impl Iterator<Item = &str> {
         self.records
             .iter()
-            .filter(move |(_, it)| it.holders.contains_key(&node))
+            .filter(move |(_, it)| {
+                it.kind != ReplicaKind::InMemory && it.holders.contains_key(&node)
+            })
             .map(|(name, _)| &**name)
     }
 
@@ -72,7 +97,9 @@ impl Replicas {
                     None => replaces.is_none() && !self.is_full(),
                 };
                 if is_free && !self.is_deleted(history) {
-                    let stored = voters.iter().filter(|_| kind != ReplicaKind::InMemory);
+                    let stored = voters
+                        .iter()
+                        .filter(|it| kind != ReplicaKind::InMemory || it.1.is_some());
                     let record = CreatedReplica {
                         holders: stored
                             .map(|(node, disk)| {
@@ -83,9 +110,12 @@ impl Replicas {
                         voters,
                         kind,
                         is_final: false,
-                        is_repeated: may_have_served || self.deleted.iter().any(|it| it.0 == name),
+                        is_repeated: may_have_served
+                            || self.has_forgotten
+                            || self.deleted.iter().any(|it| it.0 == name),
                     };
                     self.records.insert(name, record);
+                    self.forget_ended();
                 }
             }
             (
@@ -98,7 +128,12 @@ impl Replicas {
                 Some(record),
             ) if record.history == history => {
                 record.holders.insert(node, holding);
-                record.is_final |= holding > Holding::Nothing;
+                if record.kind != ReplicaKind::InMemory {
+                    record.is_final |= holding > Holding::Nothing;
+                } else if holding == Holding::Nothing {
+                    record.holders.remove(&node);
+                    self.forget_ended();
+                }
             }
             (ReplicaChange::Release { history, node }, Some(record))
                 if record.history == history =>
@@ -144,5 +179,6 @@ impl Replicas {
         for record in self.records.values_mut() {
             record.holders.retain(|node, _| is_peer(*node));
         }
+        self.forget_ended();
     }
 }

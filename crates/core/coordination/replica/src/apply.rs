@@ -62,6 +62,10 @@ pub struct Applied {
     pub(crate) answers: Vec<(u64, Answer)>,
     /// The state's timer after these commands; `None` also after a failure.
     pub(crate) timer: Option<Timer>,
+    /// The number of commands in the entries that the state has taken completely.
+    pub(crate) count: usize,
+    /// How long the batch has taken, if the caller measures that. Overload is only noticed if it does.
+    pub duration: core::time::Duration,
 }
 
 /// A command that the state has applied, with a digest of its reply. Replicas compare these digests to find an `apply` that isn't
@@ -132,6 +136,8 @@ impl Apply {
             failure: None,
             answers: Vec::new(),
             timer: None,
+            count: 0,
+            duration: core::time::Duration::ZERO,
         };
         let mut guarded = GuardedState(state, self.panicked);
         'entries: for entry in &self.entries {
@@ -149,6 +155,7 @@ impl Apply {
                 }
             }
             applied.entries += 1;
+            applied.count += entry.commands().count();
             applied.bytes += entry.size();
         }
         applied.answers = self.own.answers(&applied.sessions).collect();

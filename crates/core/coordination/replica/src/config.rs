@@ -24,6 +24,10 @@ pub struct Config {
     pub(crate) voters: BTreeSet<u32>,
     /// The source of all random numbers.
     pub(crate) seed: u64,
+    /// See [`Config::with_name`].
+    pub(crate) channel: u64,
+    /// See [`Config::with_timeout`].
+    pub(crate) timeout: Duration,
     /// See [`Config::with_log_bytes`].
     pub(crate) log_bytes: usize,
     /// See [`Config::with_lease`].
@@ -68,11 +72,13 @@ impl Config {
             me,
             voters: voters.into_iter().collect(),
             seed,
+            channel: 0,
+            timeout: Duration::from_secs(5),
             log_bytes: 8 << 20,
             lease: Duration::from_millis(20),
             uses_read_leases: false,
             buffer_bytes: 6 << 20,
-            part_bytes: 32 << 10,
+            part_bytes: 256 << 10,
             version: 0,
             is_volatile: false,
             has_own_store: false,
@@ -85,6 +91,20 @@ impl Config {
             needs_creation: false,
             creation: None,
         }
+    }
+
+    /// Sets the replica's name. Its hash is the *channel* that tells the packets of a node's replicas apart. Default: channel 0.
+    #[must_use]
+    pub fn with_name(mut self, name: &str) -> Self {
+        self.channel = xxhash_rust::xxh3::xxh3_64(name.as_bytes());
+        self
+    }
+
+    /// Sets how long the caller waits for a command. The limits for overload and for readiness follow from it. Default: 5 s.
+    #[must_use]
+    pub fn with_timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
     }
 
     /// Sets whether this member takes part in a first start; [`Replica::set_consent`](crate::Replica::set_consent) changes that.
@@ -138,8 +158,7 @@ impl Config {
         self
     }
 
-    /// Sets how many bytes a replica fetches at a time while a few commands arrive. With no commands, or with very many, it is up to eight
-    /// times as many. Default: 32 KiB.
+    /// Sets how many bytes of a snapshot or of archived entries are read or written at a time. Default: 256 KiB.
     #[must_use]
     pub fn with_part_bytes(mut self, bytes: usize) -> Self {
         self.part_bytes = bytes.max(1);

@@ -32,6 +32,8 @@ pub enum UnavailabilityReason {
     NotFounded,
     /// A majority is there with empty logs, but the cluster hasn't agreed to create the replica yet.
     NotCreated,
+    /// The cluster has as many replicas as it can record.
+    TooMany,
     /// The replica doesn't exist yet, and the given node lacks the backup that it was told to restore, or has a store with other data.
     NoBackup(u32),
     /// At the first start, the given node is configured with other voters than this node.
@@ -51,6 +53,7 @@ impl fmt::Display for UnavailabilityReason {
             Self::FirstStart => f.write_str("the first start needs all voters; if this node replaces another, stop the old node"),
             Self::NotFounded => f.write_str("this node knows of no cluster: if it is the first start, call `Node::found` once"),
             Self::NotCreated => f.write_str("the cluster hasn't agreed to create this replica yet"),
+            Self::TooMany => f.write_str("the cluster has 4096 replicas already: call `Node::delete_replica` for one that has ended"),
             Self::NoBackup(node) => write!(f, "node {node} can't restore its backup: the file is missing, or the store isn't empty"),
             Self::Disagrees(node) => write!(f, "node {node} was started with other voters"),
             Self::Unrelated(node) => write!(f, "node {node} and this node have logs of different clusters"),

@@ -1,18 +1,14 @@
-//! The state that a member keeps while it follows a term: how far the log is stored and committed, the read that is being confirmed, and
+//! The state that a member keeps while it follows a term: how far the log is stored and committed, and
 //! the probes of the other members. It is dropped when the term ends.
 
-use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
-use alloc::vec::Vec;
-use core::time::Duration;
+use alloc::collections::{BTreeSet, VecDeque};
 
 use ringwright_map::VecMap;
 
-use crate::format::message::ReadIndex;
+use crate::format::message::Request;
 use crate::format::stored::{DiskId, Term, Voters};
-use crate::lease::Lease;
+
 use crate::probes::Probes;
-use crate::sequencer::Sequencer;
 
 /// A term that this member follows. The sequencer follows its own term.
 #[derive(Clone, Debug, Default, Hash)]
@@ -22,8 +18,10 @@ pub(crate) struct Following {
     pub(crate) term: Term,
     /// The node that orders its entries.
     pub(crate) sequencer: u32,
-    /// The sequencer's part; `None` on the other members.
-    pub(crate) sequencing: Option<Box<Sequencer>>,
+    /// True if that node is this member.
+    pub(crate) is_sequencer: bool,
+    /// The requests that this member has made to itself as the sequencer, until they are handled.
+    pub(crate) own_requests: VecDeque<Request>,
     /// The random number under which the sequencer has admitted this member. Each request to the sequencer carries it.
     pub(crate) admission: u64,
     /// The index of the term's first entry.
@@ -47,48 +45,13 @@ pub(crate) struct Following {
     pub(crate) majority_index: u64,
     /// The commit index: entries up to here are committed.
     pub(crate) commit_index: u64,
-    /// The highest index that is synced to this member's disk.
-    pub(crate) durable_index: u64,
-    /// The highest index that this member has acknowledged to the sequencer.
-    pub(crate) ack_sent_index: u64,
-    /// The read barrier that is in progress.
-    pub(crate) barrier: Option<ReadBarrier>,
-    /// The number of the last read barrier.
-    pub(crate) barriers: u64,
-    /// This member's read lease.
-    pub(crate) lease: Lease,
+
     /// How promptly the other members answer.
     pub(crate) probes: Probes,
     /// The `voters_index` of the voters that this member has last proposed to change.
     pub(crate) proposed: u64,
     /// The index of the command whose panic this member has last reported, and whether it has asked to skip the command.
     pub(crate) reported_panic: (u64, bool),
-}
-
-/// A request to all voters to confirm that the term is still current. Linearizable reads wait for it.
-#[derive(Clone, Debug, Hash)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct ReadBarrier {
-    /// When it was first sent.
-    pub(crate) sent: Duration,
-    /// True if it also requests a lease.
-    pub(crate) wants_lease: bool,
-    /// The sequencer's answer.
-    pub(crate) read_index: Option<ReadIndex>,
-    /// The nodes and disks that still follow the term.
-    pub(crate) acks: BTreeSet<(u32, DiskId)>,
-    /// The reads that wait for it.
-    pub(crate) reads: Vec<u64>,
-}
-
-impl ReadBarrier {
-    /// Returns the sequencer's answer once a majority has confirmed the term.
-    pub(crate) fn confirmed(&self) -> Option<&ReadIndex> {
-        let has_acked = |node, disk| self.acks.contains(&(node, disk));
-        self.read_index
-            .as_ref()
-            .filter(|it| it.voters.is_majority(has_acked))
-    }
 }
 
 impl Following {

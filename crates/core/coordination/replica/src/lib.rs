@@ -32,6 +32,8 @@ extern crate alloc;
 extern crate std;
 
 mod apply;
+mod archive;
+mod backlog;
 mod batch;
 mod clock;
 mod config;
@@ -43,14 +45,16 @@ mod lease;
 mod links;
 mod log;
 mod output;
+mod peers;
 mod probes;
 mod replica;
 mod requests;
-mod sequencer;
 mod sessions;
+mod shared;
 mod stream;
 mod tail;
 mod voter;
+mod writers;
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -61,12 +65,13 @@ pub use config::Config;
 pub use election::UnavailabilityReason;
 pub use format::message::Consent;
 pub use format::stored::{
-    Answer, Condition, DiskId, Fence, Generation, Log, LogCondition, Record, RequestId,
+    Answer, Condition, DiskId, Fence, Generation, Log, LogCondition, Owners, Record, RequestId,
     SnapshotFile, Voter, Voters,
 };
 pub use founding::Creation;
-pub use output::{CommandExcerpt, Output, Part, Stop};
-pub use replica::{Backup, Compaction, Replica, Status};
+pub use output::{ArchivePart, CommandExcerpt, Output, Part, Stop};
+pub use peers::{Packet, Peers};
+pub use replica::{Backup, Compaction, NotReady, Replica, Status};
 pub use requests::ParseRequestIdError;
 pub use voter::Identity;
 

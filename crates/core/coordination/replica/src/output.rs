@@ -1,4 +1,4 @@
-//! The outputs of a [`Replica`](crate::Replica): the datagrams, disk writes and work on the program's state that its caller has to carry
+//! The outputs of a [`Replica`](crate::Replica): the disk writes and work on the program's state that its caller has to carry
 //! out, and the answers and warnings that it reports.
 
 use alloc::boxed::Box;
@@ -9,20 +9,13 @@ use bytes::Bytes;
 
 #[cfg(doc)]
 use crate::Replica;
-use crate::format::stored::{Record, Snapshot, SnapshotFile};
+use crate::format::stored::{Record, SnapshotFile};
 use crate::{Answer, Apply, Compaction, Failure, Voters};
 
 /// Something that the caller must do, in order. The caller keeps each [`SnapshotFile`] as long as [`Replica::files`] lists it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
-    /// Send this datagram to another node, for its [`Replica::on_datagram`]. It may be lost, repeated or late.
-    Send {
-        /// The receiver's node id.
-        to: u32,
-        /// The datagram. It has at most 1,400 bytes, unless there are dozens of voters.
-        bytes: Vec<u8>,
-    },
     /// Store this record, then call [`Replica::on_saved`]. Several records may be stored together, in order.
     Save {
         /// Number of the record.
@@ -58,6 +51,16 @@ pub enum Output {
         /// The part.
         bytes: Bytes,
     },
+    /// Write to the *archive*, then call [`Replica::on_archived`]. That temporary file has old entries for members that are catching up. It
+    /// needs no sync, and can be removed whenever [`Replica::has_archive`] is false.
+    WriteArchive {
+        /// The position in the file, in bytes.
+        offset: u64,
+        /// The bytes.
+        bytes: Bytes,
+    },
+    /// Read from the archive, then call [`Replica::on_archive_read`].
+    ReadArchive(ArchivePart),
     /// A command of this process has ended.
     Answer {
         /// Number of the command: see [`Replica::command`].
@@ -103,8 +106,22 @@ pub struct Part {
     pub len: usize,
     /// The member that has asked for the part.
     pub(crate) to: u32,
-    /// The snapshot's metadata, which goes with the first part.
-    pub(crate) snapshot: Option<Box<Snapshot>>,
+    /// The number of that member's request.
+    pub(crate) fetch: u64,
+}
+
+/// A part of the archive that another member has asked for.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub struct ArchivePart {
+    /// The position in the file, in bytes.
+    pub offset: u64,
+    /// The length of the part in bytes.
+    pub len: usize,
+    /// The member that has asked for the part.
+    pub(crate) to: u32,
+    /// The number of that member's request.
+    pub(crate) fetch: u64,
 }
 
 /// Identifies a command that has failed or has had different effects, for a log line.

@@ -1,33 +1,30 @@
-//! Measures how promptly the other members answer, and so finds a sequencer that is gone or sick.
+//! Finds a sequencer that is gone or sick, from the answers that the [peers' records](crate::peers) show.
 //!
-//! A member sends a *round* of probes to all voters at once, and only while it has a reason: an idle replica sends nothing. Silence is
-//! counted in rounds, so a member that was paused itself suspects nobody. Slowness is relative to the other voters' answers to the same
-//! rounds, so neither a slow network nor a stall of the whole machine counts against the sequencer.
+//! While a replica waits for other members, it *checks* their records once a period. Silence is counted in checks, so a member that was
+//! paused itself suspects nobody. A node that answers pings may still have left the term. So after a change of the members, or if the
+//! commits stop, the replica sends *probes* of its own, and then only the answers to these probes count.
 
-use alloc::collections::VecDeque;
-use alloc::vec::Vec;
+use alloc::collections::BTreeSet;
 use core::time::Duration;
 
 use ringwright_map::VecMap;
 
 use crate::format::stored::Voters;
+use crate::peers::{PERIOD, Peers, ROUNDS};
 
-/// The shortest time between two rounds. It is longer on a slow path, and for more than [`VOTERS_MAX`] voters.
-const PERIOD: Duration = Duration::from_millis(10);
-/// With each this many voters, the time between two rounds grows by [`PERIOD`].
+/// With each this many voters, the time between two checks grows by [`PERIOD`].
 const VOTERS_MAX: usize = 5;
 /// Nodes without a vote may be many, so their period is this many times as long.
 const NON_VOTER_FACTOR: u32 = 4;
-/// While nothing new happens, the period grows by its first length after each [`ROUNDS`] rounds, up to this limit.
+/// While nothing new happens, the period grows by its first length after each [`ROUNDS`] checks, up to this limit.
 const PERIOD_MAX: Duration = Duration::from_secs(1);
-/// The number of rounds by which the members are compared.
-const ROUNDS: u32 = 32;
-/// A member is silent once it has answered none of this many rounds. If the ring has lost the member too, half as many are enough,
+
+/// A member is silent once it has not answered for this many checks. If the ring has lost the member too, half as many are enough,
 /// whatever the tolerance.
-const SILENT_ROUNDS: u32 = 10;
-/// A probe that is lost counts as an answer after this many periods.
-const LOST_PERIODS: u32 = 10;
-/// The sequencer is slow if its delays add up to this much more than five quarters of a majority's. Three lost probes, a stall of 75 ms, or
+const SILENT_CHECKS: u32 = 10;
+/// After this many checks without a commit, the members are probed.
+const STALLED_CHECKS: u32 = 5;
+/// The sequencer is slow if its delays add up to this much more than five quarters of a majority's. Three lost pings, a stall of 75 ms, or
 /// an extra 8 ms on each answer are enough.
 const EXCESS: Duration = Duration::from_millis(250);
 /// A member remembers an *alarm* for this long. An alarm means that the member has left a term because other members were silent or slow.
@@ -38,6 +35,10 @@ const ALARMS_FREE: u32 = 2;
 const DOUBLINGS_MAX: u32 = 4;
 /// After a long message, its receiver may need this long to decode and copy it.
 const BUSY_TIME: Duration = Duration::from_secs(2);
+/// The tolerance under load. The sequencer has the most work, so it answers late whichever node has the role.
+const LOAD_TOLERANCE: u32 = 4;
+/// Once the role has moved under load, the tolerance is highest while that load lasts, for at most this long.
+const MOVE_MEMORY: Duration = Duration::from_mins(10);
 /// A sequencer that was given up isn't handed the role back for this long.
 const AVOIDANCE: Duration = Duration::from_secs(30);
 
@@ -49,6 +50,8 @@ pub(crate) struct Damping {
     alarms_forgotten_at: Duration,
     /// Until when a long message may keep a member too busy to answer.
     busy_until: Duration,
+    /// When the role last moved to another node.
+    pub(crate) moved_at: Option<Duration>,
     /// The sequencers that this member has given up, and until when it avoids them.
     avoided: VecMap<u32, Duration>,
 }
@@ -66,13 +69,19 @@ impl Damping {
     }
 
     /// Returns the factor for all limits at which the sequencer's role moves.
-    pub(crate) fn tolerance(&self, now: Duration) -> u32 {
-        if now < self.busy_until {
+    pub(crate) fn tolerance(&self, now: Duration, loaded_since: Option<Duration>) -> u32 {
+        let has_moved_under_load = self
+            .moved_at
+            .zip(loaded_since)
+            .is_some_and(|(at, since)| since <= at && now < at + MOVE_MEMORY);
+        if now < self.busy_until || has_moved_under_load {
             return 1 << DOUBLINGS_MAX;
         }
         let left = self.alarms_forgotten_at.saturating_sub(now).as_millis();
         let alarms = u32::try_from(left.div_ceil(ALARM_MEMORY.as_millis())).unwrap_or(u32::MAX);
-        1 << alarms.saturating_sub(ALARMS_FREE).min(DOUBLINGS_MAX)
+        loaded_since
+            .map_or(1, |_| LOAD_TOLERANCE)
+            .max(1 << alarms.saturating_sub(ALARMS_FREE).min(DOUBLINGS_MAX))
     }
 
     /// Records that this member has given up a sequencer, so that it doesn't hand the role back soon.
@@ -86,206 +95,191 @@ impl Damping {
     }
 }
 
-/// One probe to each voter, sent at the same time.
-#[derive(Clone, Debug, Hash)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-struct Round {
-    /// When its probes were sent.
-    sent: Duration,
-    /// The time that each member took to answer.
-    delays: VecMap<u32, Duration>,
-}
-
-/// What the probes have shown of one member.
+/// What the checks have shown of one member.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-struct Peer {
-    /// The number of rounds since its last answer.
-    unanswered: u32,
-    /// The member's latest round-trip time. A sudden increase over the previous round trip is capped.
-    round_trip: Duration,
-    /// True if it finds the sequencer slow.
-    suspects: bool,
+struct Silence {
+    /// The number of checks since the member's last answer.
+    checks: u32,
+    /// True until the member answers a probe that it was sent.
+    is_probed: bool,
 }
 
-/// The probes of one member in one term.
+/// The checks of one member in one term.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Probes {
-    /// The last [`ROUNDS`] rounds.
-    rounds: VecDeque<Round>,
-    /// The members that were probed.
-    peers: VecMap<u32, Peer>,
-    /// The time between two rounds, before it grows.
+    /// The members that were checked.
+    members: VecMap<u32, Silence>,
+    /// When the first check was made. Earlier pings say nothing about this term's sequencer.
+    first_at: Option<Duration>,
+    /// When the last check was made.
+    last_at: Duration,
+    /// The time between two checks, before it grows.
     period: Duration,
-    /// The number of rounds since the last [request](Probes::request); `None` before the first request.
-    idle_rounds: Option<u32>,
-    /// The number of rounds for which a follower's last command or read still counts. Without such calls, nobody suffers from a slow
-    /// sequencer.
-    call_rounds: u32,
-    /// The number of rounds for which this member's own last command or read still counts.
-    own_call_rounds: u32,
-    /// True if the sequencer's delays are approaching the limit, so that probing continues.
+    /// The number of checks since the last call, commit or [request](Probes::request); `None` before the first.
+    idle_checks: Option<u32>,
+    /// The commit index at the last check.
+    committed: u64,
+    /// The number of checks since the last commit or the last probes.
+    stalled_checks: u32,
+    /// True if the next check has to probe all members.
+    is_requested: bool,
+    /// The number of checks for which this member's last command or read still counts. Without calls, nobody suffers from a slow sequencer.
+    call_checks: u32,
+    /// True if the sequencer's delays are approaching the limit, so that the checks continue.
     is_wary: bool,
-    /// True if the sequencer's delays are beyond the limit.
-    pub(crate) suspects: bool,
 }
 
 impl Probes {
-    /// Asks for another round, because something has happened that depends on the other members.
+    /// Asks for probes, because other members may have left the term.
     pub(crate) fn request(&mut self) {
-        self.idle_rounds = Some(0);
+        (self.idle_checks, self.is_requested) = (Some(0), true);
     }
 
-    /// A follower has issued a command or a read. `is_own` is true if that is this member.
-    pub(crate) fn on_call(&mut self, is_own: bool) {
-        self.request();
-        self.call_rounds = ROUNDS;
-        if is_own {
-            self.own_call_rounds = ROUNDS;
-        }
+    /// This member has issued a command or a read.
+    pub(crate) fn on_call(&mut self) {
+        (self.idle_checks, self.call_checks) = (Some(0), ROUNDS);
     }
 
-    /// Returns true if the next round should tell the voters of this member's calls. `is_pending` is true while one has no answer.
-    pub(crate) fn has_call(&self, is_pending: bool) -> bool {
-        self.own_call_rounds == ROUNDS || is_pending && self.own_call_rounds > 0
-    }
-
-    /// Returns when the next round is due, if one is. `waits` is true if this member still waits for others.
+    /// Returns when the next check is due, if one is. `waits` is true if this member still waits for others.
     pub(crate) fn due(&self, waits: bool) -> Option<Duration> {
-        let idle = self.idle_rounds.unwrap_or(0);
-        let is_wanted = waits || self.idle_rounds == Some(0) || self.is_wary;
-        let pause = (self.period * (1 + idle / ROUNDS)).min(PERIOD_MAX.max(self.period));
-        let last = self.rounds.back();
-        is_wanted.then(|| last.map_or(Duration::ZERO, |it| it.sent + pause))
+        let is_wanted = waits || self.idle_checks == Some(0) || self.is_wary;
+        is_wanted.then(|| {
+            self.last_at
+                + (self.period * (1 + self.idle_checks.unwrap_or(0) / ROUNDS))
+                    .min(PERIOD_MAX.max(self.period))
+        })
     }
 
-    /// Records a round to these nodes, each with the round trip of its stream. The period follows the nodes for which `matters` holds.
-    pub(crate) fn begin_round(
-        &mut self,
-        now: Duration,
-        targets: impl Iterator<Item = (u32, Duration)>,
-        matters: impl Fn(u32) -> bool,
-        (voters, is_voter): (usize, bool),
-    ) {
-        let scale = u32::try_from(voters.div_ceil(VOTERS_MAX)).unwrap_or(1);
-        self.period = PERIOD * scale * if is_voter { 1 } else { NON_VOTER_FACTOR };
-        for (node, round_trip) in targets {
-            let first = || Peer {
-                round_trip,
-                ..Peer::default()
-            };
-            let peer = self.peers.entry(node).or_insert_with(first);
-            peer.unanswered = peer.unanswered.saturating_add(1);
-            if matters(node) {
-                self.period = self.period.max(peer.round_trip / 2);
+    /// Begins a check with the answers that the peers' records have got since the last check.
+    pub(crate) fn read_records(&mut self, peers: &Peers, committed: u64) {
+        for (node, silence) in &mut self.members {
+            if !silence.is_probed && peers.has_answered_since(*node, self.last_at) {
+                silence.checks = 0;
             }
         }
-        if self.rounds.len() == ROUNDS as usize {
-            self.rounds.pop_front();
+        if core::mem::replace(&mut self.committed, committed) < committed {
+            (self.stalled_checks, self.idle_checks) = (0, Some(0));
         }
-        self.call_rounds = self.call_rounds.saturating_sub(1);
-        self.own_call_rounds = self.own_call_rounds.saturating_sub(1);
-        let delays = VecMap::new();
-        self.rounds.push_back(Round { sent: now, delays });
-        self.idle_rounds = Some(self.idle_rounds.unwrap_or(0).saturating_add(1));
     }
 
-    /// A member has answered the probe that was sent at this time.
-    pub(crate) fn on_answer(&mut self, now: Duration, from: u32, sent: Duration, suspects: bool) {
-        let delay = now.saturating_sub(sent);
-        if let Some(peer) = self.peers.get_mut(&from) {
-            *peer = Peer {
-                unanswered: 0,
-                round_trip: delay.min(peer.round_trip * 2 + PERIOD),
-                suspects,
+    /// Ends a check: has the voters and the sequencer pinged, and returns the nodes to probe. The `suspected` nodes are always probed.
+    pub(crate) fn end_check(
+        &mut self,
+        now: Duration,
+        peers: &mut Peers,
+        (me, sequencer): (u32, u32),
+        voters: &Voters,
+        suspected: &BTreeSet<u32>,
+    ) -> BTreeSet<u32> {
+        let mut watched = voters.nodes();
+        watched.insert(sequencer);
+        let scale = u32::try_from(voters.len().div_ceil(VOTERS_MAX)).unwrap_or(1);
+        self.period = PERIOD
+            * scale
+            * if voters.contains(me) {
+                1
+            } else {
+                NON_VOTER_FACTOR
             };
+        let probes_all =
+            core::mem::take(&mut self.is_requested) || self.stalled_checks >= STALLED_CHECKS;
+        self.stalled_checks = if probes_all {
+            0
+        } else {
+            self.stalled_checks + 1
+        };
+        let mut probed = BTreeSet::new();
+        for &node in watched.union(suspected).filter(|it| **it != me) {
+            let silence = self.members.entry(node).or_default();
+            silence.checks = silence.checks.saturating_add(1);
+            silence.is_probed |= probes_all || suspected.contains(&node);
+            probed.extend(silence.is_probed.then_some(node));
+            if sequencer == me || node == sequencer {
+                self.period = self.period.max(peers.ping_time(node) / 2);
+            }
         }
-        if let Some(round) = self.rounds.iter_mut().rfind(|it| it.sent == sent) {
-            round.delays.entry(from).or_insert(delay);
+        peers.watch(now, &watched, self.period);
+        // The sequencer's own calls don't count: no follower suffers if only the sequencer is busy.
+        if self.call_checks > 0 && sequencer != me {
+            peers.ask_to_compare(&watched, sequencer);
         }
+        self.first_at.get_or_insert(now);
+        (self.last_at, self.call_checks) = (now, self.call_checks.saturating_sub(1));
+        self.idle_checks = Some(self.idle_checks.unwrap_or(0).saturating_add(1));
+        probed
     }
 
-    /// Forgets a member that has begun anew.
-    pub(crate) fn forget(&mut self, node: u32) {
-        self.peers.remove(&node);
+    /// Forgets the silence of a member that has answered a probe, or has begun anew.
+    pub(crate) fn on_answer(&mut self, node: u32) {
+        self.members.remove(&node);
     }
 
-    /// Returns true if a node has answered since the last round began.
+    /// Returns false while a node owes the answer to a probe.
     pub(crate) fn has_answered(&self, node: u32) -> bool {
-        self.peers.get(&node).is_none_or(|it| it.unanswered == 0)
+        self.members.get(&node).is_none_or(|it| !it.is_probed)
     }
 
     /// Returns true if a node seems to be gone.
     pub(crate) fn is_silent(&self, node: u32, is_in_ring: bool, tolerance: u32) -> bool {
         let limit = if is_in_ring {
-            SILENT_ROUNDS * tolerance
+            SILENT_CHECKS * tolerance
         } else {
-            SILENT_ROUNDS / 2
+            SILENT_CHECKS / 2
         };
-        self.peers
-            .get(&node)
-            .is_some_and(|it| it.unanswered >= limit)
+        self.members.get(&node).is_some_and(|it| it.checks >= limit)
     }
 
-    /// Compares the sequencer with the other voters. Returns true if a majority of the voters finds it slow, this member included.
-    pub(crate) fn judge_sequencer(
+    /// Compares the sequencer with the other voters. Returns true if this member and a majority of the voters find it slow.
+    pub(crate) fn is_sequencer_slow(
         &mut self,
         now: Duration,
+        peers: &Peers,
         (me, sequencer): (u32, u32),
         voters: &Voters,
         tolerance: u32,
     ) -> bool {
-        let total = |node: u32| -> Duration {
-            let delay = |round: &Round| {
-                let delay = round.delays.get(&node).copied();
-                let delay = delay.unwrap_or(now.saturating_sub(round.sent));
-                delay.min(self.period * LOST_PERIODS)
-            };
-            self.rounds.iter().filter(|_| node != me).map(delay).sum()
-        };
-        let others = voters.iter().filter(|(node, _)| *node != sequencer);
-        let mut totals: Vec<_> = others.map(|(node, _)| total(node)).collect();
-        totals.sort_unstable();
-        // This is the total delay of the slowest voter that a majority without the sequencer would need.
-        let needed = totals
-            .get(voters.len() / 2)
-            .filter(|_| self.call_rounds > 0);
-        let excess = needed.map_or(Duration::ZERO, |it| {
-            total(sequencer).saturating_sub(*it * 5 / 4)
+        let since = self.first_at.filter(|_| self.call_checks > 0);
+        let excess = since.map_or(Duration::ZERO, |since| {
+            peers.own_excess(now, since, sequencer, voters)
         });
-        (self.is_wary, self.suspects) = (excess > EXCESS / 16, excess > EXCESS * tolerance);
-        let agrees = |node| self.peers.get(&node).is_some_and(|it| it.suspects);
-        self.suspects && voters.is_majority(|node, _| node == me || agrees(node))
+        let limit = EXCESS * tolerance;
+        self.is_wary = excess > limit / 16;
+        excess > limit
+            && voters.is_majority(|node, _| {
+                node == me || peers.reported_excess(node, sequencer, voters) > limit
+            })
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use alloc::vec::Vec;
+
     use super::*;
 
-    /// Node 1 probes the sequencer 2 and node 3, which suspects the sequencer. Returns when node 1 gives the sequencer up, in ms.
+    /// Node 1 has calls for the sequencer 2. `delay` says how long a node's datagrams take. Returns when node 1 finds the sequencer slow,
+    /// in ms.
     fn deposed_after(delay: impl Fn(u32, u64) -> Option<u64>) -> Option<u64> {
         let voters = Voters::first((1..=3).map(|node| (node, Some(node.into()))));
-        let (mut probes, mut answers) = (Probes::default(), Vec::new());
+        let (mut probes, mut flying) = (Probes::default(), Vec::<(u64, u32, u32, Vec<u8>)>::new());
+        let mut nodes = [1, 2, 3].map(|me| Peers::new(me, Vec::new()));
         (0..3000).find(|&ms| {
             let now = Duration::from_millis(ms);
-            for (_, node, sent) in answers.extract_if(.., |it: &mut (u64, _, _)| it.0 <= ms) {
-                probes.on_answer(now, node, sent, true);
+            for (_, from, to, bytes) in flying.extract_if(.., |it| it.0 <= ms) {
+                nodes[to as usize - 1].on_datagram(now, from, &bytes);
             }
-            if probes.due(true) > Some(now) {
-                return false;
+            if probes.due(true) <= Some(now) {
+                probes.on_call();
+                probes.end_check(now, &mut nodes[0], (1, 2), &voters, &BTreeSet::new());
             }
-            let is_deposed = probes.judge_sequencer(now, (1, 2), &voters, 1);
-            let targets = [2, 3].map(|node| (node, Duration::ZERO)).into_iter();
-            probes.on_call(true);
-            probes.begin_round(now, targets, |node| node == 2, (3, true));
-            answers.extend(
-                [2, 3]
-                    .iter()
-                    .filter_map(|&it| Some((ms + delay(it, ms)?, it, now))),
-            );
-            is_deposed
+            for (from, peers) in (1..).zip(&mut nodes) {
+                while let Some((to, bytes)) = peers.poll_transmit(now) {
+                    flying.extend(delay(from, ms).map(|it| (ms + it, from, to, bytes)));
+                }
+            }
+            probes.is_sequencer_slow(now, &nodes[0], (1, 2), &voters, 1)
         })
     }
 
@@ -295,7 +289,7 @@ mod tests {
             deposed_after(|node, ms| if node == 2 { delay(ms) } else { Some(1) })
         };
         let (far, gone) = (|_| Some(40), |_| None);
-        let lossy = |ms| (ms % 50 != 0).then_some(1);
+        let lossy = |ms| (ms % 50 >= 10).then_some(1);
         let throttled = |ms| Some(80_u64.saturating_sub(ms % 100) + 1);
         for delay in [far, gone, lossy, throttled] {
             assert!(only_sequencer(delay).is_some_and(|ms| ms < 300));
@@ -310,9 +304,9 @@ mod tests {
         let mut damping = Damping::default();
         let alarm = |()| {
             damping.on_alarm(Duration::ZERO);
-            damping.tolerance(Duration::ZERO)
+            damping.tolerance(Duration::ZERO, None)
         };
         assert_eq!([(); 7].map(alarm), [1, 1, 2, 4, 8, 16, 16]);
-        assert_eq!(damping.tolerance(Duration::from_secs(40)), 1);
+        assert_eq!(damping.tolerance(Duration::from_secs(40), None), 1);
     }
 }

@@ -5,7 +5,7 @@
 use alloc::collections::BTreeSet;
 
 use crate::batch::Command;
-use crate::format::stored::{Answer, Condition, Entry, EntryKind, Session, Sessions};
+use crate::format::stored::{Answer, Condition, Entry, EntryKind, Owners, Session, Sessions};
 use crate::{Config, Context, Failure, State};
 
 /// The number of skipped commands that are remembered.
@@ -24,6 +24,12 @@ fn next_epoch(last: u64, micros: u64) -> u64 {
     } else {
         // The clock is behind. Its reading still tells two restores of one backup apart.
         last + EPOCH_GAP + micros % EPOCH_GAP
+    }
+}
+
+impl Owners {
+    fn is_void(&self, token: u64) -> bool {
+        token < self.next_token && !self.tokens.contains(&token)
     }
 }
 
@@ -50,6 +56,7 @@ impl Sessions {
     /// Takes everything from an entry but its commands. Repeating this call changes nothing.
     pub(crate) fn begin_entry(&mut self, entry: &Entry) {
         self.time = entry.time;
+        self.requests.expire(entry.time);
         match entry.kind {
             EntryKind::Version { version, .. } => self.version = version,
             EntryKind::Start(_, history) => {
@@ -98,7 +105,7 @@ impl Sessions {
                     Condition::Once { id, digest } | Condition::FencedOnce { id, digest, .. },
                 ) = command.condition
                 {
-                    self.requests.record(id, digest, &answer);
+                    self.requests.record(id, digest, &answer, self.time);
                 }
                 answer
             }
@@ -117,6 +124,15 @@ impl Sessions {
     /// Returns the answer to a command whose condition doesn't hold; `None` if it holds. A higher fencing token is recorded.
     fn refusal(&mut self, condition: &Condition) -> Option<Answer> {
         match condition {
+            Condition::Owners(owners) => {
+                // A node that lags behind the registry may report owners that are outdated.
+                if owners.next_token > self.owners.next_token {
+                    self.owners.clone_from(owners);
+                    self.fences.retain(|_, token| !owners.is_void(*token));
+                }
+                None
+            }
+            Condition::Fence(fence) if self.owners.is_void(fence.token) => Some(Answer::Deposed),
             Condition::Fence(fence) => {
                 let highest = self.fences.entry(fence.name.clone()).or_default();
                 *highest = fence.token.max(*highest);
@@ -198,6 +214,31 @@ mod tests {
             *self += command[0];
             Ok(Some(vec![*self]))
         }
+    }
+
+    #[test]
+    fn a_forgotten_fence_still_refuses_its_old_tokens() {
+        let (mut sessions, fence) = (Sessions::default(), |name, token| {
+            Condition::Fence(crate::Fence {
+                name: vec![name],
+                token,
+            })
+        });
+        for token in 1..10 {
+            assert_eq!(sessions.refusal(&fence(token, token.into())), None);
+        }
+        sessions.refusal(&Condition::Owners(Owners {
+            next_token: 9,
+            tokens: [1].into(),
+        }));
+        sessions.refusal(&Condition::Owners(Owners {
+            next_token: 5,
+            tokens: [1, 4].into(),
+        }));
+        assert_eq!(sessions.fences.len(), 2);
+        let answers = [(1, 1), (4, 4), (4, 10), (9, 9)]
+            .map(|(name, token)| sessions.refusal(&fence(name, token)));
+        assert_eq!(answers, [None, Some(Answer::Deposed), None, None]);
     }
 
     #[test]

@@ -1,10 +1,9 @@
 //! One direction of a link between two members: messages of any length arrive once and in order, over datagrams that may not.
 //!
 //! This is TCP's sliding window with selective acknowledgements. A segment counts as lost once a segment that was sent later has
-//! arrived (RACK, RFC 8985). The window shrinks on loss, and also when a queue builds up on the path (LEDBAT, RFC 6817): the ring and the
-//! leases share that path, and would otherwise wait behind a snapshot.
+//! arrived, and it has then had as much time as the path has been seen to reorder segments (RACK, RFC 8985).
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
@@ -13,30 +12,17 @@ use bytes::{Buf, Bytes};
 
 use crate::format::packet::{Ack, Segment, StreamId};
 use crate::log::to_usize;
+use crate::peers::align;
+use crate::peers::path::{ACK_DELAY, Path, SEGMENT_BYTES, SEGMENTS_MAX};
 
-/// The most bytes in a segment. With all headers and encryption, its datagram fits into one Ethernet frame.
-const SEGMENT_BYTES: usize = 1150;
 /// The most bytes in a message. A stream with a longer one stands still.
 const MESSAGE_BYTES_MAX: usize = 2 << 30;
-/// The most segments that may wait for their acknowledgement.
-const SEGMENTS_MAX: usize = 1024;
-/// The smallest size of the congestion window, in bytes.
-const WINDOW_MIN: usize = 2 * SEGMENT_BYTES;
-/// The initial size of the congestion window, in bytes.
-const WINDOW_FIRST: usize = 16 * SEGMENT_BYTES;
-/// The largest size of the congestion window, in bytes.
-const WINDOW_MAX: usize = SEGMENTS_MAX * SEGMENT_BYTES;
-/// A round trip that takes this much longer than the shortest one shows a queue on the path.
-const QUEUE_DELAY: Duration = Duration::from_millis(25);
-/// An acknowledgement waits this long for a datagram that goes the same way.
-const ACK_DELAY: Duration = Duration::from_millis(5);
-/// The round trip that is assumed until one is measured.
-const ROUND_TRIP_FIRST: Duration = Duration::from_millis(20);
-/// The time between two retransmissions doubles up to this limit, unless the path itself is slower.
-const RETRANSMIT_MAX: Duration = Duration::from_millis(500);
+/// A sender with more to send asks for an acknowledgement after this many bytes at the latest.
+const ACK_BYTES: usize = 32 * SEGMENT_BYTES;
+/// Only this many segments behind a gap are each acknowledged at once. The sender knows of the gap by then.
+const PROMPT_ACKS: usize = 16;
 
 /// What the sender knows about a segment that it has sent.
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum SegmentState {
@@ -44,7 +30,9 @@ enum SegmentState {
     UnderWay,
     /// The receiver has acknowledged the segment.
     Arrived,
-    /// A later segment has arrived, so this segment has to be resent.
+    /// A later segment has arrived, but this segment may still be under way.
+    Overtaken,
+    /// The segment has to be resent.
     Lost,
 }
 
@@ -58,73 +46,6 @@ struct SentSegment {
     at: Duration,
     /// What the sender knows of that copy.
     state: SegmentState,
-}
-
-/// What the sender has learnt about the path to a member. It outlasts the streams on that path.
-#[derive(Clone, Debug, Hash)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Path {
-    /// The congestion window: the number of bytes that may be in flight.
-    window: usize,
-    /// When the window last shrank; `None` during the slow start, in which it doubles with each round trip.
-    shrunk_at: Option<Duration>,
-    /// The smoothed round trip; `None` before the first acknowledgement.
-    round_trip: Option<Duration>,
-    /// The round trip without any queue; `None` before the first acknowledgement.
-    pub(crate) round_trip_min: Option<Duration>,
-}
-
-impl Default for Path {
-    fn default() -> Self {
-        Self {
-            window: WINDOW_FIRST,
-            shrunk_at: None,
-            round_trip: None,
-            round_trip_min: None,
-        }
-    }
-}
-
-impl Path {
-    /// Returns the smoothed round trip.
-    pub(crate) fn round_trip(&self) -> Duration {
-        self.round_trip.unwrap_or(ROUND_TRIP_FIRST)
-    }
-
-    /// Records a round trip. Returns true if it shows a queue.
-    fn record_round_trip(&mut self, sample: Duration) -> bool {
-        // One pause of the receiver mustn't make the path look slow for long.
-        let smooth = |old: Duration| (old * 3 + sample.min(old * 4 + QUEUE_DELAY)) / 4;
-        let round_trip = *self
-            .round_trip
-            .insert(self.round_trip.map_or(sample, smooth));
-        let least = self.round_trip_min.get_or_insert(sample);
-        *least = sample.min(*least);
-        let has_queue = sample > *least + QUEUE_DELAY;
-        if has_queue && self.window == WINDOW_MIN {
-            // With the smallest window, our own bytes can't have caused a queue. So the path itself has become longer.
-            *least = sample.min(round_trip);
-        }
-        has_queue
-    }
-
-    /// Shrinks the window for a segment that was sent at this time, unless the window has shrunk since.
-    fn shrink(&mut self, now: Duration, sent: Duration) {
-        if self.shrunk_at.is_none_or(|at| at <= sent) {
-            (self.window, self.shrunk_at) = (WINDOW_MIN.max(self.window * 2 / 3), Some(now));
-        }
-    }
-
-    fn grow(&mut self, arrived: usize) {
-        let step = self.shrunk_at.map_or(arrived, |_| arrived / 8);
-        self.window = WINDOW_MAX.min(self.window + step);
-    }
-
-    /// Returns how long to wait for an acknowledgement after this number of timeouts in a row.
-    fn timeout(&self, timeouts: u32) -> Duration {
-        let first = 2 * (self.round_trip() + ACK_DELAY);
-        (first * (1 << timeouts.min(8))).min(RETRANSMIT_MAX.max(first))
-    }
 }
 
 /// The sending end of a stream.
@@ -143,12 +64,14 @@ pub(crate) struct Outgoing {
     sent: VecDeque<SentSegment>,
     /// The number of bytes in the segments that are in flight.
     in_flight: usize,
-    /// The number of segments that are lost.
-    lost: usize,
+    /// The numbers of the segments that are lost.
+    lost: BTreeSet<u64>,
+    /// The numbers of the segments that were overtaken, each with the time at which it counts as lost.
+    overtaken: VecDeque<(u64, Duration)>,
     /// The number of bytes that were sent since the last urgent segment.
     bytes_since_urgent: usize,
     /// When to send the first segment again; `None` while all is acknowledged.
-    pub(crate) due: Option<Duration>,
+    due: Option<Duration>,
     /// How often that time has passed since the last acknowledgement.
     pub(crate) timeouts: u32,
 }
@@ -174,19 +97,55 @@ impl Outgoing {
         self.unsent_bytes < SEGMENT_BYTES
     }
 
-    /// Returns the next segment that may be sent: a lost one, or else a new one.
-    pub(crate) fn poll_segment(&mut self, now: Duration, path: &Path) -> Option<Segment> {
+    /// Returns the bytes that count against the path's window. A stream that nobody reads must not hold the other streams up.
+    pub(crate) fn in_flight(&self) -> usize {
+        if self.timeouts == 0 {
+            self.in_flight
+        } else {
+            0
+        }
+    }
+
+    /// Returns when to call [`Outgoing::poll_segment`] at the latest.
+    pub(crate) fn poll_timeout(&self) -> Option<Duration> {
+        self.due
+            .into_iter()
+            .chain(self.overtaken.front().map(|it| it.1))
+            .min()
+    }
+
+    /// Declares the segments lost that were overtaken and have had their time.
+    fn detect_losses(&mut self, now: Duration, path: &mut Path) {
+        while let Some(&(number, deadline)) = self.overtaken.front() {
+            let at = number.checked_sub(self.first).map(to_usize);
+            if let Some(at) = at.filter(|it| self.sent[*it].state == SegmentState::Overtaken) {
+                if now < deadline {
+                    return;
+                }
+                path.on_loss(now, self.sent[at].at);
+                self.set_state(at, SegmentState::Lost);
+            }
+            self.overtaken.pop_front();
+        }
+    }
+
+    /// Returns the next segment that may be sent while at most `window` bytes are in flight: a lost segment, or else a new segment.
+    pub(crate) fn poll_segment(
+        &mut self,
+        now: Duration,
+        path: &mut Path,
+        window: usize,
+    ) -> Option<Segment> {
+        self.detect_losses(now, path);
         let is_overdue = self.due.take_if(|at| *at <= now).is_some();
         let at = if is_overdue {
             // One segment is enough, because its acknowledgement shows which others are lost.
             self.timeouts += 1;
             0
-        } else if self.in_flight >= path.window {
+        } else if self.in_flight >= window {
             return None;
-        } else if self.lost > 0 {
-            self.sent
-                .iter()
-                .position(|it| it.state == SegmentState::Lost)?
+        } else if let Some(number) = self.lost.first() {
+            to_usize(number - self.first)
         } else if self.unsent_bytes > 0 && self.sent.len() < SEGMENTS_MAX {
             let (bytes, fate) = (self.take_segment(), SegmentState::Arrived);
             self.sent.push_back(SentSegment {
@@ -202,8 +161,9 @@ impl Outgoing {
         self.sent[at].at = now;
         self.due.get_or_insert(now + path.timeout(self.timeouts));
         self.bytes_since_urgent += self.sent[at].bytes.len();
-        let is_urgent = self.bytes_since_urgent >= path.window / 4 && self.unsent_bytes > 0
-            || self.in_flight >= path.window;
+        let is_urgent = self.bytes_since_urgent >= ACK_BYTES.min(window / 4)
+            && self.unsent_bytes > 0
+            || self.in_flight >= window && window < ACK_BYTES;
         if is_urgent {
             self.bytes_since_urgent = 0;
         }
@@ -238,13 +198,13 @@ impl Outgoing {
     fn set_state(&mut self, at: usize, fate: SegmentState) {
         let sent = &mut self.sent[at];
         match core::mem::replace(&mut sent.state, fate) {
-            SegmentState::UnderWay => self.in_flight -= sent.bytes.len(),
-            SegmentState::Lost => self.lost -= 1,
+            SegmentState::UnderWay | SegmentState::Overtaken => self.in_flight -= sent.bytes.len(),
+            SegmentState::Lost => _ = self.lost.remove(&(self.first + at as u64)),
             SegmentState::Arrived => {}
         }
         match fate {
-            SegmentState::UnderWay => self.in_flight += sent.bytes.len(),
-            SegmentState::Lost => self.lost += 1,
+            SegmentState::UnderWay | SegmentState::Overtaken => self.in_flight += sent.bytes.len(),
+            SegmentState::Lost => _ = self.lost.insert(self.first + at as u64),
             SegmentState::Arrived => {}
         }
     }
@@ -255,7 +215,14 @@ impl Outgoing {
         let Some(whole) = whole.filter(|it| ack.stream == self.id && *it <= self.sent.len()) else {
             return;
         };
-        let (before, mut lost_bytes) = (self.in_flight, 0);
+        let (before, mut is_full) = (self.in_flight, false);
+        path.on_reordering(now, ack.reordering);
+        // The acknowledgement of a segment that is only late may itself be delayed.
+        let deadline = if path.reordering.is_zero() {
+            now
+        } else {
+            now + path.reordering + ACK_DELAY
+        };
         let has_arrived = |at: usize| {
             let bits = |place: usize| ack.arrived.get(place / 8).map(|it| it >> (place % 8));
             at < whole || bits(at - whole).is_some_and(|it| it & 1 == 1)
@@ -267,22 +234,24 @@ impl Outgoing {
             // The segments of one burst have the same time, and were sent in their order.
             let is_overtaken = sent.at < ack.echo || sent.at == ack.echo && Some(at) < last;
             if has_arrived(at) {
+                is_full |= sent.at == ack.echo && sent.bytes.len() == SEGMENT_BYTES;
                 self.set_state(at, SegmentState::Arrived);
-            } else if is_overtaken && sent.state != SegmentState::Lost {
-                lost_bytes += sent.bytes.len();
-                self.set_state(at, SegmentState::Lost);
+            } else if is_overtaken && sent.state == SegmentState::UnderWay {
+                self.overtaken.push_back((self.first + at as u64, deadline));
+                self.set_state(at, SegmentState::Overtaken);
+            } else if !is_overtaken && Some(at) > last {
+                // The acknowledgement says nothing about the rest of the window.
+                break;
             }
         }
         self.sent.drain(..whole);
         self.first = ack.next;
-        let has_queue =
-            path.record_round_trip(now.saturating_sub(ack.echo.saturating_add(ack.delay)));
-        if has_queue || lost_bytes > 0 {
-            path.shrink(now, ack.echo);
-        } else if before >= path.window / 2 {
-            // A window that isn't used says nothing about the path.
-            path.grow(before - self.in_flight);
+        let round_trip = now.saturating_sub(ack.echo.saturating_add(ack.delay));
+        if is_full {
+            path.on_full_segment(round_trip);
         }
+        path.on_ack(now, ack.echo, round_trip, before - self.in_flight);
+        self.detect_losses(now, path);
         self.timeouts = 0;
         self.due = (!self.sent.is_empty()).then(|| now + path.timeout(0));
     }
@@ -293,6 +262,16 @@ impl Outgoing {
     }
 }
 
+/// What the receiver knows of a missing segment: the times of the first later segment that has arrived.
+#[derive(Clone, Copy, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+struct Gap {
+    /// When the later segment was sent, by its sender's clock.
+    sent: Duration,
+    /// When the later segment arrived.
+    arrived_at: Duration,
+}
+
 /// The receiving end of a stream.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -301,14 +280,17 @@ pub(crate) struct Incoming {
     pub(crate) id: StreamId,
     /// The number of the first segment that is missing.
     next: u64,
-    /// The segments from `next` on; `None` for those that are missing.
-    early: VecDeque<Option<Bytes>>,
+    /// The segments from `next` on, and the gaps between them.
+    early: VecDeque<Result<Bytes, Gap>>,
     /// The bytes after the last whole message.
     begun: Vec<u8>,
     /// When the segment that arrived last was sent, by its sender's clock.
     echo: Duration,
     /// When that segment arrived.
     arrived_at: Duration,
+
+    /// See [`Ack::reordering`].
+    reordering: Duration,
     /// When to send an acknowledgement at the latest; `None` if the sender knows all.
     pub(crate) due: Option<Duration>,
 }
@@ -339,9 +321,16 @@ impl Incoming {
         mut deliver: impl FnMut(&[u8]),
     ) {
         (self.echo, self.arrived_at) = (segment.sent, now);
+
         // A gap or a copy means that the sender has something to repair.
-        let is_urgent = segment.is_urgent || segment.number != self.next || !self.early.is_empty();
-        let due = if is_urgent { now } else { now + ACK_DELAY };
+        let is_irregular = segment.number != self.next || !self.early.is_empty();
+        let is_urgent = segment.is_urgent
+            || is_irregular && (self.early.len() < PROMPT_ACKS || segment.number <= self.next);
+        let due = if is_urgent {
+            now
+        } else {
+            align(now + ACK_DELAY)
+        };
         self.due = Some(self.due.map_or(due, |at| at.min(due)));
         let place = segment.number.checked_sub(self.next).map(to_usize);
         let Some(place) =
@@ -349,11 +338,23 @@ impl Incoming {
         else {
             return;
         };
-        if self.early.len() <= place {
-            self.early.resize(place + 1, None);
+        match self.early.get(place) {
+            None => self.early.resize(
+                place + 1,
+                Err(Gap {
+                    sent: segment.sent,
+                    arrived_at: now,
+                }),
+            ),
+            // Only arrivals are compared. The time in a queue must not count, because the sender allows a longer queue on a path that reorders.
+            Some(Err(gap)) if segment.sent <= gap.sent => {
+                self.reordering = self.reordering.max(now.saturating_sub(gap.arrived_at));
+            }
+            // A retransmission or a copy says nothing about reordering.
+            Some(_) => {}
         }
-        self.early[place] = Some(segment.bytes);
-        while let Some(Some(bytes)) = self.early.pop_front_if(|it| it.is_some()) {
+        self.early[place] = Ok(segment.bytes);
+        while let Some(Ok(bytes)) = self.early.pop_front_if(|it| it.is_ok()) {
             self.begun.extend_from_slice(&bytes);
             self.next += 1;
         }
@@ -376,7 +377,7 @@ impl Incoming {
         take(&mut self.due)?;
         let mut arrived = alloc::vec![0; self.early.len().div_ceil(8)];
         for (place, segment) in self.early.iter().enumerate() {
-            arrived[place / 8] |= u8::from(segment.is_some()) << (place % 8);
+            arrived[place / 8] |= u8::from(segment.is_ok()) << (place % 8);
         }
         Some(Ack {
             stream: self.id,
@@ -384,6 +385,7 @@ impl Incoming {
             arrived,
             echo: self.echo,
             delay: now.saturating_sub(self.arrived_at),
+            reordering: take(&mut self.reordering),
         })
     }
 }
@@ -395,6 +397,7 @@ mod tests {
     use alloc::vec;
 
     use super::*;
+    use crate::format::packet::Lane;
 
     /// A path with a narrow link in the sender's direction.
     struct Network {
@@ -418,7 +421,9 @@ mod tests {
         let mut random = 1_u64;
         while sender.due.is_some() || sender.unsent_bytes > 0 {
             let mut datagrams = Vec::new();
-            while let Some(segment) = sender.poll_segment(now, &path) {
+            let window = path.share((Lane::Main, 0));
+            while let Some(segment) = sender.poll_segment(now, &mut path, window) {
+                path.set_in_flight((Lane::Main, 0), sender.in_flight());
                 free_at = free_at.max(now) + network.segment_time;
                 wait_max = wait_max.max(free_at.saturating_sub(now));
                 datagrams.push((free_at, Ok(segment)));
@@ -440,7 +445,7 @@ mod tests {
             }
             let times = [
                 flying.keys().next().map(|it| it.0),
-                sender.due,
+                sender.poll_timeout(),
                 receiver.due,
             ];
             now = times.into_iter().flatten().min().unwrap();
@@ -473,14 +478,14 @@ mod tests {
 
     #[test]
     fn a_narrow_link_is_used_but_gets_no_long_queue() {
-        // These are 2,337 segments at 2 Mbit/s.
+        // These are 2,240 segments at 2 Mbit/s.
         let segment_time = Duration::from_millis(5);
         let (time, wait_max) = transfer(&Network {
             latency: Duration::from_millis(10),
             segment_time,
             loss: 0,
         });
-        assert!(time < segment_time * 2600, "{time:?}");
+        assert!(time < segment_time * 2500, "{time:?}");
         assert!(wait_max < Duration::from_millis(150), "{wait_max:?}");
     }
 

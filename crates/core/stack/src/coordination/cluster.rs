@@ -99,8 +99,8 @@ fn hang_deadline(now: Duration, timeout: Duration) -> Duration {
     // The program may have run on for most of a period after its last heartbeat.
     now + timeout + timeout / HEARTBEATS
 }
-/// This process's part in the embedded cluster.
 
+/// This process's part in the embedded cluster.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct ClusterProcess {
@@ -196,6 +196,7 @@ impl ClusterProcess {
                 self.hang_deadline = hang_deadline(now, timeout);
                 self.set_hung(false, outbox);
             }
+            ClusterInput::Drain(is_drained) => self.view.is_drained = is_drained,
             ClusterInput::Found(is_requested) => self.founding.is_requested = is_requested,
             ClusterInput::Called => self.founding.listens_until = Some(now + CALL_TIME),
         }
@@ -204,6 +205,7 @@ impl ClusterProcess {
     fn set_hung(&mut self, is_hung: bool, outbox: &mut Outbox) {
         if self.member.is_hung() != is_hung {
             self.member.set_hung(is_hung);
+            self.view.is_hung = is_hung;
             outbox.outputs.push_back(Output::Hung(is_hung));
         }
     }
@@ -330,16 +332,21 @@ impl ClusterProcess {
                 replica.change_voter(now, change.node, change.votes);
             }
         }
-        if let Some(record) = self.view.registry.replicas().get(&instance.name) {
-            let voters = Voters::first(record.voters.iter().copied());
+        let record = self.view.registry.replicas().get(&instance.name);
+        // Until the replica has learnt of its deletion, it has to keep the history that the deletion names.
+        if record.is_some()
+            || replica
+                .recorded_history()
+                .is_some_and(|it| !self.view.registry.replicas().is_deleted(it))
+        {
             replica.set_creation(
                 now,
-                Creation {
-                    history: record.history,
-                    is_final: record.is_final,
-                    is_repeated: record.is_repeated,
-                    voters,
-                },
+                record.map(|it| Creation {
+                    history: it.history,
+                    is_final: it.is_final,
+                    is_repeated: it.is_repeated,
+                    voters: Voters::first(it.voters.iter().copied()),
+                }),
             );
         }
     }
@@ -406,11 +413,13 @@ impl ClusterProcess {
     /// Returns what this node knows better than a replica's record: how much this node has, or that a leaving node has no vote any more.
     fn holders_change(&self, instance: &ReplicaInstance) -> Option<ReplicaChange> {
         let (registry, replica) = (&self.view.registry, &instance.replica);
-        let record = registry
-            .replicas()
-            .get(&instance.name)
-            .filter(|it| it.kind != ReplicaKind::InMemory)?;
+        let record = registry.replicas().get(&instance.name)?;
         let history = record.history;
+        if record.kind == ReplicaKind::InMemory {
+            return self
+                .own_holding(history, Holding::Copy)
+                .filter(|_| !record.holders.contains_key(&self.me));
+        }
         let is_foreign = replica.history().is_some_and(|it| it != history);
         let holding = match replica.has_stored_all() {
             _ if is_foreign || replica.lacks_data() => Holding::Nothing,
@@ -423,12 +432,7 @@ impl ClusterProcess {
         let speaks_for_all = replica.is_sequencer() && holding > Holding::Nothing;
         let recorded = record.holders.get(&self.me).unwrap_or(&Holding::Nothing);
         let is_news = *recorded != holding || speaks_for_all && !record.is_final;
-        let own = is_news.then_some(ReplicaChange::Holds {
-            history,
-            node: self.me,
-            disk: self.view.identity.disk?,
-            holding,
-        });
+        let own = self.own_holding(history, holding).filter(|_| is_news);
         let spare = record
             .holders
             .keys()
@@ -437,6 +441,44 @@ impl ClusterProcess {
         own.into_iter()
             .chain(releases)
             .find(|it| registry.accepts(it))
+    }
+
+    /// Returns the report of how much this node has of a replica, if the registry would accept it.
+    fn own_holding(&self, history: u64, holding: Holding) -> Option<ReplicaChange> {
+        Some(ReplicaChange::Holds {
+            history,
+            node: self.me,
+            disk: self.view.identity.disk?,
+            holding,
+        })
+        .filter(|it| self.view.registry.accepts(it))
+    }
+
+    /// Queues the reports for the replicas in memory that this node no longer has open, so that their records can be dropped.
+    pub(super) fn report_closed(&mut self, is_open: impl Fn(&str) -> bool) {
+        self.record_changes.retain(|name, _| is_open(name));
+        for (name, record) in self.view.registry.replicas().iter() {
+            if record.kind == ReplicaKind::InMemory
+                && record.holders.contains_key(&self.me)
+                && !is_open(name)
+                && let Some(change) = self.own_holding(record.history, Holding::Nothing)
+            {
+                self.record_changes.insert(name.into(), change);
+            }
+        }
+    }
+
+    /// Returns true if other nodes are known to have a replica's state.
+    pub(super) fn is_created(&self, instance: &ReplicaInstance) -> bool {
+        self.view
+            .registry
+            .replicas()
+            .get(&instance.name)
+            .is_some_and(|it| {
+                it.is_final
+                    || it.kind == ReplicaKind::InMemory
+                        && !instance.replica.members_past(1).is_empty()
+            })
     }
 
     /// Issues the commands that the registry lacks, and passes on the member's outputs. Returns true if the registry's replica may have new

@@ -1,4 +1,4 @@
-//! One replica on this node. This wraps the sans-IO [`Replica`] with its process group, its datagram header, and the program's calls that
+//! One replica on this node. This wraps the sans-IO [`Replica`] with its process group and the program's calls that
 //! wait for it.
 
 use alloc::collections::{BTreeSet, VecDeque};
@@ -7,17 +7,24 @@ use alloc::vec::Vec;
 use core::mem::replace;
 use core::time::Duration;
 
+use ringwright_cluster::{Fitness, Registry};
 use ringwright_map::VecMap;
-use ringwright_replica::{self as replica, Condition, Fence, Replica, UnavailabilityReason};
+use ringwright_replica::{
+    self as replica, Condition, Fence, NotReady, Owners, Packet, Peers, Replica,
+    UnavailabilityReason,
+};
 
 use super::calls::{Calls, ForceCall, VoterChange};
 use super::io::{Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report, RingRequest};
-use super::wire::Topic;
+
 use crate::GroupName;
 
 /// How long a replica must be unable to begin a term before the [reason](UnavailabilityReason) is reported. After each change of the
 /// members, a majority seems to be missing until the members' hello messages have arrived.
 const UNAVAILABILITY_REPORT_DELAY: Duration = Duration::from_secs(1);
+
+/// A replica is told which fencing tokens are void once it remembers this many fences more than there are owned items.
+const SPARE_FENCES: usize = 256;
 
 /// The fences of the items that this process owns, by fencing token.
 pub(super) type Fences = VecMap<u64, Fence>;
@@ -36,8 +43,6 @@ pub(super) struct Outbox {
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct ReplicaInstance {
-    /// This node's id.
-    me: u32,
     /// The caller's number for the replica.
     pub(super) id: ReplicaId,
     /// The replica's name, which is the same on all nodes.
@@ -52,14 +57,19 @@ pub(super) struct ReplicaInstance {
     pub(super) members: BTreeSet<u32>,
     /// When `members` last changed.
     pub(super) members_since: Duration,
-    /// The bytes with which each datagram of this replica begins.
-    header: Vec<u8>,
+
     /// The calls that wait.
     pub(super) calls: Calls,
     /// The highest fencing token that has been written to this replica's log.
     fence_token: u64,
     /// The number of the command that carries that fence.
     fence_command: u64,
+    /// The registry's last token when this replica was last told which tokens are void.
+    owners_token: u64,
+    /// Whether this replica lets the process own items.
+    pub(super) fitness: Fitness,
+    /// The trouble that was reported last.
+    trouble: Option<NotReady>,
     /// The index of the last command that the program may have seen. It is `None` until the replica first serves, because an earlier
     /// process may have seen commands that this disk lacks.
     seen: Option<u64>,
@@ -76,11 +86,17 @@ pub(super) struct ReplicaInstance {
 }
 
 impl ReplicaInstance {
-    pub(super) fn new(now: Duration, me: u32, id: ReplicaId, group: GroupName, open: Open) -> Self {
-        let replica = Replica::new(open.config, open.log, now);
-        let header = postcard::to_extend(&(me, group.as_bytes()), Topic::Replicas.header());
+    pub(super) fn new(now: Duration, id: ReplicaId, group: GroupName, open: Open) -> Self {
+        let replica = Replica::new(
+            open.config.with_name(&open.name).with_timeout(open.timeout),
+            open.log,
+            now,
+        );
+
         Self {
-            me,
+            fitness: Fitness::Fit,
+            trouble: None,
+            owners_token: 0,
             id,
             name: open.name,
             group,
@@ -89,7 +105,7 @@ impl ReplicaInstance {
             follows_cluster: open.follows_cluster,
             members: BTreeSet::new(),
             members_since: now,
-            header: header.expect("serialization to a vector never fails"),
+
             calls: Calls::new(open.timeout),
             fence_token: 0,
             fence_command: 0,
@@ -109,13 +125,13 @@ impl ReplicaInstance {
         }
     }
 
-    /// Handles the datagram of another node's replica. Returns false if it can't be decoded.
-    pub(super) fn on_datagram(&mut self, now: Duration, from: u32, datagram: &[u8]) -> bool {
+    /// Handles the packet of another node's replica. Returns false if it can't be decoded.
+    pub(super) fn on_packet(&mut self, now: Duration, peers: &mut Peers, packet: Packet) -> bool {
         if !self.serves {
             self.unavailability_check_at
                 .get_or_insert(now + UNAVAILABILITY_REPORT_DELAY);
         }
-        self.replica.on_datagram(now, from, datagram)
+        self.replica.on_packet(now, peers, packet)
     }
 
     pub(super) fn on_timeout(&mut self, now: Duration, outbox: &mut Outbox) {
@@ -181,6 +197,9 @@ impl ReplicaInstance {
                 let result = self.skip(now, call, index);
                 self.refuse(call, result, outbox);
             }
+            ReplicaInput::Archived(is_written) => self.replica.on_archived(is_written),
+            ReplicaInput::ArchiveRead(part, bytes) => self.replica.on_archive_read(&part, &bytes),
+            ReplicaInput::Compare => self.replica.compare(),
             ReplicaInput::Trust => self.replica.trust_state(),
             ReplicaInput::Digested(digest) => self.replica.on_digested(now, digest),
             ReplicaInput::Backup => {
@@ -228,6 +247,62 @@ impl ReplicaInstance {
                 .replica
                 .command_if(Condition::Fence(fence.clone()), None);
             self.fence_token = *token;
+        }
+    }
+
+    /// Lets the replica forget the fences of items that have no owner any more, once it has many.
+    pub(super) fn prune_fences(&mut self, registry: &Registry) {
+        let (fences, token) = (self.replica.fences(), registry.last_token());
+        if fences > SPARE_FENCES
+            && self.replica.is_sequencer()
+            && token > self.owners_token + SPARE_FENCES as u64
+        {
+            self.owners_token = token;
+            let tokens: BTreeSet<u64> = registry.owned().map(|(.., it)| it.token).collect();
+            if fences > SPARE_FENCES + tokens.len() {
+                self.replica.command_if(
+                    Condition::Owners(Owners {
+                        next_token: token + 1,
+                        tokens,
+                    }),
+                    None,
+                );
+            }
+        }
+    }
+
+    /// Reports new trouble, and decides whether this replica lets the process own items. `is_created` is true if the cluster knows that other
+    /// nodes have the replica's state.
+    pub(super) fn judge_health(&mut self, is_created: bool, outbox: &mut Outbox) {
+        let not_ready = self.replica.not_ready();
+        // The other reasons have reports of their own.
+        let is_reported = matches!(
+            not_ready,
+            None | Some(NotReady::Disk | NotReady::Lagging | NotReady::NoCommits)
+        );
+        if is_reported && replace(&mut self.trouble, not_ready) != not_ready {
+            self.report(Report::Trouble(not_ready), outbox);
+        }
+        // A fault that all nodes share is no reason to give items up, because no other node could do their work either.
+        let is_own_fault = match not_ready {
+            Some(
+                NotReady::Electing | NotReady::CatchingUp | NotReady::Lagging | NotReady::Disk,
+            ) => true,
+            Some(NotReady::Unavailable(_)) => self.unavailability.is_none(),
+            _ => false,
+        };
+        let was_unfit = self.fitness == Fitness::Unfit;
+        self.fitness = if self.id == ReplicaId::REGISTRY {
+            Fitness::Fit
+        } else if was_unfit && is_own_fault || self.replica.is_outpaced() {
+            Fitness::Unfit
+        } else if is_own_fault && is_created && self.seen.is_none() {
+            Fitness::Starting
+        } else {
+            Fitness::Fit
+        };
+        if was_unfit != (self.fitness == Fitness::Unfit) {
+            self.report(Report::Unfit(!was_unfit), outbox);
         }
     }
 
@@ -290,24 +365,21 @@ impl ReplicaInstance {
         Ok(())
     }
 
-    /// Returns the replica's next output that isn't a datagram. Datagrams go to the outbox.
+    /// Returns the replica's next output.
     pub(super) fn poll_output(
         &mut self,
         now: Duration,
+        peers: &mut Peers,
         outbox: &mut Outbox,
     ) -> Option<replica::Output> {
         loop {
-            let Some(output) = self.replica.poll_output(now) else {
+            let Some(output) = self.replica.poll_output(now, peers) else {
                 if self.start_reads(now) {
                     continue;
                 }
                 return None;
             };
             match output {
-                replica::Output::Send { to, bytes } => {
-                    let bytes = [&self.header[..], &bytes].concat().into();
-                    outbox.outputs.push_back(Output::Transmit { to, bytes });
-                }
                 replica::Output::Read(call) => {
                     let reads = &mut self.calls.reads;
                     // The read may have timed out meanwhile.
@@ -391,6 +463,7 @@ impl ReplicaInstance {
         }
         let times = [
             self.replica.poll_timeout(),
+            self.replica.health_timeout(),
             self.calls.deadline(),
             self.unavailability_check_at,
         ];

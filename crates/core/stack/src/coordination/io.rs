@@ -140,6 +140,12 @@ pub enum ReplicaInput {
     PartWritten(bool),
     /// A snapshot's file is damaged.
     FileDamaged(SnapshotFile),
+    /// A [`replica::Output::WriteArchive`] is done; false if it has failed.
+    Archived(bool),
+    /// These are the bytes of a [`replica::Output::ReadArchive`]; none if it has failed.
+    ArchiveRead(replica::ArchivePart, Bytes),
+    /// Has the members compare their states now.
+    Compare,
 }
 
 /// Input for this process's part in the cluster.
@@ -171,6 +177,8 @@ pub enum ClusterInput {
     Called,
     /// A node of the cluster says that this node's disk is retired.
     Retired,
+    /// The node gives up its items and its sequencers' roles (true), or takes items again (false).
+    Drain(bool),
 }
 
 /// Something that the caller must do, or may want to know, in order.
@@ -229,6 +237,10 @@ pub enum Report {
     Serves(bool),
     /// The replica has been unavailable for a while. Its status gives the reason.
     Unavailable,
+    /// The replica has a term, but has been stuck or behind for seconds, for this reason; `None` once it keeps up again.
+    Trouble(Option<replica::NotReady>),
+    /// The process gives up its items (true), because this replica lags behind other nodes, or that has ended (false).
+    Unfit(bool),
     /// The time for this command is over. Unless it is withdrawn, it may still be applied, and then gets its answer.
     CommandExpired {
         /// The number of the command.
@@ -284,6 +296,7 @@ pub enum Refusal {
 /// What a node knows of its cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct View {
     /// True if a majority of the voters is present and agrees. While the members change, it keeps its value.
     pub is_quorate: bool,
@@ -295,6 +308,10 @@ pub struct View {
     pub registry: Arc<Registry>,
     /// The identities of the cluster and of this node's disk.
     pub identity: Identity,
+    /// True while this node is [drained](ClusterInput::Drain).
+    pub is_drained: bool,
+    /// True while the program [hangs](Output::Hung).
+    pub is_hung: bool,
 }
 
 /// A request to the ring. Requests take effect in their order.

@@ -26,9 +26,10 @@ use core::mem::take;
 use core::time::Duration;
 
 pub use ringwright_cluster as registry;
+use ringwright_cluster::Fitness;
 use ringwright_map::VecMap;
 pub use ringwright_replica as replica;
-use ringwright_replica::{Replica, Status, Stop, UnavailabilityReason};
+use ringwright_replica::{Peers, Replica, Status, Stop, UnavailabilityReason};
 use ringwright_totem::Rejected;
 use ringwright_totem::group::JoinError;
 
@@ -75,6 +76,16 @@ pub struct Coordinator {
     replicas: VecMap<ReplicaId, ReplicaInstance>,
     /// The replica of each process group.
     groups: VecMap<GroupName, ReplicaId>,
+    /// The replica of each channel.
+    channels: VecMap<u64, ReplicaId>,
+    /// The records of the other nodes, and the datagrams to those nodes, which all replicas share.
+    peers: Peers,
+    /// The next deadline of each replica that has one.
+    deadlines: BTreeSet<(Duration, ReplicaId)>,
+    /// The replicas that keep this process from owning items, or from getting new items.
+    not_fit: VecMap<ReplicaId, Fitness>,
+    /// True if the registry may list this node for a replica that it has closed.
+    may_have_closed: bool,
     /// `None` before the cluster has started, and after it has ended.
     cluster: Option<ClusterProcess>,
     /// The highest token of the backups that were restored, for a cluster that starts later.
@@ -98,6 +109,11 @@ impl Coordinator {
             me,
             replicas: VecMap::new(),
             groups: VecMap::new(),
+            channels: VecMap::new(),
+            peers: Peers::new(me, wire::replicas_header(me)),
+            deadlines: BTreeSet::new(),
+            not_fit: VecMap::new(),
+            may_have_closed: false,
             cluster: None,
             restored_token: 0,
             touched: BTreeSet::new(),
@@ -122,6 +138,12 @@ impl Coordinator {
                 self.stop(ReplicaId::REGISTRY, Stop::Retired);
             }
             Input::Cluster(input) => {
+                if input == ClusterInput::Drain(true) {
+                    for (id, instance) in &mut self.replicas {
+                        instance.replica.resign(now);
+                        self.touched.insert(*id);
+                    }
+                }
                 if let Some(cluster) = &mut self.cluster {
                     cluster.handle_input(now, input, &mut self.outbox);
                     self.is_cluster_touched = true;
@@ -159,7 +181,7 @@ impl Coordinator {
             return Err(Rejected::Join(JoinError::TooMany));
         }
         self.restored_token = self.restored_token.max(open.restored_token);
-        let mut instance = ReplicaInstance::new(now, self.me, id, group.clone(), open);
+        let mut instance = ReplicaInstance::new(now, id, group.clone(), open);
         if let Some(cluster) = &mut self.cluster {
             cluster.inform_replica(now, &mut instance);
             cluster.member.on_restore(self.restored_token);
@@ -167,16 +189,28 @@ impl Coordinator {
         }
         self.outbox.ring.push_back(RingRequest::Join(group.clone()));
         self.groups.insert(group, id);
+        self.channels.insert(instance.replica.channel(), id);
         self.replicas.insert(id, instance);
         self.touched.insert(id);
         Ok(())
     }
 
     fn close(&mut self, id: ReplicaId) {
-        let Some(ReplicaInstance { group, .. }) = self.replicas.remove(&id) else {
+        let Some(ReplicaInstance {
+            group,
+            replica,
+            due,
+            ..
+        }) = self.replicas.remove(&id)
+        else {
             return;
         };
         self.groups.remove(&group);
+        self.channels.remove(&replica.channel());
+        self.peers.close(replica.channel());
+        self.deadlines.remove(&(due.unwrap_or_default(), id));
+        self.not_fit.remove(&id);
+        (self.may_have_closed, self.is_cluster_touched) = (true, true);
         self.outbox.ring.push_back(RingRequest::Leave(group));
         if let Some(cluster) = self.cluster.take_if(|_| id == ReplicaId::REGISTRY) {
             cluster.end(&mut self.outbox);
@@ -245,11 +279,18 @@ impl Coordinator {
             return cluster.map_or(Some(()), |it| it.on_datagram(now, content));
         }
         let content = Topic::Replicas.content(datagram)?;
-        let ((from, group), message) = postcard::take_from_bytes::<(u32, &[u8])>(content).ok()?;
-        let instance = self.replica_mut(&GroupName::new(group).ok()?);
-        instance
-            .is_none_or(|it| it.on_datagram(now, from, message))
-            .then_some(())
+        let ((from, frames), mut is_decoded) = (postcard::take_from_bytes(content).ok()?, true);
+        for packet in self.peers.on_datagram(now, from, frames)? {
+            if let Some(instance) = self
+                .channels
+                .get(&packet.channel)
+                .and_then(|id| self.replicas.get_mut(id))
+            {
+                self.touched.insert(instance.id);
+                is_decoded &= instance.on_packet(now, &mut self.peers, packet);
+            }
+        }
+        is_decoded.then_some(())
     }
 
     /// Returns the replica of a group, which may have outputs afterwards.
@@ -283,17 +324,19 @@ impl Coordinator {
 
     /// Returns when to call [`Coordinator::on_timeout`].
     pub fn poll_timeout(&self) -> Option<Duration> {
-        let replicas = self.replicas.values().filter_map(|it| it.due);
-        replicas
-            .chain(self.cluster.as_ref().and_then(|it| it.due))
-            .min()
+        let times = [
+            self.deadlines.first().map(|it| it.0),
+            self.peers.poll_timeout(),
+            self.cluster.as_ref().and_then(|it| it.due),
+        ];
+        times.into_iter().flatten().min()
     }
 
     /// Handles the deadlines that have passed. An early call does no harm.
     pub fn on_timeout(&mut self, now: Duration) {
         let is_due = |due: Option<Duration>| due.is_some_and(|at| at <= now);
-        for (id, instance) in &mut self.replicas {
-            if is_due(instance.due) {
+        for (_, id) in self.deadlines.iter().take_while(|it| it.0 <= now) {
+            if let Some(instance) = self.replicas.get_mut(id) {
                 instance.on_timeout(now, &mut self.outbox);
                 self.touched.insert(*id);
             }
@@ -339,7 +382,12 @@ impl Coordinator {
             } else if take(&mut self.is_cluster_touched) {
                 self.drain_cluster(now);
             } else {
-                return None;
+                // The datagrams come last, so that the packets of all replicas can share them.
+                let (to, bytes) = self.peers.poll_transmit(now)?;
+                return Some(Output::Transmit {
+                    to,
+                    bytes: bytes.into(),
+                });
             }
         }
         self.outbox.outputs.pop_front()
@@ -351,7 +399,10 @@ impl Coordinator {
             return;
         };
         let (outbox, is_registry) = (&mut self.outbox, id == ReplicaId::REGISTRY);
-        while let Some(output) = instance.poll_output(now, outbox) {
+        if let Some(cluster) = &self.cluster {
+            instance.prune_fences(&cluster.view.registry);
+        }
+        while let Some(output) = instance.poll_output(now, &mut self.peers, outbox) {
             match (output, &mut self.cluster) {
                 (replica::Output::Stop(why), _) => return self.stop(id, why),
                 (replica::Output::Apply(batch), Some(cluster)) if is_registry => {
@@ -373,7 +424,25 @@ impl Coordinator {
                 }
             }
         }
+        let (due, fitness) = (instance.due, instance.fitness);
         instance.settle(now, outbox);
+        instance.judge_health(
+            !instance.serves
+                && self
+                    .cluster
+                    .as_ref()
+                    .is_some_and(|it| it.is_created(instance)),
+            outbox,
+        );
+        if due != instance.due {
+            self.deadlines.remove(&(due.unwrap_or_default(), id));
+            self.deadlines.extend(instance.due.map(|at| (at, id)));
+        }
+        if fitness != instance.fitness {
+            self.not_fit.insert(id, instance.fitness);
+            self.not_fit.retain(|_, it| *it != Fitness::Fit);
+            self.is_cluster_touched = true;
+        }
         let Some(cluster) = &mut self.cluster else {
             return;
         };
@@ -386,6 +455,7 @@ impl Coordinator {
         }
         self.is_cluster_touched = true;
         if cluster.update_view(now, instance, outbox) {
+            self.may_have_closed = true;
             for (id, instance) in &mut self.replicas {
                 cluster.inform_replica(now, instance);
                 self.touched.insert(*id);
@@ -398,6 +468,20 @@ impl Coordinator {
         if let Some(cluster) = &mut self.cluster {
             let registry = self.replicas.get_mut(&ReplicaId::REGISTRY);
             let registry = registry.expect("the cluster ends with its registry");
+            if take(&mut self.may_have_closed) {
+                cluster.report_closed(|name| {
+                    group_name(name).is_some_and(|it| self.groups.contains_key(&it))
+                });
+            }
+            let is_unfit =
+                cluster.view.is_drained || self.not_fit.values().any(|it| *it == Fitness::Unfit);
+            cluster
+                .member
+                .set_fitness(match (is_unfit, self.not_fit.is_empty()) {
+                    (true, _) => Fitness::Unfit,
+                    (false, false) => Fitness::Starting,
+                    (false, true) => Fitness::Fit,
+                });
             if cluster.settle(now, registry, &mut self.outbox) {
                 self.touched.insert(ReplicaId::REGISTRY);
             }
@@ -443,6 +527,18 @@ impl Coordinator {
         {
             (status.unavailability, status.awaited) = (registry.unavailability, registry.awaited);
             (status.members, status.silent) = (registry.members, registry.silent);
+        }
+        if status.unavailability == Some(UnavailabilityReason::NotCreated)
+            && self
+                .view()
+                .is_some_and(|it| it.registry.replicas().is_full())
+        {
+            status.unavailability = Some(UnavailabilityReason::TooMany);
+        }
+        if let (Some(replica::NotReady::Unavailable(shown)), Some(reason)) =
+            (&mut status.not_ready, status.unavailability)
+        {
+            *shown = reason;
         }
         Some(status)
     }

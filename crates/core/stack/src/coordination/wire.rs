@@ -51,6 +51,12 @@ impl Topic {
     }
 }
 
+/// Returns the beginning of the datagrams that the replicas of node `me` send.
+pub(super) fn replicas_header(me: u32) -> Vec<u8> {
+    postcard::to_extend(&me, Topic::Replicas.header())
+        .expect("serialization to a vector never fails")
+}
+
 /// Returns true if a datagram has a [`Topic`], and so isn't for the ring.
 pub fn is_direct(datagram: &[u8]) -> bool {
     datagram.starts_with(DIRECT)

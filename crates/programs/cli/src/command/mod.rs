@@ -2,6 +2,7 @@
 //!
 //! Each file has the clap definition of its command, whose doc comments are the help text, and the code that runs it.
 
+mod admin;
 mod alert;
 mod check;
 mod cib;
@@ -46,7 +47,7 @@ use clap::{Parser, Subcommand};
 use ringwright_term::Outcome;
 
 /// The sections of `--help`: each heading, and the names of its commands.
-const GROUPS: [(&str, &str); 5] = [
+const GROUPS: [(&str, &str); 6] = [
     (
         "Run and watch a cluster",
         "node status members links quorum cmap reload cpg events metrics keygen",
@@ -55,6 +56,7 @@ const GROUPS: [(&str, &str); 5] = [
         "Configure resources",
         "resource stonith constraint property tag alert cib cluster config",
     ),
+    ("Operate a program that embeds ringwright", "admin"),
     ("Find out why", "explain collect check place decode replay"),
     ("Try and measure", "demo sim bench"),
     ("Install", "completions manual"),
@@ -120,6 +122,7 @@ pub(crate) struct Cli {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Demo(demo::Demo),
+    Admin(admin::Admin),
     Node(node::Node),
     Status(status::Status),
     Members(members::Members),
@@ -166,6 +169,7 @@ impl Command {
     pub(crate) fn run(self) -> Outcome {
         match self {
             Self::Demo(command) => command.run(),
+            Self::Admin(command) => command.run(),
             Self::Node(command) => command.run(),
             Self::Status(command) => command.run(),
             Self::Members(command) => command.run(),

@@ -46,7 +46,25 @@ pub(crate) enum Message {
     Request(u64, Request),
     /// A message that only counts if the receiver follows this term.
     InTerm(Term, TermMessage),
-    /// A part of a snapshot that the receiver has asked for.
+    /// The next piece of the answer to the [`Fetch`] with this number. Only these messages travel in the bulk stream.
+    Piece(u64, Piece),
+}
+
+/// A piece of a donor's answer to a [`Fetch`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum Piece {
+    /// The donor can't go on yet. The receiver has to ask again.
+    Wait,
+    /// The next entries.
+    Entries {
+        /// The position of the entry before `entries`.
+        after: Position,
+        /// The entries.
+        entries: Vec<Entry>,
+        /// True if the answer ends here, because the donor has no further entry that was asked for.
+        is_last: bool,
+    },
+    /// The next part of a snapshot.
     Part {
         /// The snapshot's metadata; only in the first part.
         snapshot: Option<Box<Snapshot>>,
@@ -59,8 +77,19 @@ pub(crate) enum Message {
     },
 }
 
+impl Piece {
+    /// Returns how many bytes of the receiver's credit the piece uses.
+    pub(crate) fn size(&self) -> usize {
+        match self {
+            Self::Wait => 0,
+            Self::Entries { entries, .. } => entries.iter().map(Entry::size).sum(),
+            Self::Part { bytes, .. } => bytes.len(),
+        }
+    }
+}
+
 /// What a follower wants of the sequencer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Request {
     /// The sender wants these commands appended to the log.
     Commands(Batch),
@@ -80,8 +109,10 @@ pub(crate) enum Request {
         /// True if an operator has asked the sender to skip the command.
         may_skip: bool,
     },
-    /// The sender is giving its state to another member, and wants the states compared now.
+    /// The sender wants the states compared now.
     Compare,
+    /// The sender is so far behind that it has no room for new entries (true), or wants them again (false).
+    Pause(bool),
 }
 
 /// A message between the members of one term.
@@ -102,17 +133,13 @@ pub(crate) enum TermMessage {
     TakeOver,
     /// The sender asks for entries that its log lacks.
     Fetch(Fetch),
-    /// The answer to a [`Fetch`].
-    Entries {
-        /// The admission number from the request.
-        admission: u64,
-        /// The position of the entry before `entries`.
-        after: Position,
-        /// The requested entries.
-        entries: Vec<Entry>,
+    /// The sender has processed pieces of the answer to a [`Fetch`].
+    Credit {
+        /// The number of that request.
+        fetch: u64,
+        /// How many more bytes the donor may send.
+        bytes: usize,
     },
-    /// The sender doesn't have yet what the receiver wants to fetch.
-    Wait,
     /// The digest of the sender's state after the entry with this index; `None` if the sender can't compute one.
     StateDigest(u64, Option<u64>),
 }
@@ -148,7 +175,7 @@ pub(crate) struct Roster {
 }
 
 /// A datagram for the members that follow a term.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 pub(crate) struct Signal {
     /// The term that the sender follows.
     pub(crate) term: Term,
@@ -157,7 +184,7 @@ pub(crate) struct Signal {
 }
 
 /// The content of a [`Signal`].
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 pub(crate) enum SignalKind {
     /// Asks whether the receiver still follows the term. Any member may send a probe, not only the sequencer.
     Probe(Probe),
@@ -167,8 +194,7 @@ pub(crate) enum SignalKind {
         probe: Probe,
         /// The sender's disk.
         disk: DiskId,
-        /// True if the sender finds the sequencer slow.
-        suspects: bool,
+
         /// What the sequencer adds for a read barrier.
         read_index: Option<ReadIndex>,
     },
@@ -177,7 +203,7 @@ pub(crate) enum SignalKind {
 }
 
 /// Asks whether the receiver still follows the term. Any member may send a probe, not only the sequencer.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Hash, Serialize, Deserialize)]
 pub(crate) struct Probe {
     /// The sender's admission number. It lets the sender tell the answers from answers to an earlier process.
     pub(crate) admission: u64,
@@ -188,13 +214,11 @@ pub(crate) struct Probe {
 }
 
 /// The reason for a probe.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Purpose {
     /// The sender only monitors the other members.
     Watch,
-    /// The sender has a command or a read that depends on the sequencer, so the other voters should probe the sequencer too.
-    Call,
-    /// Like `Call`, and the sender also needs a read index for a linearizable read.
+    /// The sender also needs a read index for a linearizable read.
     Barrier {
         /// The number of the read barrier.
         number: u64,
@@ -292,8 +316,8 @@ pub(crate) struct Proposal {
 /// Asks a member for what the sender's log lacks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Fetch {
-    /// The sender's admission, which the answer repeats.
-    pub(crate) admission: u64,
+    /// A random number, which each piece of the answer repeats.
+    pub(crate) number: u64,
     /// The last position of each term in the sender's log.
     pub(crate) ends: Vec<Position>,
     /// Set if entries don't help the sender, so that it wants a snapshot. The snapshot must reach this index.
@@ -302,15 +326,19 @@ pub(crate) struct Fetch {
     pub(crate) until: u64,
     /// The snapshot that it has begun to receive, and how many bytes it has.
     pub(crate) begun: Option<(SnapshotFile, u64)>,
-    /// The number of bytes that it wants at a time.
-    pub(crate) bytes: usize,
+    /// How many bytes the donor may send before it gets more credit.
+    pub(crate) credit: usize,
 }
 
 /// Digests of what the sender's last commands have done.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Digests {
     /// The version of the sender's state type. Only equal versions are compared.
     pub(crate) version: u32,
+    /// The index that the sender's state has reached, also by loading a snapshot.
+    pub(crate) reached: u64,
+    /// True if commands are committed faster than the sender's state applies them.
+    pub(crate) is_congested: bool,
     /// The index of the last command that the sender has applied.
     pub(crate) index: u64,
     /// The digests of the replies to the last commands, up to `index`.

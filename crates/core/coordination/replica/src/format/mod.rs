@@ -119,9 +119,11 @@ mod tests {
         tracer.trace_simple_type::<message::SignalKind>().unwrap();
         tracer.trace_simple_type::<message::Purpose>().unwrap();
         tracer.trace_simple_type::<message::Consent>().unwrap();
+        tracer.trace_simple_type::<message::Piece>().unwrap();
+        tracer.trace_simple_type::<packet::Lane>().unwrap();
         tracer.trace_simple_type::<packet::Body>().unwrap();
         tracer.trace_simple_type::<stored::Record>().unwrap();
-        tracer.trace_simple_type::<packet::Packet>().unwrap();
+        tracer.trace_simple_type::<packet::Frame>().unwrap();
         tracer.trace_simple_type::<backup::Manifest>().unwrap();
         let lines = tracer
             .registry()

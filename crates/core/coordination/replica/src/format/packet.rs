@@ -1,31 +1,58 @@
 //! The datagrams between replicas, which carry the [streams](crate::stream) of messages, and signals.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
 use super::message::Signal;
 
-/// A datagram between two replicas.
+/// A part of a datagram. A datagram has one frame after the other, so all replicas of a node share datagrams.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Packet {
-    /// An acknowledgement for the stream in the other direction.
-    pub(crate) ack: Option<Ack>,
-    /// The rest of the datagram; `None` for a pure acknowledgement.
-    pub(crate) body: Option<Body>,
+pub(crate) enum Frame {
+    /// Asks the receiving node for a prompt answer.
+    Ping {
+        /// When the ping was sent, by its sender's clock.
+        sent: Duration,
+        /// The time between the sender's rounds of pings.
+        period: Duration,
+        /// The nodes that the receiver should ping too, because the sender's calls depend on them.
+        also: BTreeSet<u32>,
+    },
+    /// The answer to a ping.
+    Pong {
+        /// The time in the ping.
+        sent: Duration,
+        /// For each node that the ping has named, the sum of that node's delays in the latest rounds of the answering node.
+        delays: VecMap<u32, Duration>,
+    },
+    /// A packet for the replica with this [channel](crate::Config::with_name), in little-endian order.
+    Replica([u8; 8], Body),
 }
 
-/// The content of a datagram.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+/// The content of a packet between two replicas.
+#[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 pub(crate) enum Body {
-    /// A part of the sender's stream.
-    Segment(Segment),
+    /// A part of one of the sender's streams.
+    Segment(Lane, Segment),
+    /// An acknowledgement for a stream in the other direction.
+    Ack(Ack),
     /// A message that needs no order or retransmission.
     Signal(Signal),
     /// The sender doesn't have the beginning of this stream.
     Reset(StreamId),
+}
+
+/// Tells the two streams from one replica to another apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) enum Lane {
+    /// Elections, commands and new entries.
+    Main,
+    /// Snapshots and old entries, which get the part of the congestion window that the main streams leave.
+    Bulk,
 }
 
 /// The identity of a stream.
@@ -38,7 +65,7 @@ pub(crate) struct StreamId {
 }
 
 /// A piece of a stream.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Segment {
     /// The stream.
     pub(crate) stream: StreamId,
@@ -55,7 +82,7 @@ pub(crate) struct Segment {
 }
 
 /// Says which segments of a stream have arrived.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Ack {
     /// The stream.
     pub(crate) stream: StreamId,
@@ -67,4 +94,6 @@ pub(crate) struct Ack {
     pub(crate) echo: Duration,
     /// The time from the arrival of that segment until this acknowledgement.
     pub(crate) delay: Duration,
+    /// The longest time by which a segment has arrived after a later segment, since the last acknowledgement.
+    pub(crate) reordering: Duration,
 }

@@ -197,10 +197,19 @@ pub struct Voters(pub(crate) VecMap<u32, Voter>);
 /// name and a higher token has been committed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fence {
-    /// The name of the leadership or shard. A replica remembers each name permanently.
+    /// The name of the leadership or shard.
     pub name: Vec<u8>,
     /// A number that is higher for each new holder.
     pub token: u64,
+}
+
+/// The fencing tokens that were valid at one moment.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Owners {
+    /// The lowest token that hadn't been given out yet.
+    pub next_token: u64,
+    /// The lower tokens that still had their items.
+    pub tokens: BTreeSet<u64>,
 }
 
 /// What must hold for a committed command to be applied. All replicas come to the same result, without asking the state.
@@ -226,6 +235,8 @@ pub enum Condition {
         /// A digest of the command.
         digest: u64,
     },
+    /// Always holds. From here on, the tokens that these owners show to be void are refused without remembering their names.
+    Owners(Owners),
 }
 
 /// Consecutive commands of one process.
@@ -260,6 +271,8 @@ pub enum Answer {
     ReplyForgotten,
     /// There is no reply: the command had no payload, or the replica has lost track of it. It may have been applied.
     Unknown,
+    /// The command wasn't applied, because the table of request ids is full of ids that may still be repeated.
+    Overloaded,
 }
 
 /// The sessions of all nodes, and the rest of the replicated bookkeeping beside the program's state.
@@ -283,6 +296,8 @@ pub(crate) struct Sessions {
     pub(crate) skipped: BTreeSet<u64>,
     /// The highest token of each fence.
     pub(crate) fences: VecMap<Vec<u8>, u64>,
+    /// Shows which tokens are void, although their fences are forgotten.
+    pub(crate) owners: Owners,
     /// The request ids that were used.
     pub(crate) requests: Requests,
     /// The agreed time of the last entry.
@@ -322,16 +337,32 @@ pub(crate) struct FirstUse {
     pub(crate) has_panicked: bool,
 }
 
+/// Used ids in a compact form that never changes, so that snapshots share it instead of copying it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct RequestRun {
+    /// The agreed time at which the last of these ids was used.
+    pub(crate) time: Duration,
+    /// The highest id.
+    pub(crate) highest: RequestId,
+    /// One row for each id, in ascending order. A row has four big-endian numbers of 8 bytes: the two parts of the id, the command's digest,
+    /// and the place of the reply. That place is the offset times 2³² plus the length; 2⁶⁴ − 1 after a panic, and 2⁶⁴ − 2 without a reply.
+    pub(crate) rows: Bytes,
+    /// The replies; empty once they are forgotten.
+    pub(crate) replies: Bytes,
+}
+
 /// The ids that were used, and their replies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Requests {
-    /// Every used id from `oldest` on. This table is the same on all replicas.
+    /// The earlier ids, oldest run first. The ids here and in `used` are the same on all replicas.
+    pub(crate) runs: VecDeque<RequestRun>,
+    /// The ids that were used since the last run was made.
     pub(crate) used: BTreeMap<RequestId, FirstUse>,
     /// Lower ids may have been forgotten.
     pub(crate) oldest: RequestId,
-    /// The replies under the highest ids. This table may differ between the replicas: after a restart, a state with a store of its own
+    /// The replies under those newest ids. This table may differ between the replicas: after a restart, a state with a store of its own
     /// already has some commands, and may not know their replies. So the sizes of replies must never decide which ids are forgotten.
     pub(crate) replies: BTreeMap<RequestId, Bytes>,
-    /// The total size of those replies, in bytes.
+    /// The total size of all replies, also in the runs, in bytes.
     pub(crate) reply_bytes: usize,
 }

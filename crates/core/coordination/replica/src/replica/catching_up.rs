@@ -1,512 +1,435 @@
-//! A member whose log is behind fetches the missing entries, or a snapshot, from one other member, its *donor*.
+//! A member whose log is behind fetches the missing entries, or a snapshot, from one other member, its [*donor*](super::donating).
 //!
-//! The bytes come in parts, one at a time, with pauses in which commands can pass. A snapshot that was begun is resumed in later terms.
+//! One request starts a stream of pieces, which flows as fast as the path and this member's disk allow: the donor only sends as many bytes
+//! as this member has given it credit for. A request only times out while no byte arrives, and a snapshot is resumed where it has stopped.
 
-use alloc::boxed::Box;
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::mem::take;
 use core::time::Duration;
 
 use bytes::Bytes;
 
-use super::{Phase, Replica};
-use crate::format::message::{Fetch, Message, TermMessage};
+use super::applying::Applier;
+use super::follower::Follower;
+use super::transition::Transition;
+use crate::following::Following;
+use crate::format::message::{Fetch, Piece, TermMessage};
 use crate::format::stored::{Change, Entry, Position, Snapshot, SnapshotFile};
-use crate::log::to_usize;
-use crate::output::{Output, Part, Stop};
+use crate::output::{Output, Stop};
+use crate::shared::Shared;
 
-/// The time for a donor's answer, after which another donor is asked. It doubles with each failure.
+/// The time without a byte from the donor, after which the request is repeated. It doubles with each failure.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// [`TIMEOUT`] doubles at most this many times.
 const DOUBLINGS_MAX: u32 = 4;
 /// The shortest and the longest pause while a donor makes a snapshot.
 const WAIT: (Duration, Duration) = (Duration::from_millis(4), Duration::from_millis(500));
-/// The cluster counts as busy for this long after a command has arrived.
-const BUSY: Duration = Duration::from_millis(250);
-/// While the cluster is busy, each part is followed by a pause of this many times its duration.
-const REST: u32 = 2;
-/// While no commands arrive, parts are this many times as long.
-const IDLE_FACTOR: usize = 8;
-/// A member fetches at least this many times as fast as new entries arrive, or it might never catch up. The tail holds half a snapshot,
-/// which is what arrives while the snapshot is fetched.
-const SPEEDUP: usize = 2;
-/// A donor doesn't answer while this many bytes wait in its stream.
-const BACKLOG_MAX: usize = 1 << 20;
+/// The donor's credit is this many times `buffer_bytes`, which covers a whole congestion window and a sync.
+const CREDIT_BUFFERS: usize = 2;
 
-/// This member's requests to its donor.
-#[derive(Clone, Debug, Default, Hash)]
+/// A request whose answer hasn't ended.
+#[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Fetching {
-    /// When the open request was sent.
-    asked: Option<Duration>,
-    /// When to send the next request.
-    due: Duration,
-    /// The member that was asked last.
-    donor: Option<u32>,
-    /// The number of consecutive requests that got no answer.
-    failures: u32,
-    /// The last pause for a donor that wasn't ready.
-    wait: Duration,
-    /// When the last commands arrived.
-    pub(super) commands_at: Option<Duration>,
-    /// The size of the entries that the sequencer has sent since the last request, in bytes.
-    pub(super) arrived: usize,
-    /// The snapshot that is being received.
-    pub(super) download: Option<Download>,
+struct OpenFetch {
+    /// The request's number.
+    number: u64,
+    /// When it was sent, or when its last piece was processed.
+    active_at: Duration,
+    /// The pieces that wait for the disk or the state. The donor's credit bounds them.
+    pieces: VecDeque<Piece>,
+    /// The size of the processed pieces for which the donor hasn't got new credit yet, in bytes.
+    processed: usize,
 }
 
 /// A snapshot that is being received.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Download {
+struct Download {
     /// The snapshot's metadata.
     snapshot: Snapshot,
     /// The snapshot's file.
-    pub(super) file: SnapshotFile,
+    file: SnapshotFile,
     /// The number of bytes received so far.
-    pub(super) offset: u64,
-    /// True while the caller is writing the last part.
+    offset: u64,
+}
+
+/// This member's requests to its donor.
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct CatchUp {
+    /// The open request.
+    fetch: Option<OpenFetch>,
+    /// When to send the next request, while none is open.
+    due: Duration,
+    /// The member that was asked last.
+    donor: Option<u32>,
+    /// When that donor's first and last pieces were processed. The donor has pinned the entries that follow these pieces.
+    served: Option<(Duration, Duration)>,
+    /// The number of consecutive requests that have failed.
+    failures: u32,
+    /// True if the last request has failed.
+    has_failed: bool,
+    /// The last pause for a donor that wasn't ready.
+    wait: Duration,
+    /// The snapshot that is being received.
+    download: Option<Download>,
+    /// True while the caller is writing a part of a snapshot.
     is_writing: bool,
+    /// The number of snapshots that this process has fetched.
+    pub(super) snapshots: u64,
 }
 
-impl Download {
-    fn is_complete(&self) -> bool {
-        self.offset == self.file.len && !self.is_writing
+/// Returns true if the log lacks entries before the tail.
+fn is_behind(shared: &Shared) -> bool {
+    shared
+        .following
+        .as_ref()
+        .is_some_and(|it| !it.is_matched || shared.log.last().index < shared.tail.before().index)
+}
+
+/// Returns the index that a snapshot has to reach, if this member wants one although its log may lack nothing.
+fn wanted_snapshot(shared: &Shared) -> Option<u64> {
+    if shared.is_left_behind() {
+        Some(shared.log.last().index)
+    } else if shared.waits_at_upgrade() {
+        Some(shared.progress.applied + 1)
+    } else {
+        shared.snapshot_to_adopt().map(|(index, _)| index)
     }
 }
 
-impl Fetching {
-    /// Forgets the open request, since no answer comes after the end of the term.
-    pub(super) fn on_term_end(&mut self) {
-        (self.asked, self.due) = (None, Duration::ZERO);
+/// Returns the members that can be donors. Members whose state version isn't newer than ours are preferred.
+fn donors(shared: &Shared, following: &Following) -> Vec<u32> {
+    let needed = shared.tail.before().index.max(following.first_index);
+    let has_all = |node: &&u32| following.stored_by(**node) >= needed && **node != shared.config.me;
+    let mut donors: Vec<u32> = following.members.iter().filter(has_all).copied().collect();
+    let is_readable = |node: &u32| {
+        shared
+            .hellos
+            .get(node)
+            .is_none_or(|it| it.version <= shared.config.version)
+    };
+    // A donor that is still catching up itself is better than a donor whose snapshot this replica couldn't read. But its log must be
+    // later than ours, or two such members would wait for each other.
+    let has_later_log = |node: &u32| {
+        *node != shared.config.me
+            && shared
+                .hellos
+                .get(node)
+                .is_some_and(|it| it.last > shared.log.last())
+    };
+    if donors.iter().any(is_readable) {
+        donors.retain(is_readable);
+    } else if shared
+        .hellos
+        .values()
+        .any(|it| it.version > shared.config.version)
+    {
+        let older = following
+            .members
+            .iter()
+            .copied()
+            .filter(|node| has_later_log(node) && is_readable(node));
+        donors = Some(older.collect::<Vec<_>>())
+            .filter(|it| !it.is_empty())
+            .unwrap_or(donors);
     }
-
-    fn is_busy(&self, now: Duration) -> bool {
-        self.commands_at.is_some_and(|at| now < at + BUSY)
-    }
-
-    fn on_answer(&mut self, now: Duration) {
-        let took = self.asked.take().map(|at| now.saturating_sub(at));
-        let rest = took.filter(|_| self.is_busy(now)).unwrap_or_default() * REST;
-        (self.due, self.failures, self.wait) = (now + rest, 0, Duration::ZERO);
-    }
+    donors
 }
 
-impl Replica {
-    /// Returns true if the log lacks entries before the tail, and nothing else has to happen first.
-    fn has_to_fetch(&self) -> bool {
-        let Phase::Following(following) = &self.phase else {
-            return false;
-        };
-        let download = self.fetching.download.as_ref();
-        let is_behind = !following.is_matched || self.log.last().index < self.tail.before().index;
-        (is_behind && self.can_append() || self.wanted_snapshot().is_some())
-            && download.is_none_or(|it| !it.is_writing && !it.is_complete())
+impl CatchUp {
+    /// Returns the snapshot that is being received, and the number of its bytes so far.
+    pub(super) fn download(&self) -> Option<(SnapshotFile, u64)> {
+        self.download.as_ref().map(|it| (it.file, it.offset))
     }
 
-    /// Returns the index that a snapshot has to reach, if this member wants one although its log may lack nothing.
-    fn wanted_snapshot(&self) -> Option<u64> {
-        if self.is_left_behind() {
-            Some(self.log.last().index)
-        } else if self.waits_at_upgrade() {
-            Some(self.applier.applied + 1)
-        } else {
-            self.snapshot_to_adopt().map(|(index, _)| index)
-        }
+    /// Forgets the open request, whose answer refers to a term or a log that has ended.
+    pub(super) fn cancel_fetch(&mut self) {
+        (self.fetch, self.due) = (None, Duration::ZERO);
     }
 
-    pub(super) fn fetch_timeout(&self) -> Option<Duration> {
-        let fetching = &self.fetching;
-        // The pause after a part ends early once the longest part is needed to keep up with the new entries.
-        let is_urgent = fetching.asked.is_none()
-            && fetching.wait.is_zero()
-            && fetching.arrived >= self.config.part_bytes * IDLE_FACTOR / SPEEDUP;
-        self.has_to_fetch()
-            .then_some(if is_urgent { self.now } else { fetching.due })
+    /// Forgets the open request and the snapshot that is being received.
+    pub(super) fn clear(&mut self) {
+        self.cancel_fetch();
+        self.download = None;
     }
 
-    /// Asks for the next part if it is due.
-    pub(super) fn fetch(&mut self) {
-        let now = self.now;
-        if self.fetch_timeout().is_none_or(|due| now < due) {
-            return;
-        }
-        self.fetching.failures += u32::from(self.fetching.asked.is_some());
-        let (donor, fetching) = (self.donor(), &mut self.fetching);
-        (fetching.donor, fetching.asked) = (Some(donor), Some(now));
-        fetching.due = now + TIMEOUT * (1 << fetching.failures.min(DOUBLINGS_MAX));
-        let (least, most) = (self.config.part_bytes, self.config.part_bytes * IDLE_FACTOR);
-        let needed = core::mem::take(&mut fetching.arrived).saturating_mul(SPEEDUP);
-        let bytes = if fetching.is_busy(now) {
-            needed.clamp(least, most)
-        } else {
-            most
-        };
-        let snapshot_after = self.wanted_snapshot();
-        let fetch = Fetch {
-            admission: self.phase.following().map_or(0, |it| it.admission),
-            ends: self.log.term_ends(),
-            snapshot_after,
-            until: if snapshot_after.is_some() {
-                self.tail.end().index
-            } else {
-                self.tail.before().index
-            },
-            begun: self
-                .fetching
+    /// Returns true if this member lacks something, and can take it now.
+    fn is_ready(&self, shared: &Shared) -> bool {
+        shared.following.is_some()
+            && (is_behind(shared) && shared.can_append() || wanted_snapshot(shared).is_some())
+            && !self.is_writing
+            && self
                 .download
                 .as_ref()
-                .map(|it| (it.file, it.offset)),
-            bytes,
+                .is_none_or(|it| it.offset < it.file.len)
+    }
+
+    /// Returns when to send the next request.
+    pub(super) fn poll_timeout(&self, shared: &Shared) -> Option<Duration> {
+        let timeout = |(fetch, donor): (&OpenFetch, u32)| {
+            fetch.active_at.max(shared.links.bulk_arrived_at(donor))
+                + TIMEOUT * (1 << self.failures.min(DOUBLINGS_MAX))
+        };
+        self.is_ready(shared).then(|| {
+            self.fetch
+                .as_ref()
+                .zip(self.donor)
+                .map_or(self.due, timeout)
+        })
+    }
+
+    /// Sends a request if one is due.
+    pub(super) fn fetch(&mut self, shared: &mut Shared, follower: &mut Follower) {
+        if !is_behind(shared) {
+            follower.set_paused(shared, false);
+            if shared.following.is_some() && wanted_snapshot(shared).is_none() {
+                (self.fetch, self.served) = (None, None);
+                self.download.take_if(|it| it.offset < it.file.len);
+            }
+        }
+        if self.poll_timeout(shared).is_none_or(|due| shared.now < due) {
+            return;
+        }
+        self.has_failed |= self.fetch.is_some();
+        let donor = self.choose_donor(shared);
+        self.failures += u32::from(take(&mut self.has_failed));
+        if self.donor.replace(donor) != Some(donor) {
+            self.served = None;
+        }
+        let (number, snapshot_after) = (shared.random(), wanted_snapshot(shared));
+        self.fetch = Some(OpenFetch {
+            number,
+            active_at: shared.now,
+            pieces: VecDeque::new(),
+            processed: 0,
+        });
+        let until = match snapshot_after {
+            Some(_) => shared.tail.end().index,
+            None if follower.is_paused => u64::MAX,
+            None => shared.tail.before().index,
+        };
+        let fetch = Fetch {
+            number,
+            ends: shared.log.term_ends(),
+            snapshot_after,
+            until,
+            begun: self.download(),
+            credit: shared.config.buffer_bytes * CREDIT_BUFFERS,
         };
         // A sequencer that is behind may know of no donor yet.
-        if donor != self.config.me {
-            self.send_in_term(donor, TermMessage::Fetch(fetch));
+        if donor != shared.config.me {
+            shared.send_in_term(donor, TermMessage::Fetch(fetch));
         }
     }
 
-    /// Chooses the member to fetch from. It keeps the last donor unless that has failed, and prefers members whose state version isn't
-    /// newer than ours.
-    fn donor(&self) -> u32 {
-        let Phase::Following(following) = &self.phase else {
-            return self.config.me;
-        };
-        if let Some((_, node)) = self.snapshot_to_adopt() {
+    /// Chooses the member to fetch from.
+    fn choose_donor(&self, shared: &Shared) -> u32 {
+        let following = shared.following.as_ref().expect("only a follower fetches");
+        if let Some((_, node)) = shared.snapshot_to_adopt() {
             return node;
         }
-        let needed = self.tail.before().index.max(following.first_index);
-        let has_all =
-            |node: &&u32| following.stored_by(**node) >= needed && **node != self.config.me;
-        let mut donors: Vec<u32> = following.members.iter().filter(has_all).copied().collect();
-        let is_readable = |node: &u32| {
-            self.hellos
-                .get(node)
-                .is_none_or(|it| it.version <= self.config.version)
-        };
-        // A donor that is still catching up itself is better than a donor whose snapshot this replica couldn't read. But its log must be
-        // later than ours, or two such members would wait for each other.
-        let has_later_log = |node: &u32| {
-            *node != self.config.me
-                && self
-                    .hellos
-                    .get(node)
-                    .is_some_and(|it| it.last > self.log.last())
-        };
-        if donors.iter().any(is_readable) {
-            donors.retain(is_readable);
-        } else if self
-            .hellos
-            .values()
-            .any(|it| it.version > self.config.version)
-        {
-            let older = following
-                .members
-                .iter()
-                .copied()
-                .filter(|node| has_later_log(node) && is_readable(node));
-            donors = Some(older.collect::<Vec<_>>())
-                .filter(|it| !it.is_empty())
-                .unwrap_or(donors);
-        }
-        let last = self
-            .fetching
-            .donor
-            .filter(|it| following.members.contains(it));
-        let has_begun = self.fetching.download.is_some() && self.fetching.wait < WAIT.1;
-        let is_first_choice =
-            !has_begun && self.fetching.failures == 0 && self.fetching.wait < WAIT.1;
+        let (donors, last) = (
+            donors(shared, following),
+            self.donor.filter(|it| following.members.contains(it)),
+        );
+        // Another donor would have to begin again, so this donor may stand still for as long as the transfer has taken so far.
+        let has_begun = self.served.is_some_and(|(first, last)| {
+            !self.has_failed && self.wait < WAIT.1 || shared.now < last + last.saturating_sub(first)
+        });
+        // A donor that asks to wait is probably making a snapshot for this member.
+        let is_first_choice = !self.has_failed && self.failures == 0 && self.wait.is_zero();
         match last {
+            Some(last) if has_begun => last,
             // The sequencer is the first choice. Any other member may be sick, but a sick sequencer would have been replaced.
-            _ if is_first_choice && donors.contains(&following.sequencer) => {
-                Some(following.sequencer)
-            }
-            Some(last)
-                if self.fetching.asked.is_none() && (has_begun || donors.contains(&last)) =>
-            {
-                Some(last)
-            }
-            _ => donors
+            _ if is_first_choice && donors.contains(&following.sequencer) => following.sequencer,
+            Some(last) if !self.has_failed && donors.contains(&last) => last,
+            _ => *donors
                 .iter()
                 .find(|it| Some(**it) > last)
                 .or(donors.first())
-                .copied(),
+                .unwrap_or(&following.sequencer),
         }
-        .unwrap_or(following.sequencer)
     }
 
-    /// Answers a member that is behind.
-    pub(super) fn on_fetch(&mut self, to: u32, fetch: &Fetch) {
-        let Phase::Following(following) = &self.phase else {
-            return;
-        };
-        // The member has asked again while our last answer is still in the stream.
-        if self.links.backlog(to).is_some_and(|it| it > BACKLOG_MAX) {
-            return;
+    /// Queues a piece of the answer to the request with this number.
+    pub(super) fn on_piece(&mut self, number: u64, piece: Piece) {
+        if let Some(fetch) = self.fetch.as_mut().filter(|it| it.number == number) {
+            fetch.pieces.push_back(piece);
         }
-        if !following.is_matched
-            || self.log.base.is_none()
-            || self.log.last().index + 1 < following.first_index
-        {
-            return self.send_in_term(to, TermMessage::Wait);
-        }
-        // If this member is stuck at a command, it can't make a snapshot. Its entries may still help, as one of them may skip the command
-        // at which the other member is stuck.
-        let has_use_for_entries = fetch.snapshot_after.is_none() || self.applier.stall.is_some();
-        let Some(after) = self
-            .log
-            .last_common_position(&fetch.ends)
-            .or_else(|| self.applier.replaced.last_common_position(&fetch.ends))
-            .filter(|_| has_use_for_entries)
-        else {
-            return self.serve_snapshot(to, fetch);
-        };
-        self.served_snapshots.remove(&to);
-        let mut bytes = 0;
-        let entries = self
-            .applier
-            .replaced
-            .after(after.index)
-            .chain(self.log.between(after.index, fetch.until))
-            .take(to_usize(fetch.until.saturating_sub(after.index)))
-            .take_while(|entry| {
-                let fits = bytes < fetch.bytes;
-                bytes += entry.size();
-                fits
-            });
-        let (admission, entries) = (fetch.admission, entries.cloned().collect::<Vec<_>>());
-        // Each member has its own stream from the sequencer, so this member may be behind the member that asks.
-        if entries.is_empty() && (after.index < fetch.until || fetch.snapshot_after.is_some()) {
-            return self.send_in_term(to, TermMessage::Wait);
-        }
-        self.send_in_term(
-            to,
-            TermMessage::Entries {
-                admission,
-                after,
-                entries,
-            },
-        );
     }
 
-    /// Sends the next part of a snapshot. The snapshot's file is kept until the other member has all of it.
-    fn serve_snapshot(&mut self, to: u32, fetch: &Fetch) {
-        // Silence makes that member ask another donor.
-        if !self.may_donate(to) {
-            return;
-        }
-        let known = || {
-            self.served_snapshots
-                .get(&to)
-                .into_iter()
-                .chain(self.log.base.as_ref().filter(|_| self.damaged.is_none()))
-                .chain(self.served_snapshots.values())
-                .filter(|it| self.is_agreed(it))
-        };
-        let begun = fetch
-            .begun
-            .and_then(|(file, offset)| Some((known().find(|it| it.file == Some(file))?, offset)));
-        let is_useful = |it: &&Snapshot| {
-            it.file.is_some()
-                && it.last.index
-                    >= self
-                        .log
-                        .snapshot_index()
-                        .max(fetch.snapshot_after.unwrap_or(0))
-        };
-        let chosen = begun.or_else(|| Some((known().find(is_useful)?, 0)));
-        let Some((
-            snapshot @ &Snapshot {
-                file: Some(file), ..
-            },
-            offset,
-        )) = chosen
-        else {
-            self.applier.snapshot_requesters.insert(to);
-            // If no snapshot can be made here, silence makes that member ask another.
-            if !self.applier.has_failed_to_compact() && !self.must_keep_snapshot() {
-                self.send_in_term(to, TermMessage::Wait);
+    /// Processes the pieces that the log or the disk can take now.
+    pub(super) fn take_pieces(
+        &mut self,
+        shared: &mut Shared,
+        follower: &mut Follower,
+    ) -> Option<Transition> {
+        while self.fetch.is_some() && self.is_ready(shared) {
+            let (now, fetch) = (shared.now, self.fetch.as_mut()?);
+            let piece = fetch.pieces.pop_front()?;
+            (fetch.active_at, fetch.processed) = (now, fetch.processed + piece.size());
+            if fetch.processed >= shared.config.part_bytes.min(shared.config.buffer_bytes) {
+                shared.send_in_term(
+                    self.donor?,
+                    TermMessage::Credit {
+                        fetch: fetch.number,
+                        bytes: take(&mut fetch.processed),
+                    },
+                );
             }
-            return;
-        };
-        let part = Part {
-            file,
-            offset,
-            len: to_usize(file.len.saturating_sub(offset))
-                .min(fetch.bytes.min(self.config.part_bytes * IDLE_FACTOR)),
-            to,
-            snapshot: (offset == 0).then(|| Box::new(snapshot.clone())),
-        };
-        if self
-            .served_snapshots
-            .get(&to)
-            .is_none_or(|lent| lent.file != Some(file))
-        {
-            self.served_snapshots.insert(to, snapshot.clone());
-        }
-        // The comparison runs beside the transfer, and only holds back its end.
-        if offset + part.len as u64 == file.len {
-            if self.awaits_comparison(to) {
-                return self.send_in_term(to, TermMessage::Wait);
+            let transition = match piece {
+                Piece::Wait => {
+                    self.pause(now);
+                    None
+                }
+                Piece::Entries {
+                    after,
+                    entries,
+                    is_last,
+                } => {
+                    if is_last {
+                        self.cancel_fetch();
+                        follower.set_paused(shared, false);
+                    }
+                    self.on_entries(shared, after, entries)
+                }
+                Piece::Part {
+                    snapshot,
+                    file,
+                    offset,
+                    bytes,
+                } => self.on_part(shared, snapshot.map(|it| *it), (file, offset), bytes),
+            };
+            if transition.is_some() {
+                return transition;
             }
-            self.comparisons.end_transfer(to);
         }
-        self.outputs.push_back(Output::ReadPart(part));
+        None
     }
 
-    /// Sends the bytes that an [`Output::ReadPart`] has asked for. If they can't be read, don't call this: the other member then asks
-    /// another donor.
-    pub fn on_part_read(&mut self, part: Part, bytes: Bytes) {
-        let Part {
-            file,
-            offset,
-            to,
-            snapshot,
-            ..
-        } = part;
-        self.send(
-            to,
-            &Message::Part {
-                snapshot,
-                file,
-                offset,
-                bytes,
-            },
-        );
+    /// Ends the open request, and asks again after a pause that grows by a quarter each time.
+    fn pause(&mut self, now: Duration) {
+        self.wait = (self.wait * 5 / 4).clamp(WAIT.0, WAIT.1);
+        (self.fetch, self.due) = (None, now + self.wait);
     }
 
-    /// Reports that a snapshot's file has a wrong checksum or can't be read. A new snapshot is then made from the state.
-    pub fn on_file_damaged(&mut self, file: SnapshotFile) {
-        self.served_snapshots.retain(|_, it| it.file != Some(file));
-        self.damaged = Some(file).filter(|_| self.log.file() == Some(file));
-    }
-
-    /// Handles a donor's answer that it isn't ready, with exponential backoff.
-    pub(super) fn on_wait(&mut self) {
-        let (now, fetching) = (self.now, &mut self.fetching);
-        fetching.wait = (fetching.wait * 2).clamp(WAIT.0, WAIT.1);
-        (fetching.asked, fetching.due) = (None, now + fetching.wait);
+    fn note_progress(&mut self, now: Duration) {
+        (self.failures, self.wait) = (0, Duration::ZERO);
+        self.served.get_or_insert((now, now)).1 = now;
     }
 
     /// Appends fetched entries to the log, after dropping any entries that conflict with them.
-    pub(super) fn on_entries(&mut self, admission: u64, after: Position, entries: Vec<Entry>) {
-        let (now, committed) = (self.now, self.known_committed());
-        // An answer from before this admission refers to a log that may have changed since.
-        let following = self.phase.following_mut();
-        let Some(following) = following.filter(|it| it.admission == admission) else {
-            return;
-        };
-        if following.is_matched && (after != self.log.last() || entries.is_empty()) {
-            return;
+    fn on_entries(
+        &mut self,
+        shared: &mut Shared,
+        after: Position,
+        entries: Vec<Entry>,
+    ) -> Option<Transition> {
+        let (now, committed) = (shared.now, shared.known_committed());
+        let following = shared.following.as_mut()?;
+        if following.is_matched && (after != shared.log.last() || entries.is_empty()) {
+            self.pause(now);
+            return None;
         }
-        if after.index < committed.max(self.log.snapshot_index()) {
-            return self.drop_diverged_state();
+        if after.index < committed.max(shared.log.snapshot_index()) {
+            return Some(Transition::Diverge);
         }
-        if !self.log.contains(after) {
-            return;
+        if !shared.log.contains(after) {
+            self.pause(now);
+            return None;
         }
-        if after.index == 0 && !self.log.is_empty() {
+        if after.index == 0 && !shared.log.is_empty() {
             // This log is from an attempt at the first start that has failed, so even its first state may differ from the agreed one.
-            self.fetching.on_answer(now);
-            return self.drop_log();
+            return Some(Transition::DropLog);
         }
         following.is_matched = true;
-        self.fetching.on_answer(now);
-        self.fetching.download.take_if(|it| !it.is_writing);
-        if after != self.log.last() {
-            self.save(Change::Truncate(after.index));
+        self.note_progress(now);
+        self.download = None;
+        if after != shared.log.last() {
+            shared.save(Change::Truncate(after.index));
         }
         for entry in entries {
-            self.save(Change::Append(entry));
+            shared.save(Change::Append(entry));
         }
+        None
     }
 
     /// Has a received part of a snapshot written, if it is the next part.
-    pub(super) fn on_part(
+    fn on_part(
         &mut self,
-        from: u32,
+        shared: &mut Shared,
+
         snapshot: Option<Snapshot>,
         (file, offset): (SnapshotFile, u64),
         bytes: Bytes,
-    ) {
-        if !self.has_to_fetch()
-            || self.fetching.donor != Some(from)
-            || self.fetching.asked.is_none()
-        {
-            return;
-        }
+    ) -> Option<Transition> {
         // The log must stay as it is, because the program couldn't load this snapshot.
-        if file.version > self.config.version {
-            return self.stop(Stop::Outdated(file.version));
+        if file.version > shared.config.version {
+            return Some(Transition::Stop(Stop::Outdated(file.version)));
         }
         if let Some(snapshot) = snapshot {
-            self.fetching.download = Some(Download {
+            self.download = Some(Download {
                 snapshot,
                 file,
                 offset: 0,
-                is_writing: false,
             });
         }
-        if let Some(download) = &mut self.fetching.download
+        if let Some(download) = &mut self.download
             && (download.file, download.offset) == (file, offset)
             && offset + bytes.len() as u64 <= file.len
         {
-            (download.offset, download.is_writing) = (offset + bytes.len() as u64, true);
-            self.fetching.on_answer(self.now);
-            self.outputs.push_back(Output::WritePart {
+            (download.offset, self.is_writing) = (offset + bytes.len() as u64, true);
+            if download.offset == file.len {
+                self.cancel_fetch();
+            }
+            self.note_progress(shared.now);
+            shared.outputs.push_back(Output::WritePart {
                 file,
                 offset,
                 bytes,
             });
         }
+        None
     }
 
-    /// Reports the end of an [`Output::WritePart`]. If it has failed, the snapshot is fetched anew, from another member if there is one.
-    pub fn on_part_written(&mut self, now: Duration, is_written: bool) {
-        let fetching = &mut self.fetching;
-        match &mut fetching.download {
-            Some(download) if is_written => download.is_writing = false,
-            _ => {
-                (fetching.download, fetching.asked, fetching.due) =
-                    (None, Some(now), now + TIMEOUT);
-            }
+    /// Handles the end of an [`Output::WritePart`].
+    pub(super) fn on_part_written(&mut self, now: Duration, is_written: bool) {
+        self.is_writing = false;
+        if !is_written {
+            self.clear();
+            (self.due, self.has_failed, self.served) = (now + TIMEOUT, true, None);
         }
-        self.now = now;
-        self.advance();
     }
 
     /// Makes a snapshot that has arrived the base of the log.
-    pub(super) fn install(&mut self) {
-        if self.fetching.download.is_none() {
-            return;
-        }
-        let (committed, wanted) = (self.known_committed(), self.wanted_snapshot());
-        let Phase::Following(following) = &mut self.phase else {
-            return;
-        };
-        let is_idle = self.applier.is_idle();
-        let Some(Download { snapshot, .. }) = self
-            .fetching
+    pub(super) fn install(&mut self, shared: &mut Shared, applier: &Applier) -> Option<Transition> {
+        let is_free = !self.is_writing && applier.is_idle(shared) && shared.following.is_some();
+        let Download { snapshot, .. } = self
             .download
-            .take_if(|it| it.is_complete() && is_idle)
-        else {
-            return;
-        };
-        let (last, own) = (snapshot.last, self.log.last());
-        let is_known = self.log.contains(last)
-            || following.is_matched && self.log.base.is_some() && own.index >= last.index;
-        let is_past_stall = self.applier.stall.is_some() && last.index > self.applier.applied;
+            .take_if(|it| it.offset == it.file.len && is_free)?;
+        let (committed, wanted) = (shared.known_committed(), wanted_snapshot(shared));
+        let following = shared.following.as_mut()?;
+        let (last, own) = (snapshot.last, shared.log.last());
+        let is_known = shared.log.contains(last)
+            || following.is_matched && shared.log.base.is_some() && own.index >= last.index;
+        let is_past_stall = shared.progress.stall.is_some() && last.index > shared.progress.applied;
         // The donor may have announced an even later snapshot during the transfer.
         let is_wanted = wanted.is_some_and(|it| {
-            last.index >= it || it <= self.applier.applied && last.index > self.log.snapshot_index()
+            last.index >= it
+                || it <= shared.progress.applied && last.index > shared.log.snapshot_index()
         });
         if is_known && !is_past_stall && !is_wanted || last.term > following.term {
-            return;
+            return None;
         }
         if !is_known && last.index < committed {
-            return self.drop_diverged_state();
+            return Some(Transition::Diverge);
         }
         // A log that has the snapshot's last entry keeps its later entries, and these may not be the term's.
-        following.is_matched |= !self.log.contains(last);
-        self.rebase(Some(snapshot));
-        self.load();
+        following.is_matched |= !shared.log.contains(last);
+        shared.rebase(Some(snapshot));
+        self.snapshots += u64::from(last.index > 0);
+        Some(Transition::Load)
     }
 }

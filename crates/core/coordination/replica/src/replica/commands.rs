@@ -5,15 +5,14 @@ use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
 
-use super::{Phase, Replica};
-use crate::Failure;
 use crate::apply::OwnCommands;
-use crate::batch::{self};
+use crate::batch;
 use crate::following::Following;
 use crate::format::message::Request;
 use crate::format::stored::{Answer, Batch, Condition};
 use crate::log::to_usize;
 use crate::output::Output;
+use crate::shared::Shared;
 
 /// Payload bytes that fill a message.
 const MESSAGE_BYTES: usize = 32 << 10;
@@ -45,7 +44,7 @@ pub(super) struct Commands {
 
 impl Commands {
     /// Returns the number of the first pending command.
-    fn first_pending(&self) -> u64 {
+    fn first_in_session(&self) -> u64 {
         self.last + 1 - self.pending.len() as u64
     }
 
@@ -58,7 +57,7 @@ impl Commands {
     /// Panics if the numbers contradict each other.
     pub(super) fn check(&self) {
         assert!(self.sent <= self.last, "an unknown command was sent");
-        let pending = self.first_pending()..=self.last;
+        let pending = self.first_in_session()..=self.last;
         assert!(
             self.conditions
                 .keys()
@@ -66,174 +65,161 @@ impl Commands {
             "a condition has outlived its command"
         );
     }
-}
 
-impl Replica {
-    /// Issues a command. Returns its number, under which it is answered once it is committed. Numbers are consecutive, from 1. The
-    /// command is resent in each new term, but applied only once.
-    pub fn command(&mut self, payload: Vec<u8>) -> u64 {
-        self.issue_command(Some(payload))
-    }
-
-    /// Like [`Replica::command`], but the command is only applied if the condition holds. A command with a fence but without a payload
-    /// only shuts out lower tokens.
-    pub fn command_if(&mut self, condition: Condition, payload: Option<Vec<u8>>) -> u64 {
-        self.commands
-            .conditions
-            .insert(self.commands.last + 1, condition);
-        self.issue_command(payload)
+    /// Returns the number of commands that have no answer yet.
+    pub(super) fn pending_count(&self) -> usize {
+        self.pending.len()
     }
 
     /// Returns when to issue the command of the state's timer. At most one such command is under way.
-    pub(super) fn timer_timeout(&self) -> Option<Duration> {
-        let due = self.clock.due(self.sequencer().is_some())?;
-        (self.serves() && self.first_pending() > self.clock.issued).then_some(due)
+    pub(super) fn timer_timeout(&self, shared: &Shared) -> Option<Duration> {
+        let due = shared.clock.due(shared.is_sequencer())?;
+        (shared.serves() && self.first_pending() > shared.clock.issued).then_some(due)
     }
 
     /// Issues the command of the state's timer, if that is due.
-    pub(super) fn fire_timer(&mut self) {
-        if self.timer_timeout().is_some_and(|at| at <= self.now)
-            && let Some(timer) = self.clock.fire(self.now)
+    pub(super) fn fire_timer(&mut self, shared: &mut Shared) {
+        if self
+            .timer_timeout(shared)
+            .is_some_and(|at| at <= shared.now)
+            && let Some(timer) = shared.clock.fire(shared.now)
         {
             // This member only estimates the time. The condition leaves the decision to the time in the command's entry.
             let condition = Condition::NotBefore(timer.deadline);
-            self.clock.issued = self.command_if(condition, Some(timer.command));
+            shared.clock.issued = self.issue(shared, Some(condition), Some(timer.command));
         }
     }
 
-    fn issue_command(&mut self, payload: Option<Vec<u8>>) -> u64 {
-        self.commands.last += 1;
-        self.commands.pending.push_back(payload);
-        if matches!(&self.phase, Phase::Following(it) if it.sends_commands) {
-            self.send_command(self.commands.last);
+    pub(super) fn issue(
+        &mut self,
+        shared: &Shared,
+        condition: Option<Condition>,
+        payload: Option<Vec<u8>>,
+    ) -> u64 {
+        self.last += 1;
+        self.conditions.extend(condition.map(|it| (self.last, it)));
+        self.pending.push_back(payload);
+        if matches!(&shared.following, Some(it) if it.sends_commands) {
+            self.send_command(shared, self.last);
         }
         self.last_command()
     }
 
     /// Returns the number of the last command that was issued; 0 before the first.
-    pub fn last_command(&self) -> u64 {
-        self.commands.offset + self.commands.last
+    pub(super) fn last_command(&self) -> u64 {
+        self.offset + self.last
     }
 
     /// Returns the number of the first command that hasn't been answered yet.
-    pub fn first_pending(&self) -> u64 {
-        self.commands.offset + self.commands.first_pending()
+    pub(super) fn first_pending(&self) -> u64 {
+        self.offset + self.first_in_session()
     }
 
     /// Withdraws a command. Returns true if it will never be applied; false if it may be, or already was.
-    pub fn withdraw(&mut self, number: u64) -> bool {
-        let commands = &mut self.commands;
-        let number = number.saturating_sub(commands.offset);
-        let is_unsent = number > commands.sent && number <= commands.last;
+    pub(super) fn withdraw(&mut self, number: u64) -> bool {
+        let number = number.saturating_sub(self.offset);
+        let is_unsent = number > self.sent && number <= self.last;
         if is_unsent {
-            let at = to_usize(number - commands.first_pending());
-            commands.pending[at] = None;
+            let at = to_usize(number - self.first_in_session());
+            self.pending[at] = None;
         }
         is_unsent
     }
 
     /// Returns the commands that wait for an answer.
-    pub(super) fn own_commands(&self) -> OwnCommands {
+    pub(super) fn own_commands(&self, shared: &Shared) -> OwnCommands {
         OwnCommands {
-            node: self.config.me,
-            incarnation: self.commands.incarnation,
-            first: self.commands.first_pending(),
-            offset: self.commands.offset,
+            node: shared.config.me,
+            incarnation: self.incarnation,
+            first: self.first_in_session(),
+            offset: self.offset,
         }
     }
 
     /// Forgets this process's commands up to the session's number `applied`, which the state now has, and outputs their `answers`.
-    pub(super) fn complete_applied(&mut self, applied: u64, answers: Vec<(u64, Answer)>) {
-        let commands = &mut self.commands;
-        assert!(applied <= commands.sent, "a command was applied unsent");
-        for number in commands.first_pending()..=applied {
-            commands.pending.pop_front();
-            commands.conditions.remove(&number);
+    pub(super) fn complete_applied(
+        &mut self,
+        shared: &mut Shared,
+        applied: u64,
+        answers: Vec<(u64, Answer)>,
+    ) {
+        assert!(applied <= self.sent, "a command was applied unsent");
+        for number in self.first_in_session()..=applied {
+            self.pending.pop_front();
+            self.conditions.remove(&number);
         }
         let output = |(number, answer)| Output::Answer { number, answer };
-        self.outputs.extend(answers.into_iter().map(output));
+        shared.outputs.extend(answers.into_iter().map(output));
     }
 
     /// Begins a new session. The pending commands of the last session get [`Answer::Unknown`].
-    pub(super) fn begin_session(&mut self) {
+    pub(super) fn begin_session(&mut self, shared: &mut Shared) {
         for number in self.first_pending()..=self.last_command() {
             let answer = Answer::Unknown;
-            self.outputs.push_back(Output::Answer { number, answer });
+            shared.outputs.push_back(Output::Answer { number, answer });
         }
-        self.commands = Commands {
-            incarnation: self.random(),
+        *self = Self {
+            incarnation: shared.random(),
             offset: self.last_command(),
-            ..Commands::default()
+            ..Self::default()
         };
     }
 
-    /// Repeats what the sequencer has to know from this member, after a new admission.
-    pub(super) fn resume_requests(&mut self) {
-        self.resume_commands();
-        if let Some((command, Failure::Panicked)) = &self.applier.stall {
-            self.report_panic(command.index);
-        }
-    }
-
     /// Sends the pending commands, and later ones at once, unless this member still waits for its node's vote.
-    pub(super) fn resume_commands(&mut self) {
-        let me = self.config.me;
-        let may_send = !self.voters.contains(me) || self.voters.has_vote(me, self.disk);
-        if let Phase::Following(following) = &mut self.phase
+    pub(super) fn resume(&mut self, shared: &mut Shared) {
+        let me = shared.config.me;
+        let may_send = !shared.voters.contains(me) || shared.voters.has_vote(me, shared.disk);
+        if let Some(following) = &mut shared.following
             && may_send
             && !core::mem::replace(&mut following.sends_commands, true)
         {
-            for number in self.commands.first_pending()..=self.commands.last {
-                self.send_command(number);
+            for number in self.first_in_session()..=self.last {
+                self.send_command(shared, number);
             }
         }
     }
 
     /// Adds a command to the next batch. It must follow the last one there.
-    fn send_command(&mut self, number: u64) {
-        let commands = &mut self.commands;
-        if commands.payloads.is_empty() {
-            commands.first = number;
+    fn send_command(&mut self, shared: &Shared, number: u64) {
+        if self.payloads.is_empty() {
+            self.first = number;
         }
-        if let Some(condition) = commands.conditions.get(&number) {
-            batch::push_condition(&mut commands.payloads, condition);
+        if let Some(condition) = self.conditions.get(&number) {
+            batch::push_condition(&mut self.payloads, condition);
         }
-        let payload = &commands.pending[to_usize(number - commands.first_pending())];
-        batch::push(&mut commands.payloads, payload.as_deref());
-        commands.sent = commands.sent.max(number);
-        if commands.payloads.len() > MESSAGE_BYTES {
-            self.complete_batch();
+        let payload = &self.pending[to_usize(number - self.first_in_session())];
+        batch::push(&mut self.payloads, payload.as_deref());
+        self.sent = self.sent.max(number);
+        if self.payloads.len() > MESSAGE_BYTES {
+            self.complete_batch(shared);
         }
     }
 
-    /// Sends the commands that were issued since the last call, and returns true if there were any. While the stream to the sequencer is
+    /// Sends the commands that were issued since the last call. While the stream to the sequencer is
     /// full, the commands that don't fill a batch wait, and share a message with later commands.
-    pub(super) fn send_commands_if_possible(&mut self) -> bool {
-        let can_send =
-            |it: &Following| it.sequencing.is_some() || self.links.can_send(it.sequencer);
-        if !self.commands.payloads.is_empty() && self.phase.following().is_some_and(can_send) {
-            self.complete_batch();
+    pub(super) fn send_if_possible(&mut self, shared: &mut Shared) {
+        let can_send = |it: &Following| it.is_sequencer || shared.links.can_send(it.sequencer);
+        if !self.payloads.is_empty() && shared.following.as_ref().is_some_and(can_send) {
+            self.complete_batch(shared);
         }
-        let has_batches = !self.commands.batches.is_empty();
-        for batch in take(&mut self.commands.batches) {
-            if let Some(following) = self.phase.following_mut() {
-                following.probes.on_call(true);
+
+        for batch in take(&mut self.batches) {
+            if let Some(following) = shared.following.as_mut() {
+                following.probes.on_call();
             }
-            self.request(Request::Commands(batch));
+            shared.request(Request::Commands(batch));
         }
-        has_batches
     }
 
     /// Makes a batch of the commands that were issued since the last batch.
-    fn complete_batch(&mut self) {
-        let commands = &mut self.commands;
+    fn complete_batch(&mut self, shared: &Shared) {
         let batch = Batch {
-            node: self.config.me,
-            incarnation: commands.incarnation,
-            first: commands.first,
-            awaited: commands.first_pending().min(commands.first),
-            payloads: take(&mut commands.payloads).into(),
+            node: shared.config.me,
+            incarnation: self.incarnation,
+            first: self.first,
+            awaited: self.first_in_session().min(self.first),
+            payloads: take(&mut self.payloads).into(),
         };
-        commands.batches.push(batch);
+        self.batches.push(batch);
     }
 }

@@ -11,10 +11,12 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
-use super::{Compaction, Replica};
+use super::applying::{Applier, Compaction};
+use super::digests::RecentDigests;
 use crate::format::message::{Request, TermMessage};
 use crate::format::stored::{Change, EntryKind};
 use crate::output::{CommandExcerpt, Output};
+use crate::shared::{BACKLOG_MAX, Shared};
 
 /// The pause between two comparisons is this many times as long as the last digest has taken, so digests take 2 % of one core.
 const PAUSE_FACTOR: u32 = 50;
@@ -99,103 +101,106 @@ impl Comparisons {
         }
         self.rounds.entry(index).or_default()
     }
-}
 
-impl Replica {
-    /// Returns when the sequencer appends the next comparison.
-    pub(super) fn comparison_timeout(&self) -> Option<Duration> {
-        let (pause_min, last) = (self.config.comparison_pause?, &self.comparisons);
-        let sequencer = self.sequencer().filter(|it| {
-            it.handover.is_none() && !it.followers.is_empty() && last.running_since.is_none()
-        })?;
-        if sequencer.is_comparison_urgent {
-            return Some(self.now);
-        }
-        let rested_at = last.ended_at + (last.took * PAUSE_FACTOR).min(PAUSE_MAX);
-        Some(rested_at.max(sequencer.uncompared_since? + pause_min))
+    /// Returns from when this member is ready for the next regular comparison; `None` while it is computing a digest.
+    pub(super) fn rested_at(&self) -> Option<Duration> {
+        self.running_since
+            .is_none()
+            .then(|| self.ended_at + (self.took * PAUSE_FACTOR).min(PAUSE_MAX))
     }
 
-    pub(super) fn compare_if_due(&mut self) {
-        if self.comparison_timeout().is_some_and(|at| at <= self.now)
-            && let Some(sequencer) = self.sequencer_mut()
-        {
-            (sequencer.uncompared_since, sequencer.is_comparison_urgent) = (None, false);
-            self.append(EntryKind::Compare);
-        }
+    /// Returns the index of the last comparison that this member has taken part in, and the digests that it has of that comparison.
+    pub(super) fn latest(&self, me: u32) -> Option<(u64, BTreeMap<u32, Option<u64>>)> {
+        let (index, round) = self
+            .rounds
+            .iter()
+            .rfind(|(_, it)| it.digests.contains_key(&me))?;
+        Some((*index, round.digests.clone().into_iter().collect()))
     }
 
     /// Returns the request for a digest, if the state has just reached a comparison.
-    pub(super) fn begin_digest(&mut self) -> Option<Box<Compaction>> {
-        self.config.comparison_pause?;
-        let (applier, index) = (&self.applier, self.applier.applied);
+    pub(super) fn begin_digest(
+        &mut self,
+        shared: &Shared,
+        applier: &Applier,
+        replies: &RecentDigests,
+    ) -> Option<Box<Compaction>> {
+        shared.config.comparison_pause?;
+        let index = shared.progress.applied;
         // Nobody waits for a comparison from before this member's admission.
-        let is_new = index
-            > self
-                .comparisons
-                .reached
-                .max(self.phase.following()?.admission_index);
+        let is_new = index > self.reached.max(shared.following.as_ref()?.admission_index);
         // A state that has stopped at a command may have a part of the next entry.
-        let is_at_entry = !applier.is_applying && !applier.is_invalid && applier.stall.is_none();
-        if !is_new || !is_at_entry || self.log.entry(index)?.kind != EntryKind::Compare {
+        let is_at_entry = !shared.progress.is_applying
+            && !shared.progress.is_invalid
+            && shared.progress.stall.is_none();
+        if !is_new || !is_at_entry || shared.log.entry(index)?.kind != EntryKind::Compare {
             return None;
         }
-        self.comparisons.reached = index;
-        if self.comparisons.running_since.is_some() || self.is_ahead() {
+        self.reached = index;
+        if self.running_since.is_some() || shared.is_ahead() {
             return None;
         }
-        self.comparisons.round(index).command = Some(self.digests.excerpt(applier.commands));
-        (
-            self.comparisons.running_since,
-            self.comparisons.running_index,
-        ) = (Some(self.now), Some(index));
-        Some(Box::new(self.way_to_state(false)))
+        self.round(index).command = Some(replies.excerpt(shared.progress.commands));
+        (self.running_since, self.running_index) = (Some(shared.now), Some(index));
+        Some(Box::new(applier.way_to_state(shared, false)))
     }
 
     /// Reports the result of an [`Output::Digest`]; `None` if the state has no digest.
-    pub fn on_digested(&mut self, now: Duration, digest: Option<u64>) {
-        let (me, comparisons) = (self.config.me, &mut self.comparisons);
-        let began = comparisons.running_since.take().unwrap_or(now);
-        (self.now, comparisons.ended_at, comparisons.took) = (now, now, now.saturating_sub(began));
-        if let Some(index) = comparisons.running_index.take() {
-            self.on_state_digest(me, index, digest);
-            for node in self.related_members() {
+    pub(super) fn on_digested(
+        &mut self,
+        shared: &mut Shared,
+        replies: &mut RecentDigests,
+        digest: Option<u64>,
+    ) {
+        let (me, now) = (shared.config.me, shared.now);
+        let began = self.running_since.take().unwrap_or(now);
+        (self.ended_at, self.took) = (now, now.saturating_sub(began));
+        if let Some(index) = self.running_index.take() {
+            self.on_state_digest(shared, replies, me, index, digest);
+            for node in shared.related_members() {
                 // Digests must not pile up for a member that takes nothing.
-                if self
+                if shared
                     .links
                     .backlog(node)
-                    .is_some_and(|it| it < super::BACKLOG_MAX)
+                    .is_some_and(|it| it < BACKLOG_MAX)
                 {
-                    self.send_in_term(node, TermMessage::StateDigest(index, digest));
+                    shared.send_in_term(node, TermMessage::StateDigest(index, digest));
                 }
             }
         }
-        self.advance();
     }
 
     /// Records a member's digest, and compares all digests of its round with this member's digest.
-    pub(super) fn on_state_digest(&mut self, from: u32, index: u64, digest: Option<u64>) {
-        let round = self.comparisons.round(index);
+    pub(super) fn on_state_digest(
+        &mut self,
+        shared: &mut Shared,
+        replies: &mut RecentDigests,
+        from: u32,
+        index: u64,
+        digest: Option<u64>,
+    ) {
+        let round = self.round(index);
         round.digests.insert(from, digest);
         let round = round.clone();
-        let (Some(own), Some(command)) = (round.digest_of(self.config.me), &round.command) else {
+        let (Some(own), Some(command)) = (round.digest_of(shared.config.me), &round.command) else {
             return;
         };
-        self.comparisons.was_in_doubt &= round.count(own) < 2;
+        self.was_in_doubt &= round.count(own) < 2;
         let digests: Vec<_> = round
             .digests
             .iter()
             .filter_map(|(node, it)| Some((*node, (*it)?)))
             .collect();
         for (node, other) in digests {
-            let Comparisons {
+            let Self {
                 equal, differing, ..
-            } = &mut self.comparisons;
+            } = self;
             // A late digest only adds to the count of its round, and must not bring back an older result for the other members.
-            let is_news = from == node || from == self.config.me;
+            let is_news = from == node || from == shared.config.me;
             if other == own && is_news {
                 equal.insert(node, command.index);
                 if differing.remove(&node).is_some() {
-                    self.digests.differences.remove(&node);
+                    replies.differences.remove(&node);
                 }
             } else if other != own && (is_news || differing.contains_key(&node)) {
                 let is_right = differing.entry(node).or_default();
@@ -205,85 +210,77 @@ impl Replica {
                     *is_right = round.count(own) > round.count(other);
                 }
                 let equal = equal.get(&node).copied().unwrap_or(0);
-                self.report_difference(node, command.clone(), equal);
+                replies.report_difference(shared, node, command.clone(), equal);
             }
         }
     }
 
     /// Returns true if this member's state differs from another member's state, and isn't known to be the right one.
     pub(super) fn is_in_doubt(&self) -> bool {
-        self.comparisons.was_in_doubt
-            || self
-                .comparisons
-                .differing
-                .values()
-                .any(|is_right| !is_right)
+        self.was_in_doubt || self.differing.values().any(|is_right| !is_right)
     }
 
     /// Stores whether the state is in doubt, so that a restart doesn't make this member a donor again.
-    pub(super) fn save_doubt(&mut self) {
-        if self.log.is_in_doubt != self.is_in_doubt() {
-            self.save(Change::Doubt(self.is_in_doubt()));
+    pub(super) fn save_doubt(&self, shared: &mut Shared) {
+        if shared.log.is_in_doubt != self.is_in_doubt() {
+            shared.save(Change::Doubt(self.is_in_doubt()));
         }
     }
 
     /// Declares that this member's state is right, and that the states which differ from it now are wrong.
-    pub fn trust_state(&mut self) {
-        self.comparisons
-            .differing
+    pub(super) fn trust_state(&mut self, shared: &mut Shared) {
+        self.differing
             .values_mut()
             .for_each(|is_right| *is_right = true);
-        self.comparisons.was_in_doubt = false;
-        self.save_doubt();
+        self.was_in_doubt = false;
+        self.save_doubt(shared);
     }
 
     /// Notes a member's request for a snapshot, and asks for a comparison at its first request. Returns false if this member is no donor.
-    pub(super) fn may_donate(&mut self, to: u32) -> bool {
+    pub(super) fn may_donate(&mut self, shared: &mut Shared, to: u32) -> bool {
         if self.is_in_doubt() {
-            self.outputs.push_back(Output::NoDonor(to));
+            shared.outputs.push_back(Output::NoDonor(to));
             return false;
         }
-        if !self.comparisons.transfers.contains_key(&to) && self.can_compare_without(to) {
-            self.comparisons
-                .transfers
-                .insert(to, (self.tail.end().index, self.now));
-            self.request(Request::Compare);
+        if !self.transfers.contains_key(&to) && can_compare_without(shared, to) {
+            self.transfers
+                .insert(to, (shared.tail.end().index, shared.now));
+            shared.request(Request::Compare);
         }
         true
     }
 
-    /// Returns true if this member's state can be compared with the state of another member than `receiver`.
-    fn can_compare_without(&self, receiver: u32) -> bool {
-        let is_peer = |(node, (_, stored)): (&u32, &(_, u64))| {
-            let has_same_version = self
-                .hellos
-                .get(node)
-                .is_some_and(|it| it.version == self.config.version);
-            ![receiver, self.config.me].contains(node) && *stored > 0 && has_same_version
-        };
-        let has_peer = self
-            .phase
-            .following()
-            .is_some_and(|it| it.stored.iter().any(is_peer));
-        has_peer
-            && self.config.comparison_pause.is_some()
-            && !self.is_ahead()
-            && self.applier.commands > 0
-    }
-
     /// Returns true while the last part of a member's snapshot waits for a third member to confirm this member's state.
-    pub(super) fn awaits_comparison(&self, to: u32) -> bool {
-        let last = &self.comparisons;
-        let Some(&(after, asked_at)) = last.transfers.get(&to) else {
+    pub(super) fn awaits_comparison(&self, shared: &Shared, to: u32) -> bool {
+        let Some(&(after, asked_at)) = self.transfers.get(&to) else {
             return false;
         };
         let rounds = || {
-            last.rounds
+            self.rounds
                 .range(after + 1..)
-                .filter_map(|(_, it)| Some((it, *it.digests.get(&self.config.me)?)))
+                .filter_map(|(_, it)| Some((it, *it.digests.get(&shared.config.me)?)))
         };
         let is_confirmed = rounds().any(|(round, own)| own.is_none_or(|own| round.count(own) > 1));
-        let is_computing = last.running_since.is_some() && rounds().next().is_none();
-        !is_confirmed && (is_computing || self.now < asked_at + 2 * last.took + PATIENCE)
+        let is_computing = self.running_since.is_some() && rounds().next().is_none();
+        !is_confirmed && (is_computing || shared.now < asked_at + 2 * self.took + PATIENCE)
     }
+}
+
+/// Returns true if this member's state can be compared with the state of another member than `receiver`.
+fn can_compare_without(shared: &Shared, receiver: u32) -> bool {
+    let is_peer = |(node, (_, stored)): (&u32, &(_, u64))| {
+        let has_same_version = shared
+            .hellos
+            .get(node)
+            .is_some_and(|it| it.version == shared.config.version);
+        ![receiver, shared.config.me].contains(node) && *stored > 0 && has_same_version
+    };
+    let has_peer = shared
+        .following
+        .as_ref()
+        .is_some_and(|it| it.stored.iter().any(is_peer));
+    has_peer
+        && shared.config.comparison_pause.is_some()
+        && !shared.is_ahead()
+        && shared.progress.commands > 0
 }

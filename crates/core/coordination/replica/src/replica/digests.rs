@@ -9,11 +9,12 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
-use super::Replica;
 use crate::apply::Effect;
-use crate::format::message::{Digests, Signal, SignalKind};
+use crate::format::message::{Digests, SignalKind};
 use crate::log::to_usize;
 use crate::output::{CommandExcerpt, Output};
+use crate::peers::align;
+use crate::shared::Shared;
 
 /// Time from a command to the message with its digest.
 const DELAY: Duration = Duration::from_millis(100);
@@ -33,13 +34,15 @@ pub(super) struct RecentDigests {
     /// The index of the last command whose digest was sent.
     sent: u64,
     /// When to send the next message with digests.
-    pub(super) due: Option<Duration>,
+    due: Option<Duration>,
+    /// The members that have reported congestion with their digests, and until when each report counts.
+    congested: VecMap<u32, Duration>,
     /// The first difference from each member.
     pub(super) differences: VecMap<u32, CommandExcerpt>,
 }
 
 impl RecentDigests {
-    /// Records the effects of an applied batch.
+    /// Records the effects of an applied batch. Even without any, the other members learn how far the state has got.
     pub(super) fn note(&mut self, now: Duration, effects: Vec<Effect>) {
         for effect in effects {
             if effect.index != self.index + 1 {
@@ -49,8 +52,8 @@ impl RecentDigests {
             }
             self.index = effect.index;
             self.commands.push_back(effect);
-            self.due.get_or_insert(now + DELAY);
         }
+        self.due.get_or_insert(align(now + DELAY));
     }
 
     /// Describes the command with this index, as far as it is remembered.
@@ -68,6 +71,20 @@ impl RecentDigests {
         to_usize(self.index - self.sent.min(self.index)).min(SENT)
     }
 
+    /// Returns true if so many other voters are congested that the remaining voters are no majority.
+    pub(super) fn is_majority_congested(&self, shared: &Shared) -> bool {
+        let congested = self
+            .congested
+            .iter()
+            .filter(|(node, until)| shared.now < **until && shared.voters.contains(**node));
+        congested.count() >= shared.voters.len().div_ceil(2).max(1)
+    }
+
+    /// Returns when to call [`RecentDigests::on_timeout`].
+    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+        self.congested.values().copied().chain(self.due).min()
+    }
+
     /// Forgets all digests, because the state is replaced.
     pub(super) fn clear(&mut self) {
         *self = Self::default();
@@ -78,59 +95,66 @@ impl RecentDigests {
         self.commands
             .get(self.commands.len().checked_sub(age.checked_add(1)?)?)
     }
-}
 
-impl Replica {
-    pub(super) fn on_digest_timeout(&mut self, now: Duration) {
-        if self.digests.due.take_if(|at| *at <= now).is_none() || self.applier.is_invalid {
+    pub(super) fn on_timeout(&mut self, shared: &mut Shared, is_congested: bool) {
+        self.congested.retain(|_, until| shared.now < *until);
+        if self.due.take_if(|at| *at <= shared.now).is_none() || shared.progress.is_invalid {
             return;
         }
-        let recent = &mut self.digests;
-        let first = recent.commands.len().saturating_sub(recent.unsent_count());
-        let replies = recent.commands.range(first..);
+
+        let first = self.commands.len().saturating_sub(self.unsent_count());
+        let replies = self.commands.range(first..);
         let digests = Digests {
-            version: self.config.version,
-            index: recent.index,
+            version: shared.config.version,
+            reached: shared.progress.commands,
+            is_congested,
+            index: self.index,
             replies: replies.map(|it| it.reply).collect(),
         };
-        recent.sent = recent.index;
-        let Some(following) = self.phase.following() else {
+        self.sent = self.index;
+        let Some(following) = shared.following.as_ref() else {
             return;
         };
         // Digests that are lost aren't repeated. The next commands bring new ones.
-        for &to in following.members.iter().filter(|it| **it != self.config.me) {
-            let (term, kind) = (following.term, SignalKind::Digests(digests.clone()));
-            self.links
-                .signal(now, to, Signal { term, kind }, &mut self.outputs);
+        for to in following.members.clone() {
+            shared.signal(to, SignalKind::Digests(digests.clone()));
         }
     }
 
     /// Compares a member's digests with this member's own.
-    pub(super) fn on_digests(&mut self, from: u32, digests: &Digests) {
-        if let Some(hello) = self.hellos.get_mut(&from) {
-            hello.applied = hello.applied.max(digests.index);
+    pub(super) fn on_digests(&mut self, shared: &mut Shared, from: u32, other: &Digests) {
+        if other.is_congested {
+            self.congested.insert(from, shared.now + 3 * DELAY);
+        } else {
+            self.congested.remove(&from);
+        }
+        if let Some(hello) = shared.hellos.get_mut(&from) {
+            hello.applied = hello.applied.max(other.reached);
         }
         // Members that are ahead may still have migrated different snapshots.
-        if digests.version != self.config.version || self.is_ahead() {
+        if other.version != shared.config.version || shared.is_ahead() {
             return;
         }
-        let indices = (0..=digests.index).rev();
-        let replies = digests.replies.iter().rev().take(SENT).zip(indices);
-        let differs = |(reply, index): &(&u16, u64)| {
-            self.digests
-                .noted(*index)
-                .is_some_and(|it| it.reply != **reply)
-        };
+        let indices = (0..=other.index).rev();
+        let replies = other.replies.iter().rev().take(SENT).zip(indices);
+        let differs =
+            |(reply, index): &(&u16, u64)| self.noted(*index).is_some_and(|it| it.reply != **reply);
         if let Some(index) = replies.filter(differs).map(|it| it.1).min() {
-            self.report_difference(from, self.digests.excerpt(index), index - 1);
+            self.report_difference(shared, from, self.excerpt(index), index - 1);
         }
     }
 
     /// Reports the first difference from a member. `equal` is the index of the last command after which none was seen.
-    pub(super) fn report_difference(&mut self, node: u32, command: CommandExcerpt, equal: u64) {
-        if !self.digests.differences.contains_key(&node) {
-            self.digests.differences.insert(node, command.clone());
-            self.outputs.push_back(Output::Differs {
+    pub(super) fn report_difference(
+        &mut self,
+        shared: &mut Shared,
+        node: u32,
+        command: CommandExcerpt,
+        equal: u64,
+    ) {
+        if !self.differences.contains_key(&node) {
+            self.differences.insert(node, command.clone());
+            shared.outputs.push_back(Output::Differs {
                 node,
                 command,
                 equal,

@@ -2,20 +2,25 @@
 //! file also has the invariants that simulations check after each step.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use core::time::Duration;
 
-use super::{Phase, Replica};
+use super::Replica;
+use super::health::NotReady;
 use crate::Failure;
 use crate::election::UnavailabilityReason;
-use crate::format::stored::LogCondition;
+use crate::format::stored::{LogCondition, Voters};
 use crate::output::CommandExcerpt;
+use crate::voter::Identity;
 
 /// The condition of one replica. Indices count the entries of the log, each of which may hold many commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Status {
-    /// True if the replica has caught up with the beginning of a term that a majority follows. It may have fallen behind since: compare
-    /// `applied` and `committed`.
+    /// True if this node can serve commands and reads now.
     pub serves: bool,
+    /// Why it can't.
+    pub not_ready: Option<NotReady>,
     /// Why no term can begin; `None` during a term.
     pub unavailability: Option<UnavailabilityReason>,
     /// The nodes of which a majority must store a command.
@@ -41,6 +46,8 @@ pub struct Status {
     pub epoch: u64,
     /// The version of the state that is in force. Until it has risen, a newer release of the program can be rolled back.
     pub version: u32,
+    /// True if this program has a newer version of the state, which isn't in force yet.
+    pub is_upgrading: bool,
     /// True if this node's state differs from another node's state, and isn't known to be the right one. It then gives no snapshot to
     /// other nodes, and makes no backup.
     pub is_in_doubt: bool,
@@ -58,56 +65,244 @@ pub struct Status {
     pub stall: Option<(CommandExcerpt, Failure)>,
     /// The members on which a command has had another effect, with the first such command.
     pub differences: BTreeMap<u32, CommandExcerpt>,
+    /// The voters that follow the term and keep up with storing its entries.
+    pub healthy_voters: BTreeSet<u32>,
+    /// For each member, the index of its state's last command. For other nodes, this is their last report that has arrived.
+    pub commands_by_node: BTreeMap<u32, u64>,
+    /// For each member that is fetching a snapshot from this node, the bytes sent so far and the snapshot's size.
+    pub sending: BTreeMap<u32, (u64, u64)>,
+    /// The size of the old entries that this node keeps on disk for members that are catching up, in bytes.
+    pub archive_bytes: u64,
+    /// How often the sequencer's role has moved to another node since this replica was opened.
+    pub sequencer_changes: u64,
+    /// How many snapshots this node has fetched since this replica was opened.
+    pub snapshots_fetched: u64,
+    /// The index of the last entry after which this node has compared its state; 0 before the first comparison.
+    pub compared: u64,
+    /// The digests of the members' states after that entry; `None` for a state that has no digest.
+    pub digests: BTreeMap<u32, Option<u64>>,
+}
+
+impl Status {
+    /// Returns how many more of the [healthy voters](Status::healthy_voters) may fail; `None` if they are no majority.
+    #[must_use]
+    pub fn failures_tolerated(&self) -> Option<usize> {
+        self.healthy_voters
+            .len()
+            .checked_sub(self.voters.len() / 2 + 1)
+    }
 }
 
 impl Replica {
     /// Returns why no term can begin. Unlike [`Replica::status`], this is cheap during a term.
     pub fn unavailability(&self) -> Option<UnavailabilityReason> {
-        self.election()?.mandate().err()
+        self.elector.unavailability(&self.shared)
+    }
+
+    /// Returns true if this replica has caught up with a term that a majority follows.
+    pub fn serves(&self) -> bool {
+        self.shared.serves()
+    }
+
+    /// Returns why this node can't serve commands and reads now, if it can't.
+    pub fn not_ready(&self) -> Option<NotReady> {
+        self.health
+            .not_ready(&self.shared, &self.elector, self.shared.now)
+    }
+
+    /// Returns true if this member's state has lagged for seconds, while another member's state is further.
+    pub fn is_outpaced(&self) -> bool {
+        self.health.is_lagging(&self.shared, self.shared.now)
+            && !self.members_past(self.commands() + 1).is_empty()
+    }
+
+    /// Returns when [`Replica::not_ready`] may change by itself. Call [`Replica::on_timeout`] then, to keep it and the status true.
+    pub fn health_timeout(&self) -> Option<Duration> {
+        self.health.next_deadline(&self.shared, self.shared.now)
+    }
+
+    /// Returns false while the caller's state is wrong, and waits for a snapshot. Otherwise the state may be read, though it may lag.
+    pub fn has_state(&self) -> bool {
+        !self.shared.progress.is_invalid
+    }
+
+    /// Returns the number of entries that the state has.
+    pub fn applied(&self) -> u64 {
+        self.shared.progress.applied
+    }
+
+    /// Returns the [index of the state's last command](Status::commands).
+    pub fn commands(&self) -> u64 {
+        self.shared.progress.commands
+    }
+
+    /// Returns the index of the last command that the present epoch has kept of the earlier epoch; 0 in the first epoch.
+    pub fn commands_before_epoch(&self) -> u64 {
+        self.shared.progress.before_epoch
+    }
+
+    /// Returns the [version in force](crate::Status::version).
+    pub fn version(&self) -> u32 {
+        self.shared.progress.version
+    }
+
+    /// Returns the latest voters, which may not be committed yet.
+    pub fn voters(&self) -> &Voters {
+        &self.shared.voters
+    }
+
+    /// Returns the latest voters that are known to be committed; none before the first term.
+    pub fn committed_voters(&self) -> &Voters {
+        &self.shared.committed_voters
+    }
+
+    /// Returns true if this member has stored all that was committed when it joined its term, and the latest voters are committed.
+    pub fn has_stored_all(&self) -> bool {
+        self.shared.following.as_ref().is_some_and(|it| {
+            self.follower.ack_sent_index > 0 && it.commit_index >= it.voters_index
+        })
+    }
+
+    /// Returns true if this log is new, a copy or damaged, and hasn't been repaired yet. The empty log of a first voter lacks nothing.
+    pub fn lacks_data(&self) -> bool {
+        let is_first_voter = self
+            .shared
+            .config
+            .creation
+            .as_ref()
+            .is_some_and(|it| it.voters.has_vote(self.shared.config.me, self.shared.disk));
+        match self.shared.log.condition {
+            LogCondition::Sound => false,
+            LogCondition::Blank => !is_first_voter,
+            LogCondition::Damaged | LogCondition::Copied => true,
+        }
+    }
+
+    /// Returns true if this log has its node's vote among the committed voters.
+    pub fn has_vote(&self) -> bool {
+        self.shared
+            .committed_voters
+            .has_vote(self.shared.config.me, self.shared.disk)
+    }
+
+    /// Returns true if the log is [only in memory](crate::Config::with_volatile_log).
+    pub fn is_volatile(&self) -> bool {
+        self.shared.config.is_volatile
+    }
+
+    /// Returns the identities of the log's cluster and disk, and the committed voters.
+    pub fn identity(&self) -> Identity {
+        Identity {
+            history: self.history(),
+            disk: Some(self.shared.disk),
+            generation: self.shared.log.generation,
+            voters: self.shared.committed_voters.clone(),
+        }
+    }
+
+    /// Returns the random number that all logs of this replica share; `None` while this log is empty.
+    pub fn history(&self) -> Option<u64> {
+        (!self.shared.log.is_empty()).then_some(self.shared.log.history.id)
+    }
+
+    /// Returns the history in the record that [`Replica::set_creation`] has passed.
+    pub fn recorded_history(&self) -> Option<u64> {
+        self.shared.config.creation.as_ref().map(|it| it.history)
+    }
+
+    /// Returns true if this member orders the entries of a term.
+    pub fn is_sequencer(&self) -> bool {
+        self.sequencer.is_some()
+    }
+
+    /// Returns the members, without those whose logs are from another first start, and those whose disks are retired. During a term,
+    /// the list comes from the sequencer, and includes nodes that the ring has lost but that still answer the sequencer.
+    pub fn related_members(&self) -> BTreeSet<u32> {
+        self.shared.related_members()
+    }
+
+    /// Returns the members whose states are known to have got past the command with this index.
+    pub fn members_past(&self, index: u64) -> BTreeSet<u32> {
+        self.shared.members_past(index)
+    }
+
+    /// Returns the [channel](crate::Config::with_name) of this replica's packets.
+    pub fn channel(&self) -> u64 {
+        self.shared.config.channel
+    }
+
+    /// Returns the number of fences that the state remembers.
+    pub fn fences(&self) -> usize {
+        self.shared.progress.fences
     }
 
     /// Returns the replica's present status.
     pub fn status(&self) -> Status {
-        let voters = self.voters.nodes();
+        let voters = self.shared.voters.nodes();
+        let (me, not_ready) = (self.shared.config.me, self.not_ready());
+        let (compared, digests) = self.comparisons.latest(me).unwrap_or_default();
+        let reported = self
+            .shared
+            .related_members()
+            .into_iter()
+            .filter_map(|node| Some((node, self.shared.hellos.get(&node)?.applied)));
         let mut status = Status {
-            serves: self.serves(),
+            serves: not_ready.is_none(),
+            not_ready,
+            compared,
+            digests,
+            healthy_voters: self.health.healthy_voters(&self.shared, self.shared.now),
+            commands_by_node: reported.chain([(me, self.commands())]).collect(),
+            sending: self.donor.progress().collect(),
+            archive_bytes: self.donor.archive.file_bytes(),
+            sequencer_changes: self.health.sequencer_changes,
+            snapshots_fetched: self.catch_up.snapshots,
             unavailability: self.unavailability(),
-            has_vote: self.voters.has_vote(self.config.me, self.disk),
-            members: self.members.clone(),
-            awaited: &voters - &self.members,
+            has_vote: self
+                .shared
+                .voters
+                .has_vote(self.shared.config.me, self.shared.disk),
+            members: self.shared.members.clone(),
+            awaited: &voters - &self.shared.members,
             silent: BTreeSet::new(),
             voters,
-            sequencer: self.phase.following().map(|it| it.sequencer),
-            applied: self.applier.applied,
-            committed: self.applier.applied,
-            commands: self.applier.commands,
-            epoch: self.applier.epoch,
-            version: self.applier.version,
-            is_in_doubt: self.is_in_doubt(),
+            sequencer: self.shared.following.as_ref().map(|it| it.sequencer),
+            applied: self.shared.progress.applied,
+            committed: self.shared.progress.applied,
+            commands: self.shared.progress.commands,
+            epoch: self.shared.progress.epoch,
+            version: self.shared.progress.version,
+            is_upgrading: self.shared.is_ahead(),
+            is_in_doubt: self.comparisons.is_in_doubt(),
             lag: BTreeMap::new(),
-            log_condition: self.log.condition,
-            log_bytes: (self.log.bytes() + self.tail.bytes) as u64,
-            snapshot_bytes: self.log.file().map_or(0, |file| file.len),
+            log_condition: self.shared.log.condition,
+            log_bytes: (self.shared.log.bytes() + self.shared.tail.bytes) as u64,
+            snapshot_bytes: self.shared.log.file().map_or(0, |file| file.len),
             fetching: self
-                .fetching
-                .download
-                .as_ref()
-                .map(|it| (it.offset, it.file.len)),
-            stall: self.applier.stall.clone(),
+                .catch_up
+                .download()
+                .map(|(file, offset)| (offset, file.len)),
+            stall: self.shared.progress.stall.clone(),
             differences: self.digests.differences.clone().into_iter().collect(),
         };
-        match &self.phase {
-            Phase::Voting(ballot) => {
+        self.add_awaited(&mut status);
+        status
+    }
+
+    /// Fills in whom the replica is waiting for, and how far the members lag.
+    fn add_awaited(&self, status: &mut Status) {
+        match (self.elector.ballot(), &self.shared.following) {
+            (Some(ballot), _) => {
                 status.awaited = ballot.awaited();
                 // Only the proposer learns who else has promised.
-                if ballot.promise.is_none() && self.log.promised == ballot.proposal.term {
-                    status.awaited.remove(&self.config.me);
+                if ballot.promise.is_none() && self.shared.log.promised == ballot.proposal.term {
+                    status.awaited.remove(&self.shared.config.me);
                 }
             }
-            Phase::Following(following) => {
-                let end = self.tail.end().index;
+            (_, Some(following)) => {
+                let end = self.shared.tail.end().index;
                 let lag = |node: &u32| (*node, end.saturating_sub(following.stored_by(*node)));
-                status.lag = status.voters.union(&self.members).map(lag).collect();
+                status.lag = status.voters.union(&self.shared.members).map(lag).collect();
                 status.committed = status.committed.max(following.commit_index);
                 let is_awaited = |node: &&u32| {
                     following.majority_index < end
@@ -115,23 +310,22 @@ impl Replica {
                 };
                 status.awaited = status.voters.iter().filter(is_awaited).copied().collect();
                 if status.awaited.is_empty() && status.applied < status.committed {
-                    status.awaited.insert(self.config.me);
+                    status.awaited.insert(self.shared.config.me);
                 }
                 let is_waiting =
-                    self.first_pending() <= self.last_command() || following.barrier.is_some();
+                    self.first_pending() <= self.last_command() || self.reads.has_barrier();
                 if status.awaited.is_empty() && is_waiting {
                     status.awaited.insert(following.sequencer);
                 }
             }
-            Phase::Discovering(_) | Phase::Detached => {
-                if let Some(election) = self.election() {
+            (None, None) => {
+                if let Some(election) = self.elector.election(&self.shared) {
                     status.voters = election.nodes();
                     status.awaited = election.awaited();
-                    status.silent = &status.awaited - &self.seeking_members();
+                    status.silent = &status.awaited - &self.elector.seeking_members(&self.shared);
                 }
             }
         }
-        status
     }
 
     /// Checks the invariants. This takes time in proportion to the log, so it is meant for simulations.
@@ -139,27 +333,32 @@ impl Replica {
     /// # Panics
     /// If an invariant doesn't hold, which is a bug.
     pub fn check(&self) {
-        let (log, applier) = (&self.log, &self.applier);
+        let log = &self.shared.log;
+        assert_eq!(
+            self.sequencer.is_some(),
+            self.shared.is_sequencer(),
+            "the role has outlived its term"
+        );
         log.check();
         self.commands.check();
         assert_eq!(
             log.disk,
-            Some(self.disk),
+            Some(self.shared.disk),
             "the log has changed its identity"
         );
         assert!(
-            log.snapshot_index() <= applier.applied,
+            log.snapshot_index() <= self.shared.progress.applied,
             "the snapshot is ahead of the state"
         );
         assert!(
-            applier.applied <= applier.apply_limit,
+            self.shared.progress.applied <= self.shared.progress.apply_limit,
             "the state has an uncommitted entry"
         );
         assert!(
-            applier.apply_limit <= log.last().index,
+            self.shared.progress.apply_limit <= log.last().index,
             "a committed entry is gone"
         );
-        let saves = &self.saves;
+        let saves = &self.shared.saves;
         assert_eq!(
             saves.issued - saves.done,
             saves.pending.len() as u64,
@@ -167,7 +366,7 @@ impl Replica {
         );
         let bytes: usize = saves.pending.iter().map(|it| it.bytes).sum();
         assert_eq!(bytes, saves.bytes, "the unsaved bytes are miscounted");
-        let Phase::Following(following) = &self.phase else {
+        let Some(following) = &self.shared.following else {
             return;
         };
         assert!(
@@ -179,22 +378,22 @@ impl Replica {
             "an entry is committed without a majority"
         );
         assert!(
-            following.sequencing.is_none() || following.majority_index <= self.tail.end().index,
+            !following.is_sequencer || following.majority_index <= self.shared.tail.end().index,
             "a majority is counted for an unknown entry"
         );
         assert_eq!(
-            following.sequencing.is_some(),
-            following.sequencer == self.config.me,
+            following.is_sequencer,
+            following.sequencer == self.shared.config.me,
             "the wrong member orders the entries"
         );
         assert!(
-            following.ack_sent_index <= following.durable_index,
+            self.follower.ack_sent_index <= self.follower.durable_index,
             "an entry is acknowledged before it is stored"
         );
         assert!(
             following.first_index <= following.voters_index,
             "the voters are from before the term"
         );
-        assert!(self.voters.len() > 0, "a term has no voters");
+        assert!(self.shared.voters.len() > 0, "a term has no voters");
     }
 }

@@ -1,6 +1,7 @@
 //! Runs replicas on a model of the network and checks them for linearizability, in random schedules and in scripted actions of operators.
 
 mod limping;
+mod load;
 mod operators;
 mod world;
 
@@ -8,7 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-use ringwright_replica::{LogCondition, Output};
+use ringwright_replica::{LogCondition, Output, Peers};
 use world::{Disk, POISON, World};
 
 /// Number of schedules in `cargo test`. `RINGWRIGHT_SCHEDULES` overrides it, and `RINGWRIGHT_SEED` sets the first.
@@ -252,7 +253,8 @@ fn reads_stale_after_its_clock_stood_still(at: usize, read_leases: u64) -> bool 
     world.connect((0..3).filter(|host| *host != at));
     assert!(world.commits((at + 1) % 3));
     paused.read(stopped_at, u64::MAX);
-    std::iter::from_fn(|| paused.poll_output(stopped_at)).any(|it| it == Output::Read(u64::MAX))
+    std::iter::from_fn(|| paused.poll_output(stopped_at, &mut Peers::default()))
+        .any(|it| it == Output::Read(u64::MAX))
 }
 
 #[test]

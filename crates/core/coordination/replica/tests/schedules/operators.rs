@@ -128,8 +128,12 @@ fn one_log_of_three_is_no_proof_until_an_operator_says_so() {
         assert!(
             (0..3).all(|at| unavailability(&world, at) == Some(UnavailabilityReason::TooDamaged))
         );
-        world.force(2, [0, 1, 2].into());
-        assert!(world.commits(1));
+        // The request is for one election, which lost datagrams can make fail. A second request does nothing if the first has worked.
+        for _ in 0..2 {
+            world.force(2, [0, 1, 2].into());
+            world.run(|_| false);
+        }
+        assert!(world.commits(1), "{seed}: {}", world.describe());
         assert_eq!(world.list_of(2).unwrap().len(), 4);
     }
 }

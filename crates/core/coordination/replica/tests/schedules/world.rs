@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use ringwright_replica::{
-    Answer, Config, Failure, Log, LogCondition, Output, Record, Replica, SnapshotFile, State, Stop,
+    Answer, Config, Failure, Log, LogCondition, Output, Peers, Record, Replica, SnapshotFile,
+    State, Stop,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -79,6 +80,8 @@ impl Disk {
 #[expect(clippy::struct_excessive_bools, reason = "independent faults")]
 pub(crate) struct ReplicaHost {
     pub(crate) replica: Option<Replica>,
+    peers: Peers,
+    archive: Vec<u8>,
     /// The replicated state machine.
     list: List,
     /// The outputs that the state machine has yet to process, in order.
@@ -113,6 +116,17 @@ pub(crate) struct ReplicaHost {
     pub(crate) has_rotten_snapshot: bool,
     /// Why the host's replica has stopped, if it has.
     pub(crate) stop: Option<Stop>,
+}
+
+impl ReplicaHost {
+    fn poll_timeout(&self) -> Option<Duration> {
+        self.replica
+            .as_ref()?
+            .poll_timeout()
+            .into_iter()
+            .chain(self.peers.poll_timeout())
+            .min()
+    }
 }
 
 #[derive(Default)]
@@ -213,6 +227,7 @@ impl World {
         host.list = saved.map(|saved| List::load(saved)).unwrap_or_default();
         host.replica = Some(Replica::new(config, log, now));
         (host.compared, host.stop) = (0, None);
+        host.peers = Peers::new(id(at), Vec::new());
     }
 
     /// Kills the process, which loses what it has not stored.
@@ -306,18 +321,26 @@ impl World {
 
     pub(crate) fn handle_outputs(&mut self, at: usize) {
         let now = self.clock(at);
-        while let Some(output) = self.hosts[at]
-            .replica
-            .as_mut()
-            .and_then(|it| it.poll_output(now))
+        while let ReplicaHost {
+            replica: Some(replica),
+            peers,
+            ..
+        } = &mut self.hosts[at]
+            && let Some(output) = replica.poll_output(now, peers)
         {
             self.handle(at, output);
+        }
+        while let Some((to, bytes)) = self.hosts[at].peers.poll_transmit(now) {
+            self.transmit(at, to as usize, &bytes);
         }
         let host = &mut self.hosts[at];
         let Some(replica) = &host.replica else {
             return;
         };
         replica.check();
+        if !replica.has_archive() {
+            host.archive.clear();
+        }
         let is_loaded = |file: &SnapshotFile| {
             host.work
                 .iter()
@@ -345,7 +368,6 @@ impl World {
     fn handle(&mut self, at: usize, output: Output) {
         let host = &mut self.hosts[at];
         match output {
-            Output::Send { to, bytes } => self.transmit(at, to as usize, &bytes),
             Output::Save { id, record } => host.unsaved.push_back((id, record)),
             Output::Apply(_)
             | Output::Compact(_)
@@ -358,7 +380,9 @@ impl World {
                 let saved = host.disk.files[&part.file].clone();
                 host.jobs.push((output, Some(List::load(&saved))));
             }
-            Output::WritePart { .. } => host.jobs.push((output, None)),
+            Output::WritePart { .. } | Output::WriteArchive { .. } | Output::ReadArchive(_) => {
+                host.jobs.push((output, None));
+            }
             Output::Voters(voters) => _ = self.voters.insert(voters.nodes()),
             Output::Failed(command, _) => {
                 assert_eq!(command.start, POISON.to_le_bytes());
@@ -482,6 +506,23 @@ impl World {
                 }
                 replica.on_part_written(now, !host.is_full);
             }
+            (Output::WriteArchive { .. }, _) if host.is_full => replica.on_archived(false),
+            (Output::WriteArchive { offset, bytes }, _) => {
+                let offset = usize::try_from(offset).unwrap();
+                host.archive
+                    .resize(host.archive.len().max(offset + bytes.len()), 0);
+                host.archive[offset..][..bytes.len()].copy_from_slice(&bytes);
+                replica.on_archived(true);
+            }
+            (Output::ReadArchive(part), _) => {
+                let offset = usize::try_from(part.offset).unwrap();
+                replica.on_archive_read(
+                    &part,
+                    host.archive
+                        .get(offset..offset + part.len)
+                        .unwrap_or_default(),
+                );
+            }
             job => panic!("{job:?}"),
         }
     }
@@ -508,12 +549,7 @@ impl World {
             || !host.work.is_empty()
             || !host.jobs.is_empty()
             || host.members.is_some();
-        let is_due = || {
-            host.replica
-                .as_ref()
-                .and_then(Replica::poll_timeout)
-                .is_some_and(|it| it <= self.clock(at))
-        };
+        let is_due = || host.poll_timeout().is_some_and(|it| it <= self.clock(at));
         host.replica.is_some()
             && !host.hangs
             && (has_work || !host.unsaved.is_empty() && !host.is_full || is_due())
@@ -524,24 +560,24 @@ impl World {
         let (kind, now) = (self.random(5), self.clock(at));
         let is_received = self.random(1 + 2 * self.hosts[at].datagrams.len()) > 0;
         let host = &mut self.hosts[at];
+        let timeout = host.poll_timeout();
         let Some(replica) = host.replica.as_mut().filter(|_| !host.hangs) else {
             return;
         };
         let has_event = !host.datagrams.is_empty();
         let may_save = !host.unsaved.is_empty() && !host.is_full;
-        let timeout = replica.poll_timeout();
+
         if timeout.is_some_and(|time| time <= now) {
             replica.on_timeout(now);
             self.handle_outputs(at);
-            let timeout = self.hosts[at]
-                .replica
-                .as_ref()
-                .and_then(Replica::poll_timeout);
+            let timeout = self.hosts[at].poll_timeout();
             assert!(timeout.is_none_or(|time| time > now), "host {at} spins");
         } else if let Some(members) = host.members.take_if(|_| kind == 1) {
             replica.on_members(now, &members);
         } else if let Some((from, datagram)) = host.datagrams.pop_front_if(|_| is_received) {
-            assert!(replica.on_datagram(now, from, &datagram));
+            for packet in host.peers.on_datagram(now, from, &datagram).unwrap() {
+                assert!(replica.on_packet(now, &mut host.peers, packet));
+            }
         } else if !host.work.is_empty() && (kind == 4 || !has_event && kind == 3) {
             self.work(at);
         } else if may_save && (kind == 0 || !has_event && kind < 3) {
@@ -567,11 +603,7 @@ impl World {
         while !is_done(self) {
             if !self.work_for_a_millisecond() {
                 let due = |host: &ReplicaHost| {
-                    let at = host
-                        .replica
-                        .as_ref()
-                        .filter(|_| !host.hangs)?
-                        .poll_timeout()?;
+                    let at = host.poll_timeout().filter(|_| !host.hangs)?;
                     u32::try_from(at.as_nanos().div_ceil(host.millisecond.as_nanos())).ok()
                 };
                 match self.hosts.iter().filter_map(due).min() {

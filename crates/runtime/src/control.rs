@@ -1,46 +1,54 @@
-//! The daemon's end of one connection to the control socket. It reads and writes lines of JSON for the module `server`.
+//! The server's end of a control socket, for the daemon and for a program's [admin] socket. Requests and answers are lines of JSON.
+
+pub mod admin;
 
 use std::fmt::Display;
 use std::io;
 
-use ringwright_control::Answer;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::UnixStream;
-use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
+
+pub use crate::platform::local_socket::{Listener, Stream, accept_trusted, is_trusted, listen};
+
+/// The answer to a request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Answer<T> {
+    /// The request has succeeded, with this result.
+    Ok(T),
+    /// The request has failed, with this message. For a call that corosync also has, the message is only the name of corosync's error code.
+    Error(String),
+}
 
 /// A client's connection.
-pub(super) struct Client {
-    /// The reading half of the socket, buffered for reading lines.
-    input: BufReader<OwnedReadHalf>,
-    /// The writing half of the socket.
-    output: OwnedWriteHalf,
+pub struct Client {
+    /// The socket, buffered for reading lines.
+    stream: BufReader<Stream>,
 }
 
 impl Client {
-    pub(super) fn new(stream: UnixStream) -> Self {
-        let (input, output) = stream.into_split();
+    /// Wraps a connection that was just accepted.
+    pub fn new(stream: Stream) -> Self {
         Self {
-            input: BufReader::new(input),
-            output,
+            stream: BufReader::new(stream),
         }
     }
 
     /// Writes `answer` as one line of JSON.
-    pub(super) async fn answer(&mut self, answer: &impl Serialize) -> io::Result<()> {
+    pub async fn answer(&mut self, answer: &impl Serialize) -> io::Result<()> {
         let mut line = serde_json::to_vec(answer)?;
         line.push(b'\n');
-        self.output.write_all(&line).await
+        self.stream.write_all(&line).await
     }
 
     /// Reads the next line of at most `max` bytes, and parses it as JSON. Returns `None` if the client has shut down its side. Not cancel
     /// safe.
-    pub(super) async fn line<T: serde::de::DeserializeOwned>(
+    pub async fn line<T: serde::de::DeserializeOwned>(
         &mut self,
         max: u64,
     ) -> io::Result<Option<Result<T, serde_json::Error>>> {
         let mut line = Vec::new();
-        (&mut self.input)
+        (&mut self.stream)
             .take(max)
             .read_until(b'\n', &mut line)
             .await?;
@@ -58,10 +66,10 @@ impl Client {
     /// Skips the rest of a line, so that the client finishes writing and reads the answer.
     async fn skip_line(&mut self) -> io::Result<()> {
         loop {
-            let read = self.input.fill_buf().await?;
+            let read = self.stream.fill_buf().await?;
             let end = read.iter().position(|byte| *byte == b'\n');
             let skipped = end.map_or(read.len(), |end| end + 1);
-            self.input.consume(skipped);
+            self.stream.consume(skipped);
             if end.is_some() || skipped == 0 {
                 return Ok(());
             }
@@ -69,12 +77,13 @@ impl Client {
     }
 
     /// Waits until the client hangs up. Cancel safe.
-    pub(super) async fn hung_up(&mut self) {
+    pub async fn hung_up(&mut self) {
         let mut ignored = [0; 64];
-        while let Ok(1..) = self.input.read(&mut ignored).await {}
+        while let Ok(1..) = self.stream.read(&mut ignored).await {}
     }
 }
 
-pub(super) fn error<T>(why: impl Display) -> Answer<T> {
+/// Returns the answer to a request that has failed.
+pub fn error<T>(why: impl Display) -> Answer<T> {
     Answer::Error(why.to_string())
 }

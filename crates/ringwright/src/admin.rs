@@ -1,0 +1,493 @@
+//! The admin socket, through which the command `ringwright admin` inspects and changes a program's cluster.
+//!
+//! Its tasks run on the node's thread, so it answers even while the program's own runtime hangs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use ringwright_cluster::{ReplicaKind, Role};
+use ringwright_runtime::control::admin::{
+    BLANK_DISK, Member, Overview, Peer, Replica, Request, Step,
+};
+use ringwright_runtime::control::{self, Answer, Client, Listener};
+use ringwright_runtime::{files, host, private_files};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{Instrument, info};
+
+use crate::error::list;
+use crate::replica::{ApplyError, LogCondition, Remote, Status, log_path};
+use crate::{BuildError, Node, ReadinessError, Refusal};
+
+/// The most clients that are served at the same time. Further clients wait.
+const CLIENTS_MAX: usize = 16;
+/// The longest request, in bytes.
+const REQUEST_MAX: u64 = 64 << 10;
+/// How long a client may take to send its request.
+const REQUEST_TIME: Duration = Duration::from_secs(10);
+/// How long a client waits for this node's own digest.
+const WORK_TIME: Duration = Duration::from_mins(10);
+/// How long the other nodes' digests may take, besides twice the time of this node's digest.
+const DIGEST_TIME: Duration = Duration::from_secs(5);
+/// How long the other voters get to report that they are healthy, after a drained node has handed its roles over.
+const HANDOVER_TIME: Duration = Duration::from_secs(5);
+/// The pause before a condition is checked again.
+const PAUSE: Duration = Duration::from_millis(25);
+/// How often a locked socket is tried. An earlier node that is just ending may still have it.
+const LOCK_ATTEMPTS: u32 = 20;
+
+/// Starts a node with an admin socket at this path, if any. The socket is bound first, so that a wrong path starts no node.
+pub(crate) async fn with_socket(
+    path: Option<PathBuf>,
+    launch: impl Future<Output = Result<Node, BuildError>>,
+) -> Result<Node, BuildError> {
+    let socket = match path {
+        Some(path) => AdminSocket::bind(&path)
+            .await
+            .map_err(|error| BuildError::AdminSocket(path, error))?,
+        None => None,
+    };
+    let mut node = launch.await?;
+    if let Some(socket) = socket {
+        let inner = Arc::new(node.clone());
+        host::spawn(socket.serve(Arc::downgrade(&inner)));
+        node.admin = Some(inner);
+    }
+    Ok(node)
+}
+
+/// A bound admin socket.
+struct AdminSocket {
+    /// The socket.
+    listener: Listener,
+    /// Keeps other nodes from replacing the socket.
+    _lock: files::Lock,
+}
+
+impl AdminSocket {
+    /// Binds the socket. Returns `None` on a simulated machine, where no client could connect.
+    async fn bind(path: &Path) -> io::Result<Option<Self>> {
+        if host::simulated().is_some() {
+            return Ok(None);
+        }
+        for _ in 0..LOCK_ATTEMPTS {
+            let path = path.to_owned();
+            let bind = move || {
+                let directory = path.parent().filter(|it| *it != "").unwrap_or(".".as_ref());
+                // A volume's directory may be writable by a group. The socket's mode and the check of each client still keep that group out.
+                if !files::exists(directory) {
+                    private_files::open_directory(directory)?;
+                }
+                files::lock(&path.with_added_extension("lock"))?
+                    .map(|lock| {
+                        Ok(Self {
+                            listener: control::listen(&path)?,
+                            _lock: lock,
+                        })
+                    })
+                    .transpose()
+            };
+            if let Some(socket) = host::on_disk(bind).await.flatten()? {
+                return Ok(Some(socket));
+            }
+            sleep(PAUSE).await;
+        }
+        Err(io::Error::new(
+            io::ErrorKind::AddrInUse,
+            "another node listens there",
+        ))
+    }
+
+    /// Serves clients until the node's thread ends.
+    async fn serve(self, node: Weak<Node>) {
+        let mut clients = JoinSet::new();
+        loop {
+            tokio::select! {
+                Some(_) = clients.join_next() => {}
+                accepted = control::accept_trusted(&self.listener), if clients.len() < CLIENTS_MAX => match accepted {
+                    Ok(stream) => drop(clients.spawn(serve_client(Client::new(stream), node.clone()).in_current_span())),
+                    // The process is probably out of file descriptors.
+                    Err(_) => sleep(PAUSE).await,
+                },
+            }
+        }
+    }
+}
+
+async fn serve_client(mut client: Client, node: Weak<Node>) -> io::Result<()> {
+    let (request, node) = match (
+        timeout(REQUEST_TIME, client.line(REQUEST_MAX)).await??,
+        node.upgrade(),
+    ) {
+        (Some(Ok(request)), Some(node)) => (request, node),
+        (Some(Err(error)), _) => {
+            return client
+                .answer(&control::error::<()>(format!(
+                    "this admin socket doesn't know the request: {error}"
+                )))
+                .await;
+        }
+        _ => return Ok(()),
+    };
+    if !matches!(request, Request::Overview | Request::Metrics) {
+        info!("an operator asks for {request:?}");
+    }
+    let me = node.me();
+    match request {
+        Request::Overview => return client.answer(&Answer::Ok(overview(&node).await)).await,
+        Request::Metrics => return client.answer(&Answer::Ok(node.metrics().await)).await,
+        // Both would wait for the program's state.
+        Request::Backup(_) | Request::Compare if node.view().await.is_ok_and(|it| it.is_hung) => {
+            report(&mut client, Err(text(ReadinessError::Hung))).await;
+        }
+        Request::Backup(directory) => {
+            for_each_replica(&mut client, &node, |it| back_up(it, &directory)).await;
+        }
+        Request::Compare => for_each_replica(&mut client, &node, compare).await,
+        Request::Drain => {
+            let step = tokio::select! {
+                step = drain(&node) => step,
+                why = lost_majority(&node) => Err(format!("node {me} is drained, but can't hand its items over: {why}")),
+                () = client.hung_up() => return Ok(()),
+            };
+            report(&mut client, step).await;
+        }
+        Request::Undrain => {
+            node.undrain().await;
+            report(
+                &mut client,
+                Ok(format!("node {me} may own leaderships and shards again")),
+            )
+            .await;
+        }
+        Request::AddPeer(id, address) => {
+            let done = format!("node {id} is a peer, and votes once it runs and has caught up");
+            let added = node.add_peer(id, address).await.map_err(text);
+            report(&mut client, added.map(|()| done)).await;
+        }
+        Request::RemovePeer(id) => {
+            let done = format!("node {id} isn't a peer, and may be stopped");
+            let removed = node.remove_peer(id).await.map_err(text);
+            report(&mut client, removed.map(|()| done)).await;
+        }
+        Request::Recover(nodes) => recover_all(&mut client, &node, &nodes).await,
+    }
+    client.answer(&Answer::Ok(None::<Step>)).await
+}
+
+fn text(error: impl std::error::Error) -> String {
+    error.to_string()
+}
+
+async fn report(client: &mut Client, step: Step) {
+    // The work goes on if the client is gone, so that a recovery never stops halfway.
+    let _ = client.answer(&Answer::Ok(Some(step))).await;
+}
+
+/// Drains the node. Fails if the other healthy voters of some replica are no majority.
+async fn drain(node: &Node) -> Step {
+    node.drain().await.map_err(text)?;
+    let (me, deadline) = (node.me(), Instant::now() + HANDOVER_TIME);
+    let is_needed = |mut status: Status| {
+        status.healthy_voters.remove(&me);
+        status.failures_tolerated().is_none()
+    };
+    for replica in node.all_replicas() {
+        while replica.status().await.is_ok_and(is_needed) {
+            if Instant::now() >= deadline {
+                return Err(format!(
+                    "node {me} is drained, but without it replica {} has no majority",
+                    replica.name
+                ));
+            }
+            sleep(PAUSE).await;
+        }
+    }
+    Ok(format!(
+        "node {me} is drained: it owns nothing, and may be stopped"
+    ))
+}
+
+/// Waits until a majority fails to answer, and returns the reason.
+async fn lost_majority(node: &Node) -> ApplyError {
+    let registry = node.all_replicas().swap_remove(0);
+    loop {
+        match registry.barrier().await {
+            Ok(()) => sleep(PAUSE).await,
+            Err(why) => return why,
+        }
+    }
+}
+
+/// Does some work on each of the program's replicas. A stored replica that isn't open here counts as a failure.
+async fn for_each_replica<F: Future<Output = Step>>(
+    client: &mut Client,
+    node: &Node,
+    work: impl Fn(Remote) -> F,
+) {
+    let (open, closed) = (node.replicas.all(), closed_replicas(node).await);
+    if open.is_empty() && closed.is_empty() {
+        report(client, Ok("the program has no replica".into())).await;
+    }
+    for replica in open {
+        let named = |line| format!("{}: {line}", replica.name);
+        report(
+            client,
+            work(replica.clone()).await.map(named).map_err(named),
+        )
+        .await;
+    }
+    for name in closed {
+        report(
+            client,
+            Err(format!(
+                "{name}: isn't open on this node; repeat this command where it is open"
+            )),
+        )
+        .await;
+    }
+}
+
+async fn closed_replicas(node: &Node) -> Vec<String> {
+    let (view, open) = (node.view().await.unwrap_or_default(), node.replicas.all());
+    let stored = view
+        .registry
+        .replicas()
+        .iter()
+        .filter(|it| it.1.kind != ReplicaKind::InMemory)
+        .map(|it| it.0);
+    stored
+        .filter(|name| open.binary_search_by_key(name, |it| &it.name).is_err())
+        .map(Into::into)
+        .collect()
+}
+
+async fn back_up(replica: Remote, directory: &Path) -> Step {
+    let (path, directory) = (
+        log_path(directory, &replica.name).with_extension("backup"),
+        directory.to_owned(),
+    );
+    let target = path.clone();
+    host::on_disk(move || {
+        if files::exists(&target) {
+            // The earlier backup may be the only copy of commands that the cluster has lost since.
+            Err(io::Error::other(format!(
+                "{} exists already: choose another directory",
+                target.display()
+            )))
+        } else if files::exists(&directory) {
+            Ok(())
+        } else {
+            private_files::open_directory(&directory)
+        }
+    })
+    .await
+    .flatten()
+    .map_err(text)?;
+    let index = replica
+        .backup(path.clone())
+        .await
+        .map_err(|error| format!("{} isn't written: {error}", path.display()))?;
+    Ok(format!("up to command {index} in {}", path.display()))
+}
+
+/// Has all members compute a digest of their states at one new entry, and compares these digests.
+async fn compare(replica: Remote) -> Step {
+    replica.barrier().await.map_err(text)?;
+    let (before, began) = (
+        replica.status().await.map_err(text)?.committed,
+        Instant::now(),
+    );
+    let (mut ask_at, mut deadline) = (began, began + WORK_TIME);
+    let (status, missing) = loop {
+        let status = replica.status().await.map_err(text)?;
+        let missing =
+            &(&status.voters | &status.members) - &status.digests.keys().copied().collect();
+        if status.compared > before {
+            deadline = deadline.min(Instant::now() + 2 * began.elapsed() + DIGEST_TIME);
+            if missing.is_disjoint(&status.members) || Instant::now() >= deadline {
+                break (status, missing);
+            }
+        } else if Instant::now() >= deadline || status.is_upgrading {
+            return Err("this node computes no digest, as in the middle of an upgrade".into());
+        } else if Instant::now() >= ask_at {
+            // A change of the sequencer may have lost the request.
+            status
+                .not_ready
+                .map_or(Ok(()), |why| Err(why.to_string()))?;
+            replica.compare();
+            ask_at = Instant::now() + began.elapsed() + DIGEST_TIME;
+        }
+        sleep(PAUSE).await;
+    };
+    let mut groups = BTreeMap::<_, BTreeSet<u32>>::new();
+    for (node, digest) in status
+        .digests
+        .into_iter()
+        .chain(missing.into_iter().map(|it| (it, None)))
+    {
+        groups.entry(digest).or_default().insert(node);
+    }
+    let describe = |(digest, nodes): (&Option<u64>, _)| {
+        format!(
+            "{} on node {}",
+            digest.map_or("no digest".into(), |it| format!("{it:016x}")),
+            list(nodes)
+        )
+    };
+    let details = groups.iter().map(describe).collect::<Vec<_>>().join("; ");
+    match (groups.keys().flatten().count(), groups.contains_key(&None)) {
+        (1, false) => Ok(format!("equal: {details}")),
+        (0 | 1, _) => Err(format!("incomplete: {details}")),
+        _ => Err(format!("DIFFERENT: {details}")),
+    }
+}
+
+/// Returns true if this node has never had the cluster's state.
+async fn is_blank(node: &Node) -> bool {
+    let status = node.all_replicas().swap_remove(0).status().await;
+    status.is_ok_and(|it| it.log_condition == LogCondition::Blank)
+}
+
+/// Forces the cluster and then each replica to go on with these nodes.
+async fn recover_all(client: &mut Client, node: &Node, nodes: &BTreeSet<u32>) {
+    if is_blank(node).await {
+        return report(client, Err(BLANK_DISK.into())).await;
+    }
+    let step = recover(node.all_replicas().swap_remove(0), nodes, true).await;
+    // If the cluster refuses these nodes, no replica may be forced either.
+    let may_go_on = step.is_ok();
+    report(client, step.map(|it| format!("the cluster: {it}"))).await;
+    if may_go_on {
+        for_each_replica(client, node, |it| recover(it, nodes, false)).await;
+    }
+}
+
+/// Forces a replica to go on with these nodes, unless it has a majority.
+async fn recover(replica: Remote, nodes: &BTreeSet<u32>, is_registry: bool) -> Step {
+    let status = replica.status().await.map_err(text)?;
+    // A replica with voters of its own needn't run on every survivor. But a surviving voter may have commands that no other node has.
+    let voters = if is_registry {
+        nodes.clone()
+    } else {
+        nodes & &(&status.members | &status.voters)
+    };
+    match replica.force(voters.clone()).await {
+        Ok(_) if is_registry => Ok(format!("goes on with node {}", list(&voters))),
+        Ok((commands, _)) => Ok(format!(
+            "goes on from command {commands}; any later command is lost"
+        )),
+        Err(ApplyError::Refused(Refusal::HasMajority)) => {
+            Ok("has a majority, and is left as it is".into())
+        }
+        Err(ApplyError::Refused(Refusal::Absent(nodes))) => Err(format!(
+            "isn't open on node {}; open it there, which may bring the majority back",
+            list(&nodes)
+        )),
+        Err(ApplyError::Unknown(_)) => {
+            Err("the nodes haven't agreed in time: run the command again".into())
+        }
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+async fn overview(node: &Node) -> Overview {
+    let mut overview = Overview {
+        node: node.me(),
+        not_ready: node.readiness().await.err().map(text),
+        closed: closed_replicas(node).await,
+        ..Overview::default()
+    };
+    let view = node.view().await.unwrap_or_default();
+    overview.is_blank = is_blank(node).await;
+    for id in view
+        .registry
+        .peers()
+        .keys()
+        .chain(&view.members)
+        .chain(&view.identity.voters.nodes())
+    {
+        let peer = view.registry.peers().get(id);
+        let mut role = match peer.map(|it| it.role) {
+            Some(Role::Learner) => "learner",
+            Some(Role::Leaving) => "leaving",
+            None if view.identity.voters.get(*id).is_none() => "no peer",
+            _ => "voter",
+        }
+        .to_owned();
+        if let Some(name) = view
+            .registry
+            .awaited_replicas(*id)
+            .first()
+            .filter(|_| peer.is_some())
+        {
+            role = format!("{role}, waits for replica {name}");
+        }
+        overview.peers.insert(
+            *id,
+            Peer {
+                address: peer.map(|it| it.address.clone()).unwrap_or_default(),
+                role,
+                is_present: view.members.contains(id),
+            },
+        );
+    }
+    // Without a majority, the last known owners have lost their leases.
+    for (group, _, owner) in view.registry.owned().filter(|_| view.is_quorate) {
+        *overview
+            .owners
+            .entry(group.into())
+            .or_default()
+            .entry(owner.node)
+            .or_default() += 1;
+    }
+    for replica in node.all_replicas() {
+        let described = match replica.status().await {
+            Ok(status) => describe(node.me(), &status),
+            Err(why) => Replica {
+                not_ready: Some(why.to_string()),
+                ..Replica::default()
+            },
+        };
+        overview.replicas.push(Replica {
+            name: replica.name,
+            ..described
+        });
+    }
+    overview
+}
+
+fn describe(me: u32, status: &Status) -> Replica {
+    let member = |node: &u32| Member {
+        is_voter: status.voters.contains(node),
+        is_present: status.members.contains(node) && !status.silent.contains(node)
+            || status.healthy_voters.contains(node),
+        is_healthy: status.healthy_voters.contains(node),
+        differs: status.differences.contains_key(node),
+        unstored: status.lag.get(node).copied().unwrap_or(0),
+        commands: status.commands_by_node.get(node).copied(),
+        transfer: if *node == me {
+            status.fetching
+        } else {
+            status.sending.get(node).copied()
+        },
+    };
+    Replica {
+        name: String::new(),
+        not_ready: status.not_ready.map(|it| it.to_string()),
+        is_unavailable: status.unavailability.is_some(),
+        is_log_unsound: status.log_condition != LogCondition::Sound,
+        is_in_doubt: status.is_in_doubt,
+        sequencer: status.sequencer,
+        commands: status.commands,
+        failures_tolerated: status.failures_tolerated(),
+        members: status
+            .voters
+            .union(&status.members)
+            .map(|node| (*node, member(node)))
+            .collect(),
+    }
+}

@@ -1,0 +1,189 @@
+//! What an operator needs of a running node: whether it can serve, its metrics, and a way to drain it.
+
+use std::fmt::Write;
+use std::time::Duration;
+
+use ringwright_cluster::REPLICAS_MAX;
+use ringwright_stack::coordination::{ClusterInput, View};
+use tokio::time::timeout;
+
+use crate::replica::{NotReady, Remote, UnavailabilityReason, metrics};
+use crate::{ClusterError, Ended, Node};
+
+/// How long a check of readiness waits for a majority. Kubernetes gives a probe one second by default.
+const MAJORITY_TIME: Duration = Duration::from_millis(800);
+
+/// Why a node shouldn't get clients now; see [`Node::readiness`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReadinessError {
+    /// The node has ended.
+    #[error("the node has ended: {0}")]
+    Ended(Ended),
+    /// The node is [drained](Node::drain).
+    #[error("the node is drained")]
+    Drained,
+    /// The program has [hung](crate::Builder::hang_timeout) for so long that it has lost its leaderships and shards.
+    #[error("the program hangs: its runtime is blocked, or `apply` or `read` doesn't return")]
+    Hung,
+    /// The cluster's own state, which has the peers, leaders and shards, isn't available on this node.
+    #[error("{0}")]
+    Cluster(NotReady),
+    /// The replica with this name can't serve on this node.
+    #[error("replica {0}: {1}")]
+    Replica(String, NotReady),
+    /// The replica with this name has ended, and the program still has a handle to it.
+    #[error("replica {0} has ended: {1}")]
+    ReplicaEnded(String, Ended),
+}
+
+impl Node {
+    /// Checks whether this node can serve clients now: a majority answers it within 0.8 s, it isn't drained, and each of its open replicas
+    /// has caught up and keeps up. Use this for a load balancer's check, or for a readiness probe. Cancel safe.
+    ///
+    /// The check costs one round trip, and writes nothing. So a full disk only shows once a command has waited for it, for half of the
+    /// replica's timeout (2 to 30 s). A node that refuses commands for overload is still ready.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first reason why the node isn't ready.
+    pub async fn readiness(&self) -> Result<(), ReadinessError> {
+        let view = self.view().await.map_err(ReadinessError::Ended)?;
+        if view.is_hung {
+            return Err(ReadinessError::Hung);
+        }
+        if view.is_drained {
+            return Err(ReadinessError::Drained);
+        }
+        if let Some(cluster) = self.cluster.get() {
+            // This also waits for an election that is about to end.
+            let is_confirmed =
+                timeout(MAJORITY_TIME, cluster.registry.barrier()).await == Ok(Ok(()));
+            let status = cluster
+                .registry
+                .status()
+                .await
+                .map_err(|_| ReadinessError::Ended(cluster.registry.why_ended()))?;
+            let silence =
+                (!is_confirmed).then_some(NotReady::Unavailable(UnavailabilityReason::NoMajority));
+            status
+                .not_ready
+                .or(silence)
+                .map_or(Ok(()), |why| Err(ReadinessError::Cluster(why)))?;
+        }
+        for replica in self.replicas.all() {
+            match replica.status().await.map(|it| it.not_ready) {
+                Ok(None) => {}
+                Ok(Some(why)) => return Err(ReadinessError::Replica(replica.name, why)),
+                // The program has closed the replica meanwhile.
+                Err(_)
+                    if !self
+                        .replicas
+                        .all()
+                        .iter()
+                        .any(|it| it.name == replica.name && it.end().is_some()) => {}
+                Err(_) => {
+                    return Err(ReadinessError::ReplicaEnded(
+                        replica.name.clone(),
+                        replica.why_ended(),
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the metrics of this node and all its replicas, in the text format of Prometheus. `docs/embedding/operating.md` lists them, and
+    /// has alert rules. This takes as long as [`Node::readiness`]. Cancel safe.
+    pub async fn metrics(&self) -> String {
+        let (is_ready, view, mut readings) = (
+            self.readiness().await.is_ok(),
+            self.view().await.unwrap_or_default(),
+            Vec::new(),
+        );
+        for replica in self.all_replicas() {
+            // A replica that has ended shows as not serving.
+            readings.push(replica.reading(replica.status().await.unwrap_or_default()));
+        }
+        let mut page = String::new();
+        for (name, help, value) in [
+            (
+                "ready",
+                "1 if this node can serve clients now.",
+                is_ready.into(),
+            ),
+            (
+                "drained",
+                "1 if this node is drained.",
+                view.is_drained.into(),
+            ),
+            (
+                "replica_names_free",
+                "How many more replicas the cluster can have.",
+                REPLICAS_MAX.saturating_sub(view.registry.replicas().iter().count()),
+            ),
+        ] {
+            let _ = writeln!(
+                page,
+                "# HELP ringwright_{name} {help}\n# TYPE ringwright_{name} gauge\nringwright_{name} {value}"
+            );
+        }
+        page + &metrics::page(&readings)
+    }
+
+    /// Prepares this node for a stop: it is no longer [ready](Node::readiness), its leaderships and shards are recalled, and it hands its
+    /// sequencers' roles over. It still votes and answers calls, and keeps its resources. A restart or [`Node::undrain`] ends this state.
+    ///
+    /// Returns once the cluster has recorded that this node owns nothing, which needs a majority. If the future is dropped, the node may
+    /// still be drained.
+    ///
+    /// # Errors
+    ///
+    /// [`ClusterError::Ended`] if the node has ended.
+    pub async fn drain(&self) -> Result<(), ClusterError> {
+        self.cluster().await?;
+        self.coordinate(ClusterInput::Drain(true).into());
+        self.flush().await;
+        let me = self.me();
+        let is_done = move |view: &View| {
+            !view.is_drained || view.registry.owned().all(|(.., owner)| owner.node != me)
+        };
+        self.runtime
+            .until(move |core| {
+                core.coordinator()
+                    .and_then(|it| it.view())
+                    .is_none_or(is_done)
+            })
+            .await
+            .map_err(ClusterError::of_node)
+    }
+
+    /// Lets a [drained](Node::drain) node own leaderships and shards again. Cancel safe.
+    pub async fn undrain(&self) {
+        self.coordinate(ClusterInput::Drain(false).into());
+        self.flush().await;
+    }
+
+    /// Returns what this node knows of its cluster now.
+    pub(crate) async fn view(&self) -> Result<View, Ended> {
+        match self
+            .runtime
+            .query(|core| core.coordinator()?.view().cloned())
+            .await
+        {
+            Err(ringwright_runtime::RequestError::Ended(why)) => Err(Ended::of_node(why)),
+            // A node that hasn't started yet knows nothing.
+            view => Ok(view.ok().flatten().unwrap_or_default()),
+        }
+    }
+
+    /// Returns the replica of the cluster's own state, and the program's replicas.
+    pub(crate) fn all_replicas(&self) -> Vec<Remote> {
+        self.cluster
+            .get()
+            .map(|it| Remote::clone(&it.registry))
+            .into_iter()
+            .chain(self.replicas.all())
+            .collect()
+    }
+}
