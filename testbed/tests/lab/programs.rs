@@ -159,6 +159,32 @@ fn tools_and_libraries_get_corosync_answers() {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
+fn calls_during_a_synchronisation_get_corosync_answers() {
+    let program = compile("syncing");
+    let [ours, theirs] = ["RC", "CC"].map(|kinds| {
+        let lab = Lab::up(&format!("sync{kinds}"), kinds);
+        let conf =
+            lab.conf("device {\nmodel: net\nvotes: 1\ntimeout: 600000\nsync_timeout: 600000\n}\n");
+        let until_printed = |text: &str| {
+            lab.until(text, || {
+                std::fs::read_to_string(lab.dir(1).join("client.log"))
+                    .ok()
+                    .filter(|it| it.contains(text))
+            })
+        };
+        lab.hosts().for_each(|host| lab.configure(host, &conf));
+        lab.start(1);
+        lab.until_ring(&[1]);
+        lab.launch(1, "client", &[&program.path]);
+        until_printed("waiting for node 2");
+        lab.start(2);
+        until_printed("done")
+    });
+    assert!(ours == theirs, "ours:\n{ours}\ncorosync:\n{theirs}");
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
 fn a_program_that_sends_without_reading_never_hangs() {
     let program = compile("bulk");
     let lab = Lab::up("bulk", "RR");

@@ -8,9 +8,8 @@ use crate::wire::service::Message;
 impl Engine {
     pub(super) fn call_quorum(&mut self, call: &QuorumCall) -> Result<(), Rejected> {
         let quorum = self.quorum.as_mut().ok_or(Rejected::NoQuorum)?;
-        // Only a device's poll is accepted during synchronisation, because the synchronisation may be waiting for it.
-        let poll = matches!(call, QuorumCall::Device(DeviceCall::Poll { .. }));
-        if self.queues.synchronising && !poll {
+        // The synchronisation may be waiting for a device's poll, and a device that has just started makes its other calls first.
+        if self.queues.synchronising && !matches!(call, QuorumCall::Device(_)) {
             return Err(Rejected::Synchronising);
         }
         let done = match call {

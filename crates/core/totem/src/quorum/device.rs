@@ -104,6 +104,7 @@ impl Votequorum {
             register: false,
             name: name.clone(),
         });
+        self.release_sync();
         Ok(())
     }
 

@@ -26,12 +26,9 @@ const AHEAD_MAX: usize = 1 << 20;
 struct RingChange {
     /// The members of the transitional configuration, which move from the old ring to the new one together.
     together: Vec<NodeId>,
-    /// Members of the new ring.
-    members: Vec<NodeId>,
+
     /// Whether the new ring is quorate, if its votes have been counted yet.
     quorate: Option<bool>,
-    /// True from the start of a new ring until its services are synchronised.
-    is_running: bool,
 }
 
 /// Notifies the sessions of events until the node ends.
@@ -64,6 +61,8 @@ pub(super) async fn dispatch_events(hub: &Rc<Hub>) {
                 // The clients would wait forever for the lost messages, so make them reconnect.
                 error!("{count} events were lost: disconnecting all processes in groups");
                 hub.groups.disconnect();
+                // The end of a synchronisation may be among the lost events.
+                hub.new_ring.send_replace(None);
             }
         }
     }
@@ -81,7 +80,7 @@ async fn handle_batch(hub: &Rc<Hub>, events: Vec<NodeEvent>, progress: &mut Ring
                 is_map_stale |= match event {
                     Event::Ring(_) | Event::Undeliverable { .. } => false,
                     // Every member sends its version during a synchronisation. One refresh at the end is enough.
-                    Event::ConfigVersion { .. } => !progress.is_running,
+                    Event::ConfigVersion { .. } => hub.new_ring.borrow().is_none(),
                     _ => true,
                 };
                 hub.on_event(event, progress).await;
@@ -99,24 +98,24 @@ impl Hub {
         match event {
             Event::Transitional(ring) => progress.together = ring.members,
             Event::Regular(ring) => {
-                progress.is_running = true;
                 progress.quorate = None;
                 self.listeners
                     .notify(Update::Ring(ring.ring_id, &ring.members));
-                progress.members = ring.members;
+                self.new_ring
+                    .send_replace(Some((ring.ring_id, ring.members)));
             }
-            Event::Quorum { quorate, .. } if progress.is_running => {
+            Event::Quorum { quorate, .. } if self.new_ring.borrow().is_some() => {
                 progress.quorate = Some(quorate);
             }
             Event::Quorum { quorate, .. } => self.on_votes(quorate).await,
             Event::Synchronised(ring) => {
-                progress.is_running = false;
-                let members = take(&mut progress.members);
+                let (_, members) = self.new_ring.borrow().clone().unwrap_or_default();
                 self.synchronise(ring, members, &progress.together);
                 if let Some(quorate) = progress.quorate.take() {
                     self.on_votes(quorate).await;
                 }
                 self.is_ready.set(true);
+                self.new_ring.send_replace(None);
             }
             Event::ExpectedVotes(votes) => self.listeners.notify(Update::ExpectedVotes(votes)),
             _ => {}

@@ -4,7 +4,8 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use tokio::sync::Notify;
+use ringwright_stack::{NodeId, RingId};
+use tokio::sync::{Notify, watch};
 
 use super::groups::Groups;
 use super::shutdown::Shutdowns;
@@ -22,6 +23,8 @@ pub(super) struct Hub {
     pub(super) has_votes: bool,
     /// The ring and its quorum, as last reported to clients.
     pub(super) view: RefCell<View>,
+    /// The new ring and its members, while its services are being synchronised.
+    pub(super) new_ring: watch::Sender<Option<(RingId, Vec<NodeId>)>>,
     /// True once the services have been synchronised for the first time. Until then, clients are told to try again.
     pub(super) is_ready: Cell<bool>,
     /// The sessions that are told about new rings and changes of quorum.
@@ -42,12 +45,21 @@ impl Hub {
         self.subscribers.add(&self.daemon.handle).await
     }
 
+    /// Waits until no ring is being synchronised.
+    pub(super) async fn synchronised(&self) {
+        if self.new_ring.borrow().is_some() {
+            // This can't fail, because the hub has the sender.
+            let _ = self.new_ring.subscribe().wait_for(Option::is_none).await;
+        }
+    }
+
     pub(super) fn new(daemon: Rc<Daemon>, stop: Rc<Notify>) -> Self {
         Self {
             has_votes: daemon.file.keys().contains_key("quorum.provider"),
             daemon,
             stop,
             view: RefCell::default(),
+            new_ring: watch::Sender::new(None),
             is_ready: Cell::new(false),
             listeners: Listeners::default(),
             subscribers: Rc::default(),

@@ -96,7 +96,7 @@ impl Hub {
                 let outbox = Rc::new(Outbox::new(events));
                 let session = Session::new(&self, service, &outbox, &connected.client);
                 let ended = tokio::select! {
-                    Err(ended) = answer(session, requests, &outbox, &connected.client) => ended,
+                    Err(ended) = answer(&self, session, requests, &outbox, &connected.client) => ended,
                     Err(ended) = outbox.run() => ended,
                 };
                 if ended.kind() == io::ErrorKind::QuotaExceeded {
@@ -159,6 +159,7 @@ async fn accept(hub: Rc<Hub>, listener: Listener) {
 
 /// Answers requests in order until the client disconnects.
 async fn answer(
+    hub: &Hub,
     mut session: Session,
     mut requests: Requests,
     outbox: &Outbox,
@@ -171,6 +172,10 @@ async fn answer(
         outbox.flush()?;
         for request in batch.drain(..) {
             client.requests.update(|count| count + 1);
+            // As in corosync, requests wait for a new ring, whose quorum may differ. The synchronisation itself may wait for a quorum device.
+            if !matches!(session, Session::Votequorum(_)) {
+                hub.synchronised().await;
+            }
             if let Some(response) = session.answer(&request).await {
                 // Clients expect the events that a request causes before its response.
                 outbox.flush()?;

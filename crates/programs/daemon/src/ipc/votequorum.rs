@@ -75,7 +75,11 @@ impl Session {
     fn track(&self, context: u64, flags: u32) -> Code {
         if flags & (track::CURRENT | track::CHANGES) != 0 {
             let view = self.hub.view.borrow();
-            let nodes = votequorum::nodes(context, view.ring, &view.members);
+            // A ring is announced when its synchronisation begins, so this client would otherwise never learn of it.
+            let nodes = match &*self.hub.new_ring.borrow() {
+                Some((ring, members)) => votequorum::nodes(context, *ring, members),
+                None => votequorum::nodes(context, view.ring, &view.members),
+            };
             self.tracker.outbox.push(nodes);
             self.tracker.state(context, &view);
         }
@@ -88,19 +92,19 @@ impl Session {
         Code::Ok
     }
 
-    /// Passes a call to votequorum. If the services are being synchronised, it waits for the end and tries once more.
+    /// Passes a call to votequorum. A change of votes waits until the services are synchronised.
     async fn call(&self, call: QuorumCall) -> Result<(), RequestError> {
         let handle = &self.hub.daemon.handle;
         if let QuorumCall::Device(DeviceCall::Register(_)) = call {
             return register(handle, call).await;
         }
-        match handle.quorum_call(call.clone()).await {
-            Err(RequestError::Rejected(Rejected::Synchronising)) => {
-                let done = |node: &ringwright_stack::Node| node.engine().is_synchronised();
-                handle.until(done).await?;
-                handle.quorum_call(call).await
+        loop {
+            match handle.quorum_call(call.clone()).await {
+                Err(RequestError::Rejected(Rejected::Synchronising)) => {
+                    handle.until(|node| node.engine().is_synchronised()).await?;
+                }
+                done => return done,
             }
-            done => done,
         }
     }
 }
