@@ -20,6 +20,7 @@ mod consensus_short;
 mod crypto_differs;
 mod detection_fast;
 mod detection_unused;
+mod device_heuristics;
 mod device_member;
 mod device_refused;
 mod device_votes;
@@ -107,6 +108,7 @@ pub(super) const ALL: &[Rule] = &[
     links_one_network::RULE,
     link_networks::RULE,
     device_member::RULE,
+    device_heuristics::RULE,
     link_priority::RULE,
     config_version_differs::RULE,
     nodelist_differs::RULE,
