@@ -93,7 +93,7 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("logs", "config term"),
         (
             "explain",
-            "logs totem knet stack config runtime term step trace",
+            "logs totem knet stack config runtime term step trace cib placement",
         ),
         ("faults", ""),
         ("turmoil", "runtime faults"),

@@ -17,6 +17,7 @@ sys.path.append(str(Path(__file__).resolve().parent.parent))
 
 import collected
 import faults
+import managed
 import score
 
 
@@ -27,12 +28,14 @@ def main():
     parser.add_argument("seeds", type=int, nargs="*")
     parser.add_argument("-v", "--verbose", action="store_true", help="list the wrong answers")
     parser.add_argument("--collect", action="store_true", help="record or score archives of `ringwright collect`")
+    parser.add_argument("--resources", action="store_true", help="like --collect, with resources and an earlier incident; needs Pacemaker")
     options = parser.parse_args()
+    archives = managed if options.resources else collected if options.collect else None
     if options.task == "score":
-        return (collected if options.collect else score).report(options.folder, options.verbose)
+        return (archives or score).report(options.folder, options.verbose)
     options.folder.mkdir(parents=True, exist_ok=True)
     # Collecting takes processor time on every host, so fewer clusters run at once.
-    record, clusters = (collected.record, 8) if options.collect else (faults.record, 14)
+    record, clusters = (archives.record, 8) if archives else (faults.record, 14)
     with ThreadPoolExecutor(clusters) as pool:
         for line in pool.map(lambda seed: record(options.folder, seed), range(*options.seeds)):
             print(line, flush=True)

@@ -272,10 +272,14 @@ class CollectedLab(Lab):
 
 
 def record(folder, seed):
-    case = draw(seed)
+    return record_case(folder, draw(seed), CollectedLab)
+
+
+def record_case(folder, case, make_lab):
+    seed = case["seed"]
     archive = (folder / f"{seed}.tar.gz").resolve()
     archive.unlink(missing_ok=True)
-    with CollectedLab(case) as lab:
+    with make_lab(case) as lab:
         try:
             lab.run()
             case["report"] = lab.collect(archive)

@@ -87,6 +87,9 @@ fn the_archive_has_no_secrets_and_names_what_is_missing() {
     );
     lab.shell(2, "yes hunter2 | head -c 256 >/etc/corosync/authkey");
     lab.shell(2, "echo 'Dec 20 08:00:00 n2 fence_ipmilan[7]: error: login=admin passwd=hunter2' >/var/log/pacemaker/pacemaker.log");
+    // Only host 2 knows that this word is a password, and only host 1 has logged it.
+    lab.shell(2, r#"echo '<cib><nvpair name="passwd" value="myhunter2"/></cib>' >/var/lib/pacemaker/cib/cib.xml"#);
+    lab.shell(1, "echo 'Dec 20 08:00:00 n1 agent[7]: error: myhunter2 is wrong' >/var/log/pacemaker/pacemaker.log");
     // The tools of a stopped daemon wait for ever.
     lab.signal(2, "STOP");
     let shown = ringwright(&lab, "collect --timeout 8 --output out.tar.gz");

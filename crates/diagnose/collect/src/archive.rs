@@ -1,6 +1,6 @@
 //! Writes the archive: a gzipped tar file with a directory for each node.
 //!
-//! Each file but corosync.conf begins with a line that names its node, because cloned machines and containers log under the same host
+//! Each log and output begins with a line that names its node, because cloned machines and containers log under the same host
 //! name. The outputs of commands follow their prompts, as in a terminal.
 
 use std::collections::BTreeMap;
@@ -12,8 +12,9 @@ use std::path::{Path, PathBuf};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
+use crate::cib;
 use crate::script::{Kind, Script, TIMED_OUT};
-use crate::secrets;
+use crate::secrets::{self, Secrets};
 use crate::shell::Transcript;
 
 /// An archive that is being filled. It stays in memory until it is complete, so that Ctrl-C leaves no file behind.
@@ -26,6 +27,8 @@ pub(crate) struct Archive {
     directory: String,
     /// The different digests of keys so far. The archive only has each key's position in this list.
     digests: Vec<String>,
+    /// The values that no file may have.
+    secrets: Secrets,
 }
 
 impl Archive {
@@ -40,7 +43,24 @@ impl Archive {
             path: path.to_owned(),
             directory: stem.unwrap_or("ringwright").to_owned(),
             digests: Vec::new(),
+            secrets: Secrets::default(),
         })
+    }
+
+    /// Notes the secrets in a node's configuration. Call this for all nodes first, because any node may have logged these secrets.
+    pub(crate) fn learn_secrets(&mut self, transcript: &Transcript, script: &Script) {
+        for output in &transcript.outputs {
+            match script.commands[output.index].kind {
+                Kind::Cib | Kind::StoredCib => cib::learn_secrets(&output.text, &mut self.secrets),
+                Kind::CibSecrets => output.text.lines().for_each(|it| self.secrets.add(it)),
+                Kind::Config => {
+                    for (name, value) in output.text.lines().filter_map(|it| it.split_once(':')) {
+                        self.secrets.add_setting(name.trim(), value.trim());
+                    }
+                }
+                _ => {}
+            }
+        }
     }
 
     /// Adds the files of one node.
@@ -50,7 +70,7 @@ impl Archive {
         transcript: &Transcript,
         script: &Script,
     ) -> io::Result<()> {
-        let mut files: BTreeMap<&str, String> = BTreeMap::new();
+        let (mut files, mut cib) = (BTreeMap::<&str, String>::new(), None);
         let host = files.entry("host.txt").or_default();
         for gap in transcript.gaps(script) {
             let _ = writeln!(host, "# {gap}");
@@ -84,26 +104,27 @@ impl Archive {
                         .flat_map(|line| [line, "\n"])
                         .collect(),
                 ),
-                Kind::Config | Kind::KeyDigest => continue,
+                // If Pacemaker runs on ringwright's daemon, its CIB comes last, and is the CIB in use.
+                Kind::Cib => {
+                    cib = cib::without_parameters(&output.text, &self.secrets).or(cib);
+                    continue;
+                }
+                Kind::Config | Kind::KeyDigest | Kind::StoredCib | Kind::CibSecrets => continue,
             };
             if !text.trim().is_empty() {
                 files.entry(name).or_default().push_str(&text);
             }
         }
         if let Some(text) = transcript.config(script) {
-            self.add_file(node, "corosync.conf", &secrets::removed_from_config(text))?;
+            let text = secrets::removed_from_config(&self.secrets.replace_values(text));
+            self.add_file(node, "corosync.conf", &text)?;
         }
         for (name, text) in files {
-            self.add_file(
-                node,
-                name,
-                &format!(
-                    "# ringwright collect: node {node}\n{}",
-                    secrets::removed(&text)
-                ),
-            )?;
+            let text = self.secrets.remove_from(&text);
+            let text = format!("# ringwright collect: node {node}\n{text}");
+            self.add_file(node, name, &text)?;
         }
-        Ok(())
+        cib.map_or(Ok(()), |text| self.add_file(node, "cib.xml", &text))
     }
 
     /// Returns the number of a key, from 1. Nodes with the same key get the same number.

@@ -7,6 +7,7 @@
 //! crate `ringwright-logs` reads.
 
 mod archive;
+mod cib;
 mod nodes;
 mod script;
 mod secrets;
@@ -92,7 +93,7 @@ pub fn collect(options: &Options, path: &Path) -> Result<(), Failure> {
     let script = Script::new(options, &config, random_token()?, &random_token()?);
     let not_written = |error| unusable(&path.display().to_string(), error);
     let mut archive = Archive::create(path).map_err(not_written)?;
-    let (mut done, mut reached) = (Vec::<Target>::new(), 0);
+    let (mut done, mut answers, mut reached) = (Vec::<Target>::new(), Vec::new(), 0);
     while !waiting.is_empty() {
         waiting.truncate(NODES_MAX.saturating_sub(done.len()));
         let transcripts = run_on_all(&waiting, options, &script);
@@ -100,9 +101,7 @@ pub fn collect(options: &Options, path: &Path) -> Result<(), Failure> {
         done.extend_from_slice(&round);
         for (target, transcript) in round.iter().zip(transcripts) {
             report(target, &transcript, &script);
-            archive
-                .add(&target.name, &transcript, &script)
-                .map_err(not_written)?;
+            archive.learn_secrets(&transcript, &script);
             reached += usize::from(transcript.is_reached());
             // This node's file may be the outdated one, and lack a node that the others list.
             if let Some(text) = transcript
@@ -115,6 +114,7 @@ pub fn collect(options: &Options, path: &Path) -> Result<(), Failure> {
                     &mut waiting,
                 );
             }
+            answers.push(transcript);
         }
     }
     if reached == 0 {
@@ -122,6 +122,11 @@ pub fn collect(options: &Options, path: &Path) -> Result<(), Failure> {
             UNUSABLE,
             "no node was reached, so no archive was written",
         ));
+    }
+    for (target, transcript) in done.iter().zip(answers) {
+        archive
+            .add(&target.name, &transcript, &script)
+            .map_err(not_written)?;
     }
     archive.finish().map_err(not_written)?;
     anstream::eprintln!(

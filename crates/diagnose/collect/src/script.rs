@@ -26,6 +26,9 @@ const CLUSTER_PROGRAMS: &str = "corosync corosync-qdevice corosync-qnetd ringwri
 /// The other programs that may report a cause. The rest of the journal isn't collected, because it is none of the cluster's business.
 const HOST_PROGRAMS: &str = "kernel systemd systemd-networkd NetworkManager chronyd qemu-ga";
 
+/// Where Pacemaker stores its configuration.
+const PACEMAKER_CIB: &str = "/var/lib/pacemaker/cib/cib.xml";
+
 /// What a command's output is, which decides where the archive keeps it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -39,6 +42,12 @@ pub(crate) enum Kind {
     Config,
     /// A salted digest of the node's key. It is only compared with the other nodes' digests, and never written.
     KeyDigest,
+    /// The running cluster's CIB.
+    Cib,
+    /// A CIB on disk. It is only searched for secrets, and never written.
+    StoredCib,
+    /// The values that `cibsecret` keeps outside the CIB, one in each line. They are never written.
+    CibSecrets,
     /// A log file, with its name in the archive.
     Log(&'static str),
     /// A part of the journal with the newest line first, and its name in the archive.
@@ -81,6 +90,7 @@ impl Script {
     pub(crate) fn new(options: &Options, config: &Config, marker: String, salt: &str) -> Self {
         let addresses = nodes::addresses(config);
         let mut commands = host_commands(&addresses, &nodes::names(config), salt);
+        commands.extend(secret_commands());
         commands.extend(tool_commands());
         commands.extend(log_commands(options.days));
         commands.extend(ping_command(&addresses));
@@ -104,7 +114,7 @@ ask() {{ if [ -z "$skip_tools" ]; then run "$@"; if [ $status = 124 ]; then skip
         for (index, command) in commands.iter().enumerate() {
             // If the daemon doesn't answer one tool, waiting for the other tools would only cost time. And it logs an error for each
             // tool of a user other than root.
-            let function = if command.kind == Kind::Tool {
+            let function = if matches!(command.kind, Kind::Tool | Kind::Cib) {
                 "ask"
             } else {
                 "run"
@@ -194,6 +204,27 @@ fn resolve(address: &str) -> String {
     format!("to=$(getent ahosts {address} | sed -n '1s/ .*//p')")
 }
 
+/// Returns the commands that find the secrets to remove, even on a node whose daemons don't run.
+fn secret_commands() -> [Command; 3] {
+    let ours = format!(
+        r#"dir=$({}); cat "${{dir:-/var/lib/corosync}}/cib.xml""#,
+        value_of("state_dir")
+    );
+    let outside = "find /var/lib/pacemaker/lrm/secrets -type f ! -name '*.sign' -exec awk 1 {} +";
+    [
+        (Kind::StoredCib, format!("cat {PACEMAKER_CIB}")),
+        (Kind::StoredCib, ours),
+        (Kind::CibSecrets, outside.into()),
+    ]
+    .map(|(kind, code)| {
+        command(
+            kind,
+            "find secrets",
+            &format!("{code} 2>/dev/null || exit {SKIPPED}"),
+        )
+    })
+}
+
 fn tool_commands() -> Vec<Command> {
     let of_corosync = [
         "corosync-quorumtool -s",
@@ -218,9 +249,15 @@ fn tool_commands() -> Vec<Command> {
     let if_device = format!(r#"grep -q '^[[:space:]]*model' "$CONF" || exit {SKIPPED}; TITLE"#);
     commands.push(command(Kind::Tool, "corosync-qdevice-tool -sv", &if_device));
     let if_pacemaker = format!(
-        "[ -s /var/lib/pacemaker/cib/cib.xml ] && ! pgrep -x ringwrightd >/dev/null || exit {SKIPPED}; TITLE"
+        "pgrep -x pacemakerd >/dev/null || {{ [ -s {PACEMAKER_CIB} ] && ! pgrep -x ringwrightd >/dev/null; }} || exit {SKIPPED}; TITLE"
     );
     commands.push(command(Kind::Tool, "crm_mon -1 -r", &if_pacemaker));
+    commands.push(command(
+        Kind::Cib,
+        "ringwright cib show",
+        &format!("{if_ours}; TITLE"),
+    ));
+    commands.push(command(Kind::Cib, "cibadmin --query", &if_pacemaker));
     commands
 }
 
@@ -264,7 +301,7 @@ done; exit {SKIPPED}"#
         file(
             "syslog.log",
             "/var/log/syslog /var/log/messages",
-            &format!(r" ({programs})(\[[0-9]+\])?: "),
+            &format!(r"^([^ ]*[^ :] +){{1,5}}({programs})(\[[0-9]+\])?: "),
         ),
     ]
 }

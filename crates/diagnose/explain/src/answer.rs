@@ -12,12 +12,19 @@ use ringwright_term::{width, wrapped};
 use serde::Serialize;
 
 pub(crate) use self::ranking::{Coverage, rank, rate};
+use crate::logs::story::Story;
 
 /// The number of columns that answers are written for.
 const WIDTH: usize = 80;
 
 /// The maximum number of less likely causes that are shown without `-v`.
 const ALTERNATIVES_MAX: usize = 4;
+
+/// The number of lines that an answer from logs may take without `--all`.
+const HEIGHT: usize = 24;
+
+/// The most lines of a part that quotes a message or lists nodes, without `-v`.
+const PART_LINES: usize = 3;
 
 const BOLD: Style = Style::new().bold();
 const DIM: Style = Style::new().dimmed();
@@ -85,9 +92,16 @@ impl Answer {
         out: &mut dyn Write,
         verbose: bool,
     ) -> io::Result<()> {
-        write_part(out, "Cause", &self.cause, BOLD)?;
+        let brief = |text: &str| {
+            if verbose {
+                text.to_owned()
+            } else {
+                shortened(text, PART_LINES)
+            }
+        };
+        write_part(out, "Cause", &brief(&self.cause), BOLD)?;
         if let Some(rival) = rival {
-            write_part(out, "Or", &rival.cause, Style::new())?;
+            write_part(out, "Or", &brief(&rival.cause), Style::new())?;
         }
         write_part(out, "Check", &self.check, COMMAND)?;
         write_part(out, "Do", &self.remedy, Style::new())?;
@@ -95,7 +109,7 @@ impl Answer {
             write_part(out, "Risk", warning, BOLD)?;
         }
         write_part(out, "Sure", self.confidence.text(), Style::new())?;
-        write_part(out, "Why", &self.why, Style::new())?;
+        write_part(out, "Why", &brief(&self.why), Style::new())?;
         if verbose && !self.more.is_empty() {
             write_part(out, "More", &self.more, Style::new())?;
         }
@@ -103,34 +117,87 @@ impl Answer {
     }
 }
 
-/// Writes the first answer with its rival, and the causes of the others.
-pub(crate) fn write_all(out: &mut dyn Write, answers: &[Answer], verbose: bool) -> io::Result<()> {
-    let Some((first, rest)) = answers.split_first() else {
-        return Ok(());
-    };
-    let rival = rest.first().filter(|it| it.confidence == Confidence::Rival);
-    first.write_beside(rival, out, verbose)?;
-    write_other_causes(
-        out,
-        &rest[usize::from(rival.is_some() && !verbose)..],
-        verbose,
-    )
+/// Cuts a part's text off after so many lines.
+fn shortened(text: &str, lines: usize) -> String {
+    if wrapped(text, WIDTH - 7).lines().count() <= lines {
+        return text.to_owned();
+    }
+    wrapped(text, WIDTH - 9)
+        .lines()
+        .take(lines)
+        .chain(["…"])
+        .collect::<Vec<_>>()
+        .join(" ")
+}
+
+/// How much is printed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Length {
+    /// What fits on one screen.
+    Screen,
+    /// Also every warning, and the other incidents.
+    AllWarnings,
+    /// Also the details of each cause.
+    Verbose,
+}
+
+/// Writes the first answer with its rival, the present state, the other causes, and the context.
+pub(crate) fn write_all(
+    out: &mut dyn Write,
+    answers: &[Answer],
+    story: &Story,
+    length: Length,
+) -> io::Result<()> {
+    let (mut head, mut others, verbose) = (Vec::new(), Vec::new(), length == Length::Verbose);
+    if let Some((first, rest)) = answers.split_first() {
+        let rival = rest.first().filter(|it| it.confidence == Confidence::Rival);
+        first.write_beside(rival, &mut head, verbose)?;
+        write_other_causes(
+            &mut others,
+            &rest[usize::from(rival.is_some() && !verbose)..],
+            verbose,
+        )?;
+    } else {
+        writeln!(head, "{}", story.without_cause())?;
+    }
+    if let Some(now) = story.now(!answers.is_empty()) {
+        write_part(&mut head, "Now", &shortened(&now, PART_LINES), Style::new())?;
+    }
+    out.write_all(&head)?;
+    if length != Length::Screen {
+        out.write_all(&others)?;
+        return story.write(out, !answers.is_empty(), verbose);
+    }
+    // The next command and the count of warnings take two lines each.
+    let lines = |text: &[u8]| String::from_utf8_lossy(text).lines().count();
+    let mut room = HEIGHT
+        .saturating_sub(lines(&head) + 2 * usize::from(next_command(answers, story).is_some()));
+    if lines(&others) + 2 <= room {
+        out.write_all(&others)?;
+        room -= lines(&others);
+    }
+    story.write_briefly(out, !answers.is_empty(), room)
 }
 
 /// The command that gets better evidence.
 const NEXT_COMMAND: &str = "ringwright collect  # on any node, best while the fault lasts";
 
-/// Returns the command with which the output ends, unless its first answer is certain.
-pub(crate) fn next_command(answers: &[Answer]) -> Option<&'static str> {
+/// Returns the command with which the output ends, unless its first answer is certain, or that command has just run.
+pub(crate) fn next_command(answers: &[Answer], story: &Story) -> Option<&'static str> {
     answers
         .first()
         .is_none_or(|it| it.confidence != Confidence::Certain)
         .then_some(NEXT_COMMAND)
+        .filter(|_| !story.is_collected)
 }
 
 /// Writes the command that [`next_command`] recommends, or nothing if it recommends no command.
-pub(crate) fn write_next_command(out: &mut dyn Write, answers: &[Answer]) -> io::Result<()> {
-    next_command(answers).map_or(Ok(()), |command| {
+pub(crate) fn write_next_command(
+    out: &mut dyn Write,
+    answers: &[Answer],
+    story: &Story,
+) -> io::Result<()> {
+    next_command(answers, story).map_or(Ok(()), |command| {
         writeln!(out)?;
         write_part(out, "Next", command, COMMAND)
     })

@@ -41,7 +41,7 @@ fn explain<'a>(files: impl Iterator<Item = &'a [u8]>) {
         &OtherClaims::default(),
     );
     let mut out = std::io::sink();
-    let written = answer::write_all(&mut out, &answers, true)
+    let written = answer::write_all(&mut out, &answers, &facts.story, answer::Length::Screen)
         .and_then(|()| facts.story.write(&mut out, false, true));
     written
         .and_then(|()| facts.write(&mut out))

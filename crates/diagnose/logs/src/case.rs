@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use ringwright_config::lint::ClusterConfigs;
 use ringwright_config::{Config, Node, Transport};
@@ -19,7 +20,8 @@ pub use super::losses::{Loss, losses};
 use super::names::drop_shared;
 use super::notes::{Note, Notes};
 use super::time::Moment;
-use super::tools::Quorum;
+use super::tools::{Quorum, Resources};
+use super::untrusted::safe_name;
 
 /// The maximum time in seconds between two nodes' log messages about the same event. Each node notices the event independently.
 pub const TOGETHER: f64 = 15.0;
@@ -62,6 +64,8 @@ pub struct Outage {
 pub struct Case {
     /// The paths of all input files, indexed by [`Place::file`].
     paths: Vec<PathBuf>,
+    /// The files named cib.xml, with their paths.
+    cibs: Rc<[(PathBuf, String)]>,
     /// The notable log lines that aren't events of the ring, such as those of the kernel.
     pub notes: Notes,
     /// The hosts for which there is a log or a tool's output.
@@ -95,7 +99,12 @@ impl Case {
     /// Combines the parsed logs and tool outputs with the cluster's corosync.conf files.
     pub fn new(mut input: Input, cluster: &ClusterConfigs) -> Self {
         drop_shared(&mut input);
-        let (mut names, mut addresses) = names(&input, cluster);
+        let configs: Vec<_> = cluster
+            .files()
+            .iter()
+            .map(|it| with_safe_names(it.config.clone()))
+            .collect();
+        let (mut names, mut addresses) = names(&input, &configs);
         let mut hosts = host::hosts(&mut input, &names);
         assign_files(&mut hosts, cluster);
         for host in &hosts {
@@ -115,7 +124,7 @@ impl Case {
         let has_device = |host: &HostEvidence| host.settings.contains_key("quorum.device.model");
         let options = files.clone().map(|file| file.config.quorum_options());
         let mut case = Self {
-            files: files.clone().map(|file| file.config.clone()).collect(),
+            files: configs,
             links: files
                 .map(|file| file.config.nodes.iter().map(links).max().unwrap_or(0))
                 .max(),
@@ -126,6 +135,7 @@ impl Case {
             is_collected: !input.collected.is_empty(),
             unreached: input.unreached,
             paths: input.files,
+            cibs: input.cibs.into(),
             notes: input.notes,
             nodes: BTreeSet::new(),
             hosts,
@@ -141,6 +151,7 @@ impl Case {
     pub(super) fn restricted_to(&self, hosts: Vec<HostEvidence>, notes: Notes) -> Self {
         let mut case = Self {
             paths: self.paths.clone(),
+            cibs: self.cibs.clone(),
             unreached: self.unreached.clone(),
             notes,
             hosts,
@@ -190,6 +201,39 @@ impl Case {
     /// Returns the host's own corosync.conf, if it is among the files.
     pub fn config_of(&self, host: &HostEvidence) -> Option<&Config> {
         self.files.get(host.config?)
+    }
+
+    /// Returns the last status of the resources from each host. The sides without quorum, which stop everything, come last.
+    pub fn statuses(&self) -> Vec<&(Place, Resources)> {
+        let mut all: Vec<_> = self
+            .hosts
+            .iter()
+            .filter_map(|host| host.resources.last())
+            .collect();
+        all.sort_by_key(|(_, it)| it.quorate == Some(false));
+        all
+    }
+
+    /// Returns the CIB that is in the same directory as a status.
+    pub fn cib_beside(&self, status: Place) -> Option<&str> {
+        let found = self
+            .cibs
+            .iter()
+            .find(|(path, _)| path.parent() == self.paths[status.file].parent());
+        found.map(|(_, text)| text.as_str())
+    }
+
+    /// Returns the nodes whose names are words of a text.
+    pub fn nodes_named_in(&self, text: &str) -> BTreeSet<u32> {
+        let words = format!(" {text} ")
+            .replace(". ", " ")
+            .replace([',', ';'], " ")
+            .replace(": ", " ");
+        self.nodes
+            .iter()
+            .copied()
+            .filter(|it| words.contains(&format!(" {} ", self.name(*it))))
+            .collect()
     }
 
     /// Returns true if a file gives nodes several links.
@@ -267,7 +311,7 @@ impl Case {
         name.unwrap_or_else(|| match host.log.first() {
             // A tool's output and a log in one file are probably from one host, even if nothing connects them.
             Some(entry) if self.hosts.len() > 1 && self.paths.len() > 1 => {
-                format!("the host of {}", self.file(entry.place))
+                format!("the host of {}", safe_name(&self.file(entry.place)))
             }
             _ => "this node".to_owned(),
         })
@@ -552,6 +596,15 @@ impl Case {
     }
 }
 
+fn with_safe_names(mut config: Config) -> Config {
+    for node in &mut config.nodes {
+        for name in node.ring_addrs.values_mut().chain(&mut node.name) {
+            *name = safe_name(name);
+        }
+    }
+    config
+}
+
 /// Gives each host the corosync.conf whose path names it, as `n1.conf` and `n1/corosync.conf` do.
 fn assign_files(hosts: &mut [HostEvidence], cluster: &ClusterConfigs) {
     let names: BTreeSet<String> = hosts.iter().filter_map(|host| host.name.clone()).collect();
@@ -590,12 +643,9 @@ fn generated_from(id: u32) -> Option<Ipv4Addr> {
 }
 
 /// Returns the names of nodes, and the node of each address, from files and tools.
-fn names(
-    input: &Input,
-    cluster: &ClusterConfigs,
-) -> (BTreeMap<u32, String>, BTreeMap<String, u32>) {
+fn names(input: &Input, configs: &[Config]) -> (BTreeMap<u32, String>, BTreeMap<String, u32>) {
     let (mut names, mut addresses) = (BTreeMap::new(), BTreeMap::new());
-    for node in cluster.files().iter().flat_map(|file| &file.config.nodes) {
+    for node in configs.iter().flat_map(|file| &file.nodes) {
         let Some(id) = node.id.map(|id| id.0) else {
             continue;
         };

@@ -12,6 +12,7 @@ use regex::{Captures, Regex};
 use super::known::{KnownMessage, Role};
 use super::line::{Line, REFUSED};
 use super::tools::pattern;
+use super::untrusted::safe_name;
 
 /// An event of the cluster, from a log message. Nodes are given by id.
 #[derive(Clone, Debug, PartialEq)]
@@ -261,7 +262,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
         (r"^\s*(?:id|addr)\s+= (127\.[\d.]+)$", |it| {
             Some(LogEvent::OwnAddress {
                 link: 0,
-                address: it[1].to_owned(),
+                address: safe_name(&it[1]),
                 port: None,
             })
         }),
@@ -272,7 +273,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             r"Unable to decrypt packet from \[?([^\]\s]+?)\]?:(\d+) (?:\(size (\d+)\))?",
             |it| {
                 Some(LogEvent::Unreadable {
-                    sender: Some(it[1].to_owned()),
+                    sender: Some(safe_name(&it[1])),
                     port: it[2].parse().ok(),
                     len: it.get(3).and_then(|len| len.as_str().parse().ok()),
                 })
@@ -286,7 +287,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
         }),
         (
             r"^Message received from (\S+) has bad magic number \(probably sent by .*Kronosnet",
-            |it| Some(LogEvent::OtherTransport(it[1].to_owned())),
+            |it| Some(LogEvent::OtherTransport(safe_name(&it[1]))),
         ),
         (
             r"(?:^Message received from (\S+) has bad magic number|^Unsupported incoming packet) \(probably sent by (?:unencrypted )?(Corosync [\d.+/x]+)",
@@ -304,7 +305,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
         ),
         (r"Packet rejected from \[?([^\]\s]+?)\]?:(\d+)", |it| {
             Some(LogEvent::OtherSender {
-                address: it[1].to_owned(),
+                address: safe_name(&it[1]),
                 port: it[2].parse().ok()?,
             })
         }),
@@ -313,7 +314,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             |it| {
                 Some(LogEvent::OwnAddress {
                     link: it[1].parse().ok()?,
-                    address: it[2].to_owned(),
+                    address: safe_name(&it[2]),
                     port: it.get(3).and_then(|port| port.as_str().parse().ok()),
                 })
             },
@@ -321,7 +322,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
         (r"^The network interface \[(.*)\] is now up", |it| {
             Some(LogEvent::OwnAddress {
                 link: 0,
-                address: it[1].to_owned(),
+                address: safe_name(&it[1]),
                 port: None,
             })
         }),
@@ -424,11 +425,11 @@ static SURROUNDINGS: LazyLock<Table> = LazyLock::new(|| {
         ),
         (
             r"Operation '?(?:reboot|off)'? .*?targeting (\S+) .*: OK",
-            |it| Some(LogEvent::Fenced(it[1].to_owned())),
+            |it| Some(LogEvent::Fenced(safe_name(&it[1]))),
         ),
         (
             r"^Operation '?(?:reboot|off)'? \[\d+\] for host '([^']+)' .*: OK",
-            |it| Some(LogEvent::Fenced(it[1].to_owned())),
+            |it| Some(LogEvent::Fenced(safe_name(&it[1]))),
         ),
     ];
     compiled(all)
@@ -596,6 +597,14 @@ impl LogEvent {
             | Self::Isolated => true,
             _ => false,
         }
+    }
+
+    /// Returns true if the daemon's process ends with this event.
+    pub fn ends_process(&self) -> bool {
+        matches!(
+            self,
+            Self::Stopped | Self::Ended(_) | Self::Died(_) | Self::OldFile { .. }
+        )
     }
 
     /// Returns the ring's representative, the member with the lowest id. Since corosync 3, it is the first part of a ring's id.

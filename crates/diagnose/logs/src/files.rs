@@ -14,6 +14,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use ringwright_term::STDIN;
 
 use super::input::Input;
+use super::untrusted::{Budget, printable};
 use super::{paste, stream};
 
 /// A file smaller than this many bytes is read into memory as a whole. Only such a file is repaired if it was pasted into a mail, or
@@ -26,6 +27,9 @@ const UNPACKED_MAX: (u64, u64) = (1 << 30, 200);
 
 /// The maximum number of nested layers of compression and archives, as in `report.tar.gz/messages.1.gz`.
 const LAYERS_MAX: usize = 4;
+
+/// The most bytes of headers before one file of a tar archive. The library keeps long names and extended headers in memory.
+const HEADERS_MAX: u64 = 64 << 10;
 
 /// Memory for unpacking xz, in KiB: enough for `xz -9`.
 const XZ_MEMORY: u32 = 70 << 10;
@@ -110,17 +114,25 @@ impl<R: Read> Read for BudgetedReader<R> {
 fn skip(path: &Path, error: &io::Error) {
     anstream::eprintln!(
         "{}",
-        paste::printable(&format!("{}: skipped: {error}", path.display()))
+        printable(&format!("{}: skipped: {error}", path.display()))
     );
 }
 
 impl Input {
     /// Reads a file, a directory with its contents, or a tar archive. Returns the corosync.conf files among them.
     pub(crate) fn read(&mut self, path: &Path) -> io::Result<Vec<Configuration>> {
-        if path == Path::new("-") {
-            return self.open(Path::new(STDIN), io::stdin().lock(), None);
+        let found = if path == Path::new("-") {
+            self.open(Path::new(STDIN), io::stdin().lock(), None)
+        } else {
+            self.walk(path, &mut BTreeSet::new())
+        };
+        // An answer from half a list of members or half a firewall would mislead.
+        if self.budget.is_spent() {
+            return Err(io::Error::other(
+                "too many files, hosts or outputs to keep in memory: pass only the cluster's logs",
+            ));
         }
-        self.walk(path, &mut BTreeSet::new())
+        found
     }
 
     /// Reads a text or an archive from memory, as if it were the file `path`. Returns the corosync.conf files in it. The fuzzers use this.
@@ -166,6 +178,9 @@ impl Input {
         inside.sort();
         let mut configurations = Vec::new();
         for path in inside {
+            if self.budget.is_spent() {
+                break;
+            }
             let found = self
                 .walk(&path, seen)
                 .inspect_err(|error| skip(&path, error));
@@ -192,7 +207,7 @@ impl Input {
             "{msg} {bytes}"
         };
         bar.set_style(ProgressStyle::with_template(template).expect("a valid template"));
-        bar.set_message(paste::printable(&path.to_string_lossy()).into_owned());
+        bar.set_message(printable(&path.to_string_lossy()).into_owned());
         let allowance = Rc::new(Cell::new(UNPACKED_MAX.0));
         let mut file = BudgetedReader {
             inner: bar.wrap_read(file),
@@ -253,10 +268,7 @@ impl Input {
                     if let Err(error) = stream::read(self.reader(path.to_owned()), &head, all) {
                         anstream::eprintln!(
                             "{}",
-                            paste::printable(&format!(
-                                "{}: not read to its end: {error}",
-                                path.display()
-                            ))
+                            printable(&format!("{}: not read to its end: {error}", path.display()))
                         );
                     }
                     return Ok(Vec::new());
@@ -278,10 +290,18 @@ impl Input {
         is_on_disk: bool,
     ) -> Option<Configuration> {
         let (path, text) = (path.to_owned(), String::from_utf8_lossy(bytes));
+        if path.ends_with("cib.xml") {
+            self.budget.spend(Budget::HOST + text.len());
+            self.cibs.push((path, text.into_owned()));
+            return None;
+        }
         if !is_configuration(&text) {
             self.text(path, &text);
             return None;
         }
+        // A parsed file takes many times the memory of its text.
+        self.budget
+            .spend(Budget::HOST + text.len() + Budget::SECTION * text.lines().count() / 2);
         let Some((configuration, rest)) = paste::configuration(&text) else {
             // A file on disk is returned by its path, so that the caller can also read files beside it, such as the key.
             return Some(if is_on_disk {
@@ -304,9 +324,19 @@ impl Input {
     ) -> Vec<Configuration> {
         let mut configurations = Vec::new();
         let read = || {
+            let headers = Rc::new(Cell::new(HEADERS_MAX));
+            let tar = BudgetedReader {
+                inner: tar,
+                allowance: headers.clone(),
+                is_packed: false,
+            };
             for entry in tar::Archive::new(tar).entries()? {
                 let mut entry = entry?;
-                let inside = path.join(&*paste::printable(&entry.path()?.to_string_lossy()));
+                if self.budget.is_spent() {
+                    break;
+                }
+                headers.set(u64::MAX);
+                let inside = path.join(&*printable(&entry.path()?.to_string_lossy()));
                 if entry.header().entry_type().is_file() {
                     let found = self
                         .read_any_format(&inside, &mut entry, allowance, depth + 1)
@@ -318,6 +348,8 @@ impl Input {
                             .filter(|it| it.path().ends_with("corosync.conf")),
                     );
                 }
+                io::copy(&mut entry, &mut io::sink())?;
+                headers.set(HEADERS_MAX);
             }
             Ok(())
         };
@@ -421,6 +453,49 @@ mod tests {
                 .open(Path::new("deep"), &deep[..], Some(0))
                 .is_err()
         );
+    }
+
+    fn archive(name: &str, text: &str, copies: usize) -> Vec<u8> {
+        let (mut tar, mut header) = (tar::Builder::new(Vec::new()), tar::Header::new_gnu());
+        for copy in 0..copies {
+            let text = text.replace("n1", &format!("n{copy}"));
+            header.set_size(text.len() as u64);
+            tar.append_data(&mut header, name, text.as_bytes())
+                .expect("memory");
+        }
+        tar.into_inner().expect("memory")
+    }
+
+    #[test]
+    fn all_that_is_kept_of_an_archive_counts_against_one_budget() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        for (name, text, copies) in [
+            ("empty", String::new(), 1000),
+            ("corosync.conf", "totem {\n}\n".into(), 4),
+            ("cib.xml", "<cib/>".into(), 4),
+            ("hosts", LOST.into(), 4),
+            (
+                "outputs",
+                "Cannot initialize CMAP service\n".repeat(100),
+                10,
+            ),
+            ("settings", "a.b (u32) = 1\n".repeat(400), 10),
+            ("nodes", "Online: [ a b c ]\n".repeat(300), 10),
+            (
+                "rules",
+                "a# nft list ruleset\n".to_owned() + &"table ip a {\n".repeat(400),
+                10,
+            ),
+        ] {
+            for (copies, fits) in [(1, true), (copies, false)] {
+                fs::write(&file, archive(name, &text, copies)).expect("a file");
+                let mut input = Input::default();
+                input.budget = Budget(600_000);
+                assert_eq!(input.read(file.path()).is_ok(), fits, "{copies} of {name}");
+            }
+        }
+        fs::write(&file, archive(&"a".repeat(70_000), LOST, 1)).expect("a file");
+        assert!(lines(file.path()).is_empty());
     }
 
     #[test]

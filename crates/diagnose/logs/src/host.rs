@@ -14,6 +14,7 @@ use super::signs::{id_in_log, own_id, own_part};
 use super::state::HostState;
 use super::time::Moment;
 use super::tools::{Daemon, Links, Quorum, Resources};
+use super::untrusted::safe_name;
 
 /// Everything that is known about one host: its log, and the outputs of tools that ran on it.
 #[derive(Debug, Default)]
@@ -264,7 +265,7 @@ pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<HostEviden
     let mut nameless = merged.iter_mut().filter(|host| host.id.is_none());
     if let (Some(host), None, Some(id), None) =
         (nameless.next(), nameless.next(), left.next(), left.next())
-        && !host.has_event(|event| is_peer(event, *id))
+        && !names_as_peer(host, *id)
     {
         host.id = Some(*id);
     }
@@ -304,9 +305,15 @@ fn align_clocks(hosts: &mut [HostEvidence]) {
     }
 }
 
-/// Returns true if a message mentions the node `id` as a peer, which shows that the log isn't that node's own.
-fn is_peer(event: &LogEvent, id: u32) -> bool {
-    matches!(event, LogEvent::Link { node, .. } | LogEvent::NoLinks(node) if *node == id)
+/// Returns true if a host's log mentions the node `id` as a peer, which shows that the log isn't that node's own.
+fn names_as_peer(host: &HostEvidence, id: u32) -> bool {
+    // A daemon that stops lists itself among the nodes that have left.
+    let stops = host.has_event(|it| *it == LogEvent::Stopped);
+    host.has_event(|event| match event {
+        LogEvent::Link { node, .. } | LogEvent::NoLinks(node) => *node == id,
+        LogEvent::Vanished(left) | LogEvent::Ring { left, .. } => !stops && left.contains(&id),
+        _ => false,
+    })
 }
 
 /// Returns the host's name according to the section itself: from its prefix or prompt, or from its node id.
@@ -335,7 +342,7 @@ pub fn of_path(path: &Path, known: &BTreeSet<String>, is_one_of_several: bool) -
         }
     }
     let own = own_part(path).filter(|_| is_one_of_several);
-    own.map(|(_, stem)| stem.to_owned())
+    own.map(|(_, stem)| safe_name(stem))
 }
 
 #[cfg(test)]

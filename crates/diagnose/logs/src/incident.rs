@@ -11,6 +11,7 @@ use super::input::Entry;
 use super::known::Role;
 use super::merge::RingTimes;
 use super::notes::{Note, Notes};
+use super::symptom::expected_nodes;
 use super::time::{Moment, RequestedTime};
 
 /// An incident ends after this many seconds without a sign of a problem.
@@ -27,6 +28,12 @@ const BLINK: f64 = 5.0;
 
 /// For this many seconds, an incident with the loss of a node is preferred to later slight incidents.
 const RECENT: f64 = 86_400.0;
+
+/// If a ring of all nodes has no problem for this many seconds, the faults before it count as mended.
+const MENDED: f64 = 10.0;
+
+/// The nodes log a new ring, and what has led to it, within this many seconds.
+const SETTLING: f64 = 1.0;
 
 /// This many slight events together make an incident serious.
 const SLIGHT_MAX: usize = 5;
@@ -83,13 +90,6 @@ impl Incident {
     }
 }
 
-fn ends_process(event: &LogEvent) -> bool {
-    matches!(
-        event,
-        LogEvent::Stopped | LogEvent::Ended(_) | LogEvent::Died(_) | LogEvent::OldFile { .. }
-    )
-}
-
 /// Returns the time and severity of each notable line of a log, the latest first. `is_alone` means that the cluster has a single node.
 fn notable_lines(host: &HostEvidence, is_alone: bool) -> Vec<(Moment, Severity)> {
     // The log is read backwards, so that a start knows whether the daemon later found other nodes, and a link that goes down knows when it
@@ -111,9 +111,9 @@ fn notable_lines(host: &HostEvidence, is_alone: bool) -> Vec<(Moment, Severity)>
             }
             LogEvent::Starts => {
                 let mut before = host.log[..index].iter().rev().map(|it| &it.event);
-                let before = before.find(|it| ends_process(it) || **it == LogEvent::Ready);
+                let before = before.find(|it| it.ends_process() || **it == LogEvent::Ready);
                 let is_well = std::mem::replace(&mut has_company, is_alone)
-                    && before.is_none_or(ends_process);
+                    && before.is_none_or(LogEvent::ends_process);
                 if is_well {
                     Severity::Start
                 } else {
@@ -145,7 +145,7 @@ fn notable_lines(host: &HostEvidence, is_alone: bool) -> Vec<(Moment, Severity)>
             | LogEvent::DeviceFails(_)
             | LogEvent::Fenced(_)
             | LogEvent::PortTaken => Severity::Serious,
-            event if event.is_trouble() || ends_process(event) => Severity::Serious,
+            event if event.is_trouble() || event.ends_process() => Severity::Serious,
             _ => continue,
         };
         marks.extend(entry.at.map(|at| (at, mark)));
@@ -228,6 +228,75 @@ pub fn choose(all: &[Incident], asked: Option<RequestedTime>) -> Option<usize> {
     )
 }
 
+/// For a ring that lacks nodes or links now, returns the index of the incident in which it lost them. Also returns the period that can
+/// explain the loss: it leaves out the faults that were mended before, and lasts until now. Returns `None` if no log shows a whole ring.
+pub fn lasting_loss(case: &Case, all: &[Incident]) -> Option<(usize, Incident)> {
+    let nodes = expected_nodes(case);
+    let times = |is: &dyn Fn(&LogEvent) -> bool| {
+        let entries = case.hosts.iter().flat_map(|host| &host.log);
+        let mut times: Vec<f64> = entries
+            .filter(|it| is(&it.event))
+            .filter_map(|it| Some(it.at?.0))
+            .collect();
+        times.sort_by(f64::total_cmp);
+        times
+    };
+    let first_after =
+        |times: &[f64], at: f64| times.get(times.partition_point(|it| *it <= at)).copied();
+    let whole =
+        times(&|it| matches!(it, LogEvent::Members(members) if members.is_superset(&nodes)));
+    let losses = times(&|it| {
+        it.ends_process()
+            || matches!(it, LogEvent::Members(members) if !members.is_superset(&nodes))
+    });
+    let last_whole = *whole.last()?;
+    // Another node may have left long ago, so the latest loss is explained.
+    let lost = losses
+        .last()
+        .filter(|it| **it > last_whole)
+        .map(|it| Moment(*it));
+    // What `ringwright collect` has measured is newer than all logs, which may not show it at all.
+    let lost = lost.or(all.last().map(|it| it.ends).filter(|_| case.is_collected))?;
+    let index = all.iter().position(|it| it.contains_time(Some(lost)))?;
+    let mut incident = all[index];
+    incident.span.1 = f64::MAX;
+    let troubles = times(&|it| it.is_trouble() || it.ends_process());
+    let is_calm = |ring: &&f64| {
+        first_after(&troubles, **ring + SETTLING).is_none_or(|next| next >= **ring + MENDED)
+            && first_after(&losses, **ring).is_none_or(|next| next >= **ring + MENDED)
+    };
+    // Without an earlier fault there is nothing to leave out, and the daemons' first lines are useful.
+    if let Some(ring) = whole.iter().rfind(is_calm)
+        && first_after(&troubles, incident.span.0).is_some_and(|it| it <= *ring)
+    {
+        incident.span.0 = ring + SETTLING;
+        incident.begins = Moment(first_after(&troubles, incident.span.0).unwrap_or(*ring));
+    }
+    if let Some(start) = cold_start(case).filter(|it| it.0 > incident.span.0) {
+        (incident.span.0, incident.begins) = (start.0, start);
+    }
+    Some((index, incident))
+}
+
+/// Returns when the first daemon started again, if all daemons of several hosts were stopped at one time, and have all started since.
+fn cold_start(case: &Case) -> Option<Moment> {
+    let (mut last_stop, mut first_start) = (f64::MIN, f64::MAX);
+    for host in case.hosts.iter().filter(|it| !it.log.is_empty()) {
+        let stop = host
+            .log
+            .iter()
+            .rposition(|it| it.event == LogEvent::Stopped)?;
+        let start = host.log[stop..]
+            .iter()
+            .find(|it| it.event == LogEvent::Starts)?;
+        (last_stop, first_start) = (
+            last_stop.max(host.log[stop].at?.0),
+            first_start.min(start.at?.0),
+        );
+    }
+    (case.hosts.len() > 1 && last_stop < first_start).then_some(Moment(first_start))
+}
+
 /// Returns the events from before an incident that still describe the state during it: the last members, quorum and addresses of the
 /// running daemon.
 fn carried_over_state(before: &[Entry]) -> Vec<Entry> {
@@ -236,7 +305,7 @@ fn carried_over_state(before: &[Entry]) -> Vec<Entry> {
     for entry in before
         .iter()
         .rev()
-        .take_while(|it| !ends_process(&it.event) && it.event != LogEvent::Starts)
+        .take_while(|it| !it.event.ends_process() && it.event != LogEvent::Starts)
     {
         let kind = match entry.event {
             LogEvent::Members(_) => (0, 0),

@@ -19,6 +19,7 @@ use super::stalls::Stalls;
 use super::state::HostState;
 use super::time::Moment;
 use super::tools::{self, Daemon, Links, Quorum, Resources};
+use super::untrusted::{Budget, printable, safe_name};
 
 /// The maximum number of events that are kept. Beyond it, half of them are dropped, beginning with the oldest of the current file.
 const ENTRIES_MAX: usize = 400_000;
@@ -108,7 +109,13 @@ pub struct Input {
     pub unreached: BTreeMap<String, (String, Place)>,
     /// The state of each host that a prompt names.
     pub states: BTreeMap<String, HostState>,
-    /// The number of events in all sections.
+    /// The files named cib.xml, with their paths.
+    pub cibs: Vec<(PathBuf, String)>,
+    /// The memory that is left.
+    pub(crate) budget: Budget,
+    /// The names of all hosts so far.
+    hosts: BTreeSet<String>,
+    /// The [weight] of the events in all sections.
     count: usize,
     /// True if older events were dropped because there were more than `ENTRIES_MAX`.
     pub is_shortened: bool,
@@ -137,11 +144,19 @@ impl Input {
         reader.finish();
     }
 
+    /// Pays for a host when it first appears.
+    fn count_host(&mut self, name: &str) {
+        if self.hosts.insert(name.to_owned()) {
+            self.budget.spend(Budget::HOST);
+        }
+    }
+
     /// Registers a file, and returns the reader for its lines.
     pub(crate) fn reader(&mut self, path: PathBuf) -> Reader<'_> {
         let shown = path.to_string_lossy();
+        self.budget.spend(Budget::SECTION + shown.len());
         self.files.push(if shown.contains(char::is_control) {
-            paste::printable(&shown).into_owned().into()
+            printable(&shown).into_owned().into()
         } else {
             path
         });
@@ -162,6 +177,18 @@ impl Input {
             change: RingChange::default(),
         }
     }
+}
+
+/// Returns as how many ordinary events an event counts, by the memory that it takes.
+fn weight(event: &LogEvent) -> usize {
+    let bytes = match event {
+        LogEvent::Members(numbers)
+        | LogEvent::Vanished(numbers)
+        | LogEvent::Retransmits(numbers) => 8 * numbers.len(),
+        LogEvent::Link { .. } | LogEvent::NoLinks(_) => 0,
+        event => 2 * format!("{event:?}").len(),
+    };
+    1 + bytes / 128
 }
 
 /// Removes the start of a second daemon that exited because another one was running. The running daemon's state still applies.
@@ -214,6 +241,9 @@ pub(crate) struct Reader<'a> {
 impl Reader<'_> {
     /// Reads the line with this number.
     pub(crate) fn read(&mut self, line: usize, text: &str) {
+        if self.input.budget.is_spent() {
+            return;
+        }
         let place = Place {
             file: self.file,
             line,
@@ -246,12 +276,22 @@ impl Reader<'_> {
     fn drop_oldest_events(&mut self) {
         let mut excess = ENTRIES_MAX / 2;
         let (earlier, own) = self.input.sections.split_at_mut(self.first);
-        for section in own.iter_mut().chain(earlier) {
+        for section in own.iter_mut().chain(&mut *earlier) {
             if let Content::Log(entries) = &mut section.content {
-                excess -= entries.drain(..excess.min(entries.len())).len();
+                entries.retain(|it| {
+                    let is_kept = excess == 0;
+                    excess = excess.saturating_sub(weight(&it.event));
+                    is_kept
+                });
                 entries.shrink_to_fit();
             }
         }
+        // A log in which hosts take turns has a section for each event.
+        let is_empty =
+            |it: &Section| matches!(&it.content, Content::Log(entries) if entries.is_empty());
+        self.first -= earlier.iter().filter(|it| is_empty(it)).count();
+        self.input.sections.retain(|it| !is_empty(it));
+        self.is_open = false;
         (self.input.count, self.input.is_shortened) = (ENTRIES_MAX / 2, true);
     }
 
@@ -261,6 +301,13 @@ impl Reader<'_> {
             return;
         }
         if let Some((host, command)) = self.host.as_ref().zip(self.command.as_ref()) {
+            // Only these commands have outputs that a host's state keeps line by line.
+            if ["ip", "nft", "ping", "getent", "df"]
+                .iter()
+                .any(|it| command.trim_start().starts_with(it))
+            {
+                self.input.budget.spend_on(line);
+            }
             self.input
                 .states
                 .entry(host.clone())
@@ -307,7 +354,8 @@ impl Reader<'_> {
         {
             self.start(place, Content::Links(links));
         } else if Resources::is_start(line)
-            && !matches!(self.continuable_section(), Some(Content::Resources(_)))
+            // A second summary begins a later output.
+&& !matches!(self.continuable_section(), Some(Content::Resources(it)) if it.quorate.is_none() || !line.contains("Current DC: "))
         {
             self.start(place, Content::Resources(Resources::default()));
         }
@@ -318,22 +366,28 @@ impl Reader<'_> {
             Some(Content::Quorum(quorum)) => quorum.read(line),
             Some(Content::Links(links)) => links.read(line),
             Some(Content::Resources(resources)) => resources.read(line),
-            _ => {}
+            _ => return,
         }
+        self.input.budget.spend_on(line);
     }
 
     /// Handles a line that says where the following lines are from: a prompt, or a remark of `ringwright collect`. Returns false for
     /// any other line.
     fn read_origin(&mut self, place: Place, line: &str) -> bool {
-        if let Some(node) = line.strip_prefix(COLLECTED_FROM).map(str::trim) {
-            self.input.collected.insert(node.to_owned());
+        if let Some(node) = line
+            .strip_prefix(COLLECTED_FROM)
+            .map(|it| safe_name(it.trim()))
+        {
+            self.input.count_host(&node);
+            self.input.collected.insert(node.clone());
             (self.host, self.command, self.is_collected, self.is_open) =
-                (Some(node.to_owned()), None, true, false);
+                (Some(node), None, true, false);
             return true;
         }
         let prompt = match self.host.as_deref().filter(|_| self.is_collected) {
             Some(node) => {
                 if let Some(why) = line.strip_prefix(NOT_REACHED) {
+                    self.input.budget.spend_on(why);
                     self.input
                         .unreached
                         .insert(node.to_owned(), (why.to_owned(), place));
@@ -348,8 +402,10 @@ impl Reader<'_> {
             return false;
         };
         (self.host, self.command, self.is_open) =
-            (host.map(str::to_owned), Some(command.to_owned()), false);
+            (host.map(safe_name), Some(command.to_owned()), false);
         if let Some(host) = &self.host {
+            self.input.count_host(host);
+            self.input.budget.spend_on(line);
             self.input
                 .states
                 .entry(host.clone())
@@ -362,6 +418,7 @@ impl Reader<'_> {
     /// Handles a line that makes sense by itself: a setting, a hardware address or a log message. Returns false if it is none of these.
     fn one_line(&mut self, place: Place, line: &str) -> bool {
         if let Some((key, value)) = tools::parse_cmap_line(line) {
+            self.input.budget.spend_on(line);
             if !matches!(self.continuable_section(), Some(Content::Settings(_))) {
                 self.start(place, Content::Settings(BTreeMap::new()));
             }
@@ -375,6 +432,7 @@ impl Reader<'_> {
             tools::hardware_address(line),
         );
         if neighbour.is_some() || own.is_some() {
+            self.input.budget.spend_on(line);
             if !matches!(self.continuable_section(), Some(Content::Hardware { .. })) {
                 let (own, others) = (BTreeSet::new(), BTreeMap::new());
                 self.start(place, Content::Hardware { own, others });
@@ -395,7 +453,8 @@ impl Reader<'_> {
         let mut parsed = Line::parse(line);
         parsed.at = parsed.at.map(|at| at.after(self.clock));
         self.clock = parsed.at.or(self.clock);
-        parsed.host = parsed.host.filter(|_| !self.is_collected);
+        let host = parsed.host.filter(|_| !self.is_collected).map(safe_name);
+        parsed.host = host.as_deref();
         let found = LogEvent::parse(&parsed);
         let is_event = found
             .iter()
@@ -492,6 +551,10 @@ impl Reader<'_> {
 
     /// Appends an event to the log of the line's host, in a new section if necessary.
     fn append_event(&mut self, place: Place, line: &Line<'_>, mut event: LogEvent) {
+        self.input.count += weight(&event);
+        if self.input.count > ENTRIES_MAX {
+            self.drop_oldest_events();
+        }
         let host = line.host.map(str::to_owned).or_else(|| self.host.clone());
         let is_same =
             self.is_open
@@ -499,15 +562,13 @@ impl Reader<'_> {
                     last.host == host && matches!(last.content, Content::Log(_))
                 });
         if !is_same {
+            self.input.count_host(host.as_deref().unwrap_or_default());
             self.start(place, Content::Log(Vec::new()));
             if let Some(section) = self.input.sections.last_mut() {
                 section.host = host;
             }
         }
-        self.input.count += 1;
-        if self.input.count > ENTRIES_MAX {
-            self.drop_oldest_events();
-        }
+
         let at = line.at.map(|at| at.after(self.clock));
         if let Some(Content::Log(entries)) = self.continuable_section() {
             match event {
@@ -528,6 +589,9 @@ impl Reader<'_> {
 
     /// Begins a new section.
     fn start(&mut self, place: Place, content: Content) {
+        if !matches!(content, Content::Log(_)) {
+            self.input.budget.spend(Budget::SECTION);
+        }
         let host = self.host.clone();
         self.input.sections.push(Section {
             place,

@@ -9,6 +9,7 @@
 //! 2. [`host`] groups the lines by the host that they are about, and corrects differences between the hosts' clocks.
 //! 3. [`case`] combines all hosts, and determines which nodes were lost.
 //! 4. [`incident`] divides a long log into separate incidents.
+//! 5. [`symptom`] establishes what is wrong at the end of the evidence.
 //!
 //! For the report, [`facts`] lists the lines that an answer rests on, and [`story`] tells what came before and after, with the help of
 //! the dictionary of log lines in [`known`].
@@ -39,8 +40,10 @@ pub mod stalls;
 pub mod state;
 pub mod story;
 mod stream;
+pub mod symptom;
 pub mod time;
 pub mod tools;
+pub mod untrusted;
 
 use std::path::PathBuf;
 

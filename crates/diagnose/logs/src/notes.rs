@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::known::{ANY_PROGRAM, KnownMessage, Role, is_alarming};
 use super::line::{Line, Place};
 use super::time::Moment;
+use super::untrusted::safe_name;
 
 /// The maximum number of [`Notes::timed`]. Beyond it, the older half is dropped.
 const TIMED_MAX: usize = 100_000;
@@ -50,6 +51,17 @@ pub struct Note {
 }
 
 impl Note {
+    /// Returns true if a resource manager complains about resources, rather than giving its reason to fence a node.
+    pub fn is_about_resources(&self) -> bool {
+        self.known
+            .filter(|it| it.role == Role::Error)
+            .is_some_and(|it| {
+                it.example.contains(": resources: ")
+                    || it.example.starts_with("pacemaker-schedulerd")
+                        && !it.example.contains("will be fenced")
+            })
+    }
+
     pub fn role(&self) -> Option<Role> {
         self.known.map(|it| it.role)
     }
@@ -121,7 +133,7 @@ impl Notes {
             at: line.at,
             place,
             host: line.host.map(str::to_owned),
-            program: line.program.to_owned(),
+            program: safe_name(line.program),
             known,
             subjects: known.map(|it| it.subjects(whole)).unwrap_or_default(),
             is_event: context.is_event,

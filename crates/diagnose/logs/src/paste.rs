@@ -7,6 +7,8 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
+use super::untrusted::printable;
+
 use super::line::Line;
 use super::time::Moment;
 use super::tools::pattern;
@@ -90,19 +92,6 @@ fn from_json(line: &str) -> Option<String> {
         "{at} {host} {program}[1]: {level}{}",
         text("MESSAGE")?
     ))
-}
-
-/// Replaces the characters that would control a terminal, or change the direction of its text, by spaces.
-pub(crate) fn printable(text: &str) -> Cow<'_, str> {
-    let is_unsafe = |it: char| {
-        it.is_control() && it != '\t'
-            || matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-    };
-    if text.contains(is_unsafe) {
-        text.replace(is_unsafe, " ").into()
-    } else {
-        text.into()
-    }
 }
 
 /// Returns the count and the original line for syslog's `message repeated 27 times: [ … ]`.

@@ -87,6 +87,8 @@ pub struct Stalls {
     pub hosts: BTreeMap<String, HostStalls>,
     /// True if there were too many hosts or stalls to keep.
     pub is_incomplete: bool,
+    /// The number of stalls and spans of all hosts.
+    kept: usize,
 }
 
 impl Stalls {
@@ -111,6 +113,7 @@ impl Stalls {
             .and_then(|it| it.split('.').next())
             .map_or_else(of_file, str::to_lowercase);
         let host = self.hosts.entry(name).or_default();
+        self.kept -= host.stalls.len() + host.spans.len();
         let year = whole
             .split_once('-')
             .and_then(|(year, _)| year.parse::<u16>().ok());
@@ -140,6 +143,8 @@ impl Stalls {
                 });
             }
         }
-        self.is_incomplete = host.stalls.len().max(self.hosts.len()) > KEPT_MAX;
+        self.kept += host.stalls.len() + host.spans.len();
+        self.is_incomplete =
+            host.stalls.len().max(self.hosts.len()) > KEPT_MAX || self.kept > 32 * KEPT_MAX;
     }
 }

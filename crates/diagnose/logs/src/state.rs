@@ -12,6 +12,7 @@ use regex::Regex;
 use super::firewall::Firewall;
 use super::line::Place;
 use super::tools::pattern;
+use super::untrusted::safe_name;
 
 /// The line that `ringwright collect` writes instead of the output of a command that it had to stop.
 const TIMED_OUT: &str = "# no answer in time";
@@ -153,7 +154,7 @@ impl HostState {
             [_, name, flags, "mtu", mtu, ..] if flags.starts_with('<') => {
                 let has = |flag: &str| flags.split(['<', ',', '>']).any(|it| it == flag);
                 self.interfaces.push(Interface {
-                    name: name.split(['@', ':']).next().unwrap_or_default().to_owned(),
+                    name: safe_name(name.split(['@', ':']).next().unwrap_or_default()),
                     is_up: has("UP"),
                     has_carrier: !has("NO-CARRIER"),
                     mtu: mtu.parse().unwrap_or(0),

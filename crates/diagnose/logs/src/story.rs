@@ -12,13 +12,17 @@ use super::event::LogEvent;
 use super::host::HostEvidence;
 use super::known::Role;
 use super::notes::NoteKind;
+use super::symptom::{Layer, Symptom};
 use super::time::Moment;
+use super::untrusted::printable;
 
 /// The maximum width of the output in columns.
 const WIDTH: usize = 80;
 
 /// The maximum number of steps in the timeline without `-v`.
 const CHAIN_MAX: usize = 12;
+
+const HEALTHY: &str = "All nodes are in one ring with quorum.";
 
 /// One row of a list.
 #[derive(Debug, Serialize)]
@@ -31,7 +35,16 @@ pub struct Item {
 
 /// The lists that are printed below an answer. They are also part of the JSON output.
 #[derive(Debug, Default, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Story {
+    /// What is wrong now.
+    pub symptoms: Vec<Symptom>,
+    /// True if `ringwright collect` has gathered the evidence.
+    #[serde(skip)]
+    pub is_collected: bool,
+    /// The number of different warnings.
+    #[serde(skip)]
+    warnings: usize,
     /// When the explained incident began, if there are others.
     pub incident: Option<String>,
     /// The other incidents, each with its time and a summary.
@@ -54,8 +67,8 @@ pub struct Story {
     /// True if several different warnings have one meaning, so that `lines` alone would hide some of them.
     #[serde(skip)]
     has_similar_warnings: bool,
-    /// One row that says that the cluster has recovered, if `ringwright collect` has found it healthy after an incident.
-    recovery: Vec<Item>,
+    /// Says that the ring is well, if `ringwright collect` has found it so.
+    recovery: Option<String>,
     /// The warnings that the dictionary doesn't know.
     unknown: Vec<Item>,
     /// What the evidence shows as a whole, for the case that no cause is found.
@@ -110,7 +123,18 @@ fn timeline(case: &Case) -> Vec<Item> {
         .notes
         .timed
         .iter()
-        .filter(|note| !note.is_event && is_since(note.at, 120.0));
+        // A failed resource can follow from the ring's problem, but can't lead to it.
+        .filter(|note| {
+            !note.is_event
+                && is_since(
+                    note.at,
+                    if note.is_about_resources() {
+                        0.0
+                    } else {
+                        120.0
+                    },
+                )
+        });
     let notes = notes.filter_map(|note| {
         Some((
             note.at,
@@ -148,17 +172,14 @@ fn is_healthy(case: &Case) -> bool {
     case.is_collected && case.is_healed() && case.hosts.iter().all(has_quorum)
 }
 
-/// Returns the row that says that the last loss of a node is over, and when it happened.
-fn recovery(case: &Case) -> Option<Item> {
-    let lost = case.outage.as_ref().filter(|_| is_healthy(case))?.at?;
-    let text = format!(
-        "All nodes are in one ring with quorum. A node last left it on {}.",
-        lost.dated()
-    );
-    Some(Item {
-        lead: "whole".into(),
-        text,
-    })
+/// Says that the ring is whole, if it is, and when it last lost a node.
+fn recovery(case: &Case) -> Option<String> {
+    let lost = case
+        .outage
+        .as_ref()
+        .and_then(|it| it.at)
+        .map(|at| format!(" A node last left it on {}.", at.dated()));
+    is_healthy(case).then(|| format!("{HEALTHY}{}", lost.unwrap_or_default()))
 }
 
 /// Returns the message for the user if no cause is found. It never calls a cluster healthy just because an excerpt shows nothing.
@@ -171,8 +192,7 @@ fn summary(case: &Case) -> &'static str {
         .peekable();
     let has_warnings = warnings.peek().is_some();
     match (is_healthy(case), has_warnings) {
-        (true, true) => "All nodes are in one ring with quorum now. The logs have these warnings.",
-        (true, false) => "All nodes are in one ring with quorum, and the logs have no warnings.",
+        (true, _) => HEALTHY,
         (false, true) if warnings.all(|it| it.last.role() >= Some(Role::Minor)) => {
             "These files have warnings that are usually harmless, and don't show a cause."
         }
@@ -192,7 +212,9 @@ impl Story {
             chain: timeline(case),
             is_long,
             summary: summary(case),
-            recovery: Vec::from_iter(recovery(case)),
+            recovery: recovery(case),
+            is_collected: case.is_collected,
+            warnings: case.notes.kinds.values().filter(|it| it.is_warning).count(),
             ..Self::default()
         };
         let mut kinds: Vec<_> = case.notes.kinds.values().collect();
@@ -276,6 +298,20 @@ impl Story {
         self.summary
     }
 
+    /// Describes the present state, if the evidence shows it. Without an answer, [`Story::without_cause`] already says that all is well.
+    pub fn now(&self, has_answer: bool) -> Option<String> {
+        let recovery = self
+            .recovery
+            .as_ref()
+            .filter(|_| has_answer && self.symptoms.iter().all(|it| it.is_minor));
+        let sentences: Vec<&str> = recovery
+            .into_iter()
+            .chain(self.symptoms.iter().map(|it| &it.text))
+            .map(String::as_str)
+            .collect();
+        (!sentences.is_empty()).then(|| sentences.join(" "))
+    }
+
     /// Returns the part of the timeline that is shown.
     fn shown_chain(&self, verbose: bool) -> &[Item] {
         match self.chain.len() {
@@ -287,7 +323,7 @@ impl Story {
 
     /// Returns the lists to show, with their headings. Every warning is in one of them: below an answer as it was logged, and with its
     /// meaning if there is no answer or on request.
-    pub fn lists(&self, has_answer: bool, verbose: bool) -> Vec<(String, &[Item])> {
+    pub fn lists(&self, has_answer: bool, verbose: bool) -> [(String, &[Item]); 5] {
         let far = if self.is_at_another_time {
             "Nothing happened on the day that you asked for.\n"
         } else {
@@ -299,12 +335,8 @@ impl Story {
             String::new()
         };
         let incident = self.incident.as_deref().unwrap_or_default();
-        let all = [
+        [
             ("How it went".into(), self.shown_chain(verbose)),
-            (
-                "The cluster now".into(),
-                if has_answer { &self.recovery[..] } else { &[] },
-            ),
             (
                 "Warnings in these files".into(),
                 if has_answer || self.has_similar_warnings {
@@ -329,35 +361,88 @@ impl Story {
                 format!("{far}That was at {incident}. `--at TIME` explains the others{more}"),
                 &self.other_incidents[..],
             ),
-        ];
-        all.into_iter()
-            .filter(|(_, items)| !items.is_empty())
-            .collect()
+        ]
     }
 
+    /// Writes all lists.
     pub fn write(&self, out: &mut dyn Write, has_answer: bool, verbose: bool) -> io::Result<()> {
-        for (heading, items) in self.lists(has_answer, verbose) {
-            writeln!(out, "\n{heading}:")?;
-            let indent = items
-                .iter()
-                .map(|it| it.lead.chars().count())
-                .max()
-                .unwrap_or(0)
-                .min(24)
-                + 2;
-            for Item { lead, text } in items {
-                let lines = text
-                    .lines()
-                    .map(|line| wrapped(line, width(WIDTH).saturating_sub(indent)));
-                let text = lines.collect::<Vec<_>>().join("\n");
-                writeln!(
-                    out,
-                    "{lead:<0$}  {1}",
-                    indent - 2,
-                    text.replace('\n', &format!("\n{:indent$}", ""))
-                )?;
+        self.lists(has_answer, verbose)
+            .iter()
+            .try_for_each(|list| write!(out, "{}", rendered(list, usize::MAX)))
+    }
+
+    /// Writes as much as fits into `room` lines, and counts the warnings.
+    pub fn write_briefly(
+        &self,
+        out: &mut dyn Write,
+        has_answer: bool,
+        room: usize,
+    ) -> io::Result<()> {
+        let [timeline, _, meanings, unknown, incidents] = self.lists(has_answer, false);
+        let footer = match self.warnings {
+            0 => String::new(),
+            1 => "\nThe files have 1 kind of warning: `--all` lists it.\n".into(),
+            count => format!("\nThe files have {count} kinds of warnings: `--all` lists them.\n"),
+        };
+        let room = room.saturating_sub(footer.lines().count());
+        let incidents = rendered(&incidents, (room / 2).max(room.min(5)));
+        let mut room = room - incidents.lines().count();
+        let lists = match (has_answer, self.is_collected) {
+            // The ring works, so its last incident has nothing to do with the answer.
+            (true, _)
+                if self
+                    .symptoms
+                    .first()
+                    .is_some_and(|it| it.layer == Layer::Resources && !it.is_minor) =>
+            {
+                Vec::new()
             }
+            (true, _) => vec![timeline],
+            // Somebody who pastes a few lines wants to know what they mean.
+            (false, false) => vec![meanings, unknown, timeline],
+            (false, true) => Vec::new(),
+        };
+        for list in &lists {
+            let text = rendered(list, room);
+            room -= text.lines().count();
+            write!(out, "{text}")?;
         }
-        Ok(())
+        write!(out, "{incidents}{footer}")
+    }
+}
+
+/// Formats an empty line, a heading and as many rows as fit into `room` lines. Returns an empty text if that would be no row.
+fn rendered((heading, items): &(String, &[Item]), room: usize) -> String {
+    let indent = items
+        .iter()
+        .map(|it| it.lead.chars().count())
+        .max()
+        .unwrap_or(0)
+        .min(24)
+        + 2;
+    let (mut rows, mut count, mut lines) = (String::new(), 0, 1 + heading.lines().count());
+    for Item { lead, text } in *items {
+        let columns =
+            width(WIDTH).saturating_sub(indent.max(lead.chars().count() + 2).min(WIDTH / 2));
+        let text: Vec<_> = text
+            .lines()
+            .map(|line| wrapped(&printable(line), columns))
+            .collect();
+        let row = format!(
+            "{lead:<0$}  {1}\n",
+            indent - 2,
+            text.join("\n").replace('\n', &format!("\n{:indent$}", ""))
+        );
+        lines += row.lines().count();
+        if lines > room {
+            break;
+        }
+        rows += &row;
+        count += 1;
+    }
+    match items.len() {
+        _ if count == 0 => rows,
+        all if count < all => format!("\n{heading} ({count} of {all}):\n{rows}"),
+        _ => format!("\n{heading}:\n{rows}"),
     }
 }

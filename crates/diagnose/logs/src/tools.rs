@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use super::time::Moment;
+use super::untrusted::safe_name;
 
 /// A daemon that tools connect to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,10 +145,10 @@ impl Quorum {
                         self.device = Some((votes, most.unwrap_or(votes)));
                     }
                     (Some(id), name) => {
-                        self.members.insert(id, name.to_owned());
+                        self.members.insert(id, safe_name(name));
                         if note == "local" {
                             self.is_device_dead = line.contains(" NA,");
-                            (self.node, self.name) = (Some(id), Some(name.to_owned()));
+                            (self.node, self.name) = (Some(id), Some(safe_name(name)));
                         }
                     }
                     _ => {}
@@ -292,7 +293,7 @@ impl Links {
             self.link = found[1].parse().unwrap_or(0);
         } else if let (Some(found), Some(node)) = (ADDRESS.captures(line), self.node) {
             if self.is_knet {
-                self.addresses.insert(found[1].to_owned(), node);
+                self.addresses.insert(safe_name(&found[1]), node);
             }
         } else if let Some(found) = STATE.captures(line) {
             let node = found[1].parse().unwrap_or(0);
@@ -311,7 +312,7 @@ impl Links {
             // `cfgtool -n` names the others only.
             (self.names_self, self.omits) = (true, true);
         } else if let (Some(found), Some(peer)) = (PATH.captures(line), self.peer) {
-            self.addresses.insert(found[2].to_owned(), peer);
+            self.addresses.insert(safe_name(&found[2]), peer);
             self.works.insert(
                 (peer, found[1].parse().unwrap_or(0)),
                 found.get(3).is_some(),
@@ -320,21 +321,34 @@ impl Links {
     }
 }
 
-/// The output of `crm_mon -1` or `pcs status`.
+/// The output of `crm_mon -1`, `pcs status` or `ringwright status`.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Resources {
     /// Whether the partition has quorum, if the output says so.
     pub quorate: Option<bool>,
     /// The names of the nodes that are online.
     pub online: BTreeSet<String>,
+    /// The online nodes that are on standby.
+    pub standby: BTreeSet<String>,
     /// The names of the nodes that are offline.
     pub offline: BTreeSet<String>,
     /// Offline nodes that may still run something, as they were not fenced.
     pub unclean: BTreeSet<String>,
     /// Where each resource runs.
     pub runs: BTreeMap<String, BTreeSet<String>>,
-    /// The resources that are stopped.
+    /// The resources that are stopped or have failed. A clone only counts if none of its instances runs.
     pub stopped: BTreeSet<String>,
+    /// The stopped resources that an operator has disabled.
+    pub disabled: BTreeSet<String>,
+    /// Why a resource doesn't run, as `ringwright status` says below the resource.
+    pub reasons: BTreeMap<String, String>,
+    /// True if the output is from `ringwright status`.
+    pub is_ringwright: bool,
+    /// The resource that the following lines describe.
+    subject: Option<String>,
+    /// True within ringwright's list of the nodes that wait to be fenced.
+    lists_unfenced: bool,
     /// The failed actions that are listed.
     pub failures: Vec<FailedAction>,
     /// True if fencing is enabled, but no fence device is configured.
@@ -344,6 +358,9 @@ pub struct Resources {
     /// True if Pacemaker's daemons haven't elected a coordinator (DC) yet.
     pub lacks_coordinator: bool,
 }
+
+/// The heading under which `ringwright status` lists the unclean nodes.
+const UNFENCED: &str = "Waiting to be fenced:";
 
 /// An action of a resource that failed.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -373,63 +390,119 @@ impl Resources {
             || PART.is_match(line)
     }
 
+    /// Handles a line of the list of resources. Returns false for any other line.
+    fn read_resource(&mut self, line: &str) -> bool {
+        static PRIMITIVE: LazyLock<Regex> =
+            LazyLock::new(|| pattern(r"^\s*(?:\* )?(\S+)\s+\([\w:.@-]+\):\s+(\w+) ?(\S*)"));
+        static CLONE: LazyLock<Regex> =
+            LazyLock::new(|| pattern(r"^\s*(?:\* )?(?:Clone|Master/Slave) Set: \S+ \[(\S+)\]"));
+        static INSTANCES: LazyLock<Regex> =
+            LazyLock::new(|| pattern(r"^\s+(?:\* )?(\w+)(?: \(\w+\))?: \[ (.*) \]"));
+        let (name, role, nodes) = if let Some(found) = CLONE.captures(line) {
+            self.subject = Some(safe_name(&found[1]));
+            return true;
+        } else if let Some(found) = PRIMITIVE.captures(line).filter(|it| &it[1] != "Node") {
+            let (_, [name, role, node]) = found.extract();
+            (self.subject.insert(safe_name(name)).clone(), role, node)
+        } else if let Some((name, found)) = self
+            .subject
+            .as_ref()
+            .zip(INSTANCES.captures(line))
+            .filter(|(_, it)| !["Online", "OFFLINE"].contains(&&it[1]))
+        {
+            let (_, [role, nodes]) = found.extract();
+            (name.clone(), role, nodes)
+        } else {
+            self.subject
+                .take_if(|_| !self.is_ringwright || !line.starts_with("    "));
+            self.reasons
+                .extend(self.subject.clone().map(|it| (it, line.trim().to_owned())));
+            return self.subject.is_some();
+        };
+        match role.trim_end_matches('s') {
+            "Started" | "Master" | "Promoted" | "Slave" | "Unpromoted" => {
+                self.stopped.remove(&name);
+                self.runs
+                    .entry(name)
+                    .or_default()
+                    .extend(nodes.split_whitespace().map(safe_name));
+            }
+            "Stopped" | "FAILED" if !self.runs.contains_key(&name) => {
+                self.disabled
+                    .extend(line.contains("disabled").then(|| name.clone()));
+                self.stopped.insert(name);
+            }
+            _ => {}
+        }
+        true
+    }
+
     pub fn read(&mut self, line: &str) {
         static NODES: LazyLock<Regex> =
             LazyLock::new(|| pattern(r"^\s*(?:\* )?(Online|OFFLINE): \[ (.*) \]"));
         static NODE: LazyLock<Regex> =
             LazyLock::new(|| pattern(r"^\s*(?:\* )?Node (?:List: )?(\S+?)(?: \(\d+\))?: (.*)"));
-        static RUNS: LazyLock<Regex> = LazyLock::new(|| {
-            pattern(
-                r"^\s*(?:\* )?(\S+)\s+\([\w:.-]+\):\s+(?:Started|Master|Promoted|Slave|Unpromoted) (\S+)",
-            )
-        });
+
         static FAILED: LazyLock<Regex> = LazyLock::new(|| {
             pattern(
-                r"^\s*\* (\S+?)(?:_(\w+?)_\d+| (?:\S+-interval )?(\w+)) on (\S+) (?:returned )?(?:'([^']+)'(?:.*exitreason='([^']+)'| \(([^)]+)\) at)?|could not be executed \(([^)]+)\))",
+                r"^\s*(?:\* | )(\S+?)(?:[_ ](migrate_to|migrate_from|[a-z]+)_\d+| (?:\S+-interval )?(\w+)) on (\S+) (?:returned )?(?:'([^']+)'(?:.*reason='([^']+)'| \(([^)]+)\) at)?|could not be executed \(([^)]+)\))",
             )
         });
-        static STOPPED: LazyLock<Regex> =
-            LazyLock::new(|| pattern(r"^\s*(?:\* )?(\S+)\s+\([\w:.-]+\):\s+Stopped"));
+        if self.read_resource(line) {
+            return;
+        }
         if let Some(found) = FAILED.captures(line) {
             let part = |group: usize| found.get(group).map(|part| part.as_str());
             let answer = part(5).or_else(|| part(8)).unwrap_or_default();
             let reason = part(6).or_else(|| part(7));
             self.failures.push(FailedAction {
-                resource: found[1].to_owned(),
+                resource: safe_name(&found[1]),
                 action: part(2).or_else(|| part(3)).unwrap_or_default().to_owned(),
-                node: found[4].to_owned(),
+                node: safe_name(&found[4]),
                 answer: reason
                     .map_or_else(|| answer.to_owned(), |reason| format!("{answer}: {reason}")),
             });
-        } else if let Some(found) = STOPPED.captures(line) {
-            self.stopped.insert(found[1].to_owned());
-        } else if line.contains("No stonith devices and stonith-enabled is not false") {
+        } else if line.starts_with("Stack: ringwright") {
+            self.is_ringwright = true;
+        } else if self.is_ringwright
+            && !line.starts_with(' ')
+            && line.contains(':')
+            && (self.lists_unfenced || line == UNFENCED)
+        {
+            self.lists_unfenced = line == UNFENCED;
+        } else if self.lists_unfenced {
+            self.unclean
+                .extend(line.split_once(':').map(|it| safe_name(it.0.trim())));
+        } else if line.contains("No stonith devices and") || line.contains("No fencing devices and")
+        {
             self.lacks_device = true;
         } else if line.contains("Resource management is DISABLED") {
             self.is_idle = true;
         } else if line.contains("Current DC: NONE") {
             self.lacks_coordinator = true;
         } else if let Some(found) = NODES.captures(line) {
-            let nodes = found[2].split_whitespace().map(str::to_owned);
+            let nodes = found[2].split_whitespace().map(safe_name);
             if &found[1] == "Online" {
                 self.online.extend(nodes);
             } else {
                 self.offline.extend(nodes);
             }
-        } else if let Some(found) = RUNS.captures(line) {
-            let nodes = self.runs.entry(found[1].to_owned()).or_default();
-            nodes.insert(found[2].to_owned());
         } else if let Some(found) = NODE.captures(line) {
             let is_away = found[2].to_lowercase().contains("offline");
             if is_away && found[2].contains("UNCLEAN") {
-                self.unclean.insert(found[1].to_owned());
+                self.unclean.insert(safe_name(&found[1]));
             }
+            self.standby.extend(
+                found[2]
+                    .starts_with("standby")
+                    .then(|| safe_name(&found[1])),
+            );
             let nodes = if is_away {
                 &mut self.offline
             } else {
                 &mut self.online
             };
-            nodes.insert(found[1].to_owned());
+            nodes.insert(safe_name(&found[1]));
         } else if line.contains("partition with quorum") {
             self.quorate = Some(true);
         } else if line.contains("partition WITHOUT quorum") {
@@ -442,7 +515,12 @@ impl Resources {
 pub fn parse_cmap_line(line: &str) -> Option<(String, String)> {
     static SETTING: LazyLock<Regex> = LazyLock::new(|| pattern(r"^([\w.-]+) \(\w+\) = (.*)$"));
     let found = SETTING.captures(line.trim_end())?;
-    Some((found[1].to_owned(), found[2].to_owned()))
+    let value = if found[1].starts_with("nodelist.") {
+        safe_name(&found[2])
+    } else {
+        found[2].to_owned()
+    };
+    Some((found[1].to_owned(), value))
 }
 
 /// Parses a line of `ip neigh`: an address, and the hardware address that the host sends to.

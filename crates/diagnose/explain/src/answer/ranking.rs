@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Answer, Confidence};
 use crate::claim::{Claim, Kind, Support};
+use crate::logs::untrusted::printable;
 
 /// Commands that can destroy data if the diagnosis is wrong, each with the warning that goes with it.
 const DANGEROUS: [(&str, &str); 4] = [
@@ -48,7 +49,16 @@ impl Coverage {
 }
 
 /// Rates one claim.
-pub(crate) fn rate(kind: Kind, claim: Claim, coverage: Coverage) -> Answer {
+pub(crate) fn rate(kind: Kind, mut claim: Claim, coverage: Coverage) -> Answer {
+    for text in [
+        &mut claim.cause,
+        &mut claim.check,
+        &mut claim.remedy,
+        &mut claim.why,
+        &mut claim.more,
+    ] {
+        *text = printable(text).into_owned();
+    }
     let support = coverage.qualify(claim.support);
     let confidence = match (support, kind, coverage) {
         // A symptom may be proven, but it has several possible causes.

@@ -4,6 +4,7 @@
 //! [`CATALOGUE`]. The module `report` calls [`in_logs`], [`faults`] and [`judges`].
 
 mod logs;
+mod scope;
 mod splits;
 
 use ringwright_config::lint::ClusterConfigs;
@@ -13,7 +14,10 @@ use self::logs::{
     addresses, device, exchanged, files, filters, flaps, lines, links, network, owner, packets,
     path, pings, process, quorum, resources, settings, split, twin, weigh,
 };
-use crate::answer::{self, Answer, Coverage};
+use self::scope::{
+    ANYTHING, HOST, LINKS, LOSS, MACHINE, NETWORK, RESOURCES, RING, SIDES, Scope, VOTES,
+};
+use crate::answer::{Answer, Coverage};
 use crate::cause::Cause;
 use crate::claim::Kind::{Fault, Reason, Symptom, Weighed};
 use crate::claim::{Claim, Kind};
@@ -21,6 +25,7 @@ use crate::evidence::judge::Judge;
 use crate::logs::case::Case;
 use crate::logs::incident::{self, Incident};
 use crate::logs::story::Item;
+use crate::logs::symptom::{self, Layer};
 use crate::logs::time::RequestedTime;
 use crate::logs::{Facts, Input};
 use crate::simulate;
@@ -28,11 +33,11 @@ use crate::simulate;
 /// A row of the catalogue: a cause, and the way in which it is detected.
 enum Row {
     /// A rule that looks for one cause in logs and the output of tools.
-    Log(Kind, fn(&Case) -> Option<Claim>),
+    Log(Scope, Kind, fn(&Case) -> Option<Claim>),
     /// A rule that may find several causes there.
-    Several(Kind, fn(&Case) -> Vec<Claim>),
+    Several(Scope, Kind, fn(&Case) -> Vec<Claim>),
     /// A rule that describes a symptom, and only runs if no rule before it has found anything.
-    LastResort(fn(&Case) -> Option<Claim>),
+    LastResort(Scope, fn(&Case) -> Option<Claim>),
     /// The errors that `ringwright check` finds in the nodes' files. They name no node, so the rules that do come first.
     Files,
     /// A cause that is simulated, and that a capture or a journal may also show.
@@ -44,96 +49,100 @@ enum Row {
 pub(crate) struct OtherClaims {
     /// The differences between the nodes' files.
     pub(crate) of_files: Vec<Claim>,
+    /// The errors in the files that concern the quorum.
+    pub(crate) quorum_errors: Vec<Claim>,
     /// The causes that a capture or a journal supports.
     pub(crate) of_recording: Vec<Claim>,
 }
 
 /// All causes. Claims with the same support keep this order, so a root cause must come before its consequences.
 const CATALOGUE: &[Row] = &[
-    Log(Reason, settings::differing_setting),
-    Log(Reason, addresses::wrong_address),
-    Log(Reason, addresses::address_on_two_nodes),
-    Several(Reason, addresses::no_usable_interface),
-    Several(Reason, filters::blocks_all_links),
-    Log(Reason, process::frozen),
-    Log(Reason, settings::not_reloaded),
-    Log(Reason, files::outdated_config_version),
-    Log(Reason, packets::other_version),
-    Log(Reason, packets::unreadable_packets),
-    Log(Reason, exchanged::rejected_for_swapped_links),
-    Log(Reason, packets::other_sender),
-    Log(Reason, twin::in_two_rings),
-    Log(Reason, packets::other_port),
-    Log(Reason, packets::port_taken),
-    Log(Fault, split::two_node),
-    Log(Reason, split::two_clusters),
-    Log(Fault, split::both_quorate),
-    Log(Fault, split::quorate_alone),
-    Log(Reason, split::too_few_expected),
-    Log(Fault, quorum::excess_votes),
-    Log(Fault, device::device_fails),
-    Log(Fault, quorum::idle_device),
-    Log(Fault, quorum::idle_two_node),
-    Log(Fault, device::no_vote),
-    Log(Reason, files::removed),
-    Log(Reason, files::unlisted),
-    Log(Reason, exchanged::swapped_links),
-    Log(Fault, files::other_votes),
-    Log(Reason, process::died),
-    Log(Reason, owner::second_owner),
-    Log(Reason, twin::repeatedly_replaced),
-    Several(Reason, lines::reported_faults),
-    Several(Fault, addresses::unusable_interface),
-    Several(Fault, filters::blocks_one_link),
-    Log(Reason, pings::long_pings_lost),
-    Log(Reason, pings::some_pings_lost),
-    Log(Reason, pings::all_pings_lost),
-    Log(Reason, network::interface_gone),
-    Log(Reason, network::unused_link),
-    Log(Reason, path::no_link_between),
-    Log(Reason, path::no_path),
-    Log(Reason, process::stopped),
-    Log(Fault, files::reload_refused),
-    Log(Reason, process::does_not_start),
+    Log(RING, Reason, settings::differing_setting),
+    Log(NETWORK, Reason, addresses::wrong_address),
+    Log(NETWORK, Reason, addresses::address_on_two_nodes),
+    Several(NETWORK, Reason, addresses::no_usable_interface),
+    Several(NETWORK, Reason, filters::blocks_all_links),
+    Log(HOST, Reason, process::frozen),
+    Log(RING, Reason, settings::not_reloaded),
+    Log(RING, Reason, files::outdated_config_version),
+    Log(RING, Reason, packets::other_version),
+    Log(RING, Reason, packets::unreadable_packets),
+    Log(NETWORK, Reason, exchanged::rejected_for_swapped_links),
+    Log(NETWORK, Reason, packets::other_sender),
+    Log(NETWORK, Reason, twin::in_two_rings),
+    Log(NETWORK, Reason, packets::other_port),
+    Log(HOST, Reason, packets::port_taken),
+    Log(SIDES, Fault, split::two_node),
+    Log(RING, Reason, split::two_clusters),
+    Log(SIDES, Fault, split::both_quorate),
+    Log(SIDES, Fault, split::quorate_alone),
+    Log(SIDES, Reason, split::too_few_expected),
+    Log(VOTES, Fault, quorum::excess_votes),
+    Log(VOTES, Fault, device::device_fails),
+    Log(VOTES, Fault, quorum::idle_device),
+    Log(VOTES, Fault, quorum::idle_two_node),
+    Log(VOTES, Fault, device::no_vote),
+    Log(RING, Reason, files::removed),
+    Log(RING, Reason, files::unlisted),
+    Log(NETWORK, Reason, exchanged::swapped_links),
+    Log(VOTES, Fault, files::other_votes),
+    Log(HOST, Reason, process::died),
+    Log(NETWORK, Reason, owner::second_owner),
+    Log(NETWORK, Reason, twin::repeatedly_replaced),
+    Several(MACHINE, Reason, lines::reported_faults),
+    Several(LINKS, Fault, addresses::unusable_interface),
+    Several(LINKS, Fault, filters::blocks_one_link),
+    Log(NETWORK, Reason, pings::long_pings_lost),
+    Log(NETWORK, Reason, pings::some_pings_lost),
+    Log(NETWORK, Reason, pings::all_pings_lost),
+    Log(HOST, Reason, network::interface_gone),
+    Log(NETWORK, Reason, network::unused_link),
+    Log(NETWORK, Reason, path::no_link_between),
+    Log(NETWORK, Reason, path::no_path),
+    Log(HOST, Reason, process::stopped),
+    Log(NETWORK, Fault, files::reload_refused),
+    Log(HOST, Reason, process::does_not_start),
     Files,
-    Log(Fault, process::exited),
-    Log(Reason, owner::loopback),
-    Log(Symptom, process::never_started),
-    Log(Symptom, pings::unreachable_nodes),
-    Log(Symptom, device::device_chose_side),
-    Log(Symptom, network::partition),
-    Log(Symptom, exchanged::own_links),
-    Log(Symptom, network::never_there),
-    Log(Fault, flaps::link_was_down),
-    Several(Weighed, weigh::best_ring_answer),
-    Log(Fault, lines::reset),
-    Log(Fault, network::one_link),
-    Log(Fault, flaps::unstable_link),
-    Log(Symptom, quorum::waits_for_all),
-    Log(Symptom, network::never_heard),
-    Log(Symptom, exchanged::links_of_another),
-    Log(Symptom, process::not_running),
-    Log(Fault, process::no_pacemaker),
-    Log(Symptom, resources::lost_each_other),
-    Log(Symptom, quorum::too_few_votes),
-    Log(Symptom, quorum::missing_votes),
-    Log(Fault, resources::no_fence_device),
-    Log(Symptom, resources::no_coordinator),
-    Log(Symptom, resources::unfenced),
-    Log(Fault, resources::agent_fails),
-    Log(Fault, resources::maintenance),
-    Log(Symptom, resources::offline),
-    Log(Symptom, network::isolated),
-    Log(Symptom, network::lists_nobody),
-    Log(Fault, process::no_space),
-    Log(Fault, process::runs_already),
-    Log(Symptom, process::does_not_answer),
-    Log(Fault, lines::reported_error),
-    Log(Symptom, process::restarted),
-    Several(Fault, lines::reported_suspicions),
-    LastResort(network::disconnected),
-    LastResort(quorum::no_quorum),
-    LastResort(lines::reported_symptom),
+    Log(HOST, Fault, process::exited),
+    Log(HOST, Reason, owner::loopback),
+    Log(RING, Symptom, process::never_started),
+    Log(RING, Symptom, pings::unreachable_nodes),
+    Log(SIDES, Symptom, device::device_chose_side),
+    Log(RING, Symptom, network::partition),
+    Log(NETWORK, Symptom, exchanged::own_links),
+    Log(RING, Symptom, network::never_there),
+    Log(LINKS, Fault, flaps::link_was_down),
+    Several(NETWORK, Weighed, weigh::best_ring_answer),
+    Log(HOST, Fault, lines::reset),
+    Log(LINKS, Fault, network::one_link),
+    Log(NETWORK, Fault, flaps::unstable_link),
+    Log(SIDES, Symptom, quorum::waits_for_all),
+    Log(RING, Symptom, network::never_heard),
+    Log(RING, Symptom, exchanged::links_of_another),
+    Log(RING, Symptom, process::not_running),
+    Log(RESOURCES, Fault, process::no_pacemaker),
+    Log(RING, Symptom, resources::lost_each_other),
+    Log(SIDES, Symptom, quorum::too_few_votes),
+    Log(SIDES, Symptom, quorum::missing_votes),
+    Log(RESOURCES, Fault, resources::no_fence_device),
+    Log(RESOURCES, Symptom, resources::no_coordinator),
+    Log(LOSS, Symptom, resources::unfenced),
+    Log(RESOURCES, Fault, resources::agent_fails),
+    Log(RESOURCES, Fault, resources::maintenance),
+    Log(RESOURCES, Fault, resources::has_no_place),
+    Log(RING, Symptom, resources::offline),
+    Log(RING, Symptom, network::isolated),
+    Log(RING, Symptom, network::lists_nobody),
+    Log(ANYTHING, Fault, process::no_space),
+    Log(HOST, Fault, process::runs_already),
+    Log(RING, Symptom, process::does_not_answer),
+    Log(ANYTHING, Fault, lines::reported_error),
+    Log(RESOURCES, Fault, lines::reported_scheduler_error),
+    Log(HOST, Symptom, process::restarted),
+    Several(MACHINE, Fault, lines::reported_suspicions),
+    LastResort(RING, network::disconnected),
+    LastResort(SIDES, quorum::no_quorum),
+    LastResort(ANYTHING, lines::reported_symptom),
     Split(splits::interface_gap::SPLIT),
     Split(splits::late_address::SPLIT),
     Split(splits::second_owner::SPLIT),
@@ -150,7 +159,7 @@ const CATALOGUE: &[Row] = &[
 fn splits() -> impl Iterator<Item = &'static splits::SplitCause> {
     CATALOGUE.iter().filter_map(|row| match row {
         Split(split) => Some(split),
-        Log(..) | Several(..) | LastResort(_) | Files => None,
+        Log(..) | Several(..) | LastResort(..) | Files => None,
     })
 }
 
@@ -178,7 +187,7 @@ const INCIDENTS_MAX: usize = 12;
 /// nothing is wrong.
 ///
 /// `cluster` holds the corosync.conf files, if there are any. If the logs contain several incidents, this explains the one nearest to
-/// `asked`, or by default the latest.
+/// `asked`, or by default the incident that still lasts, or else the latest.
 pub(crate) fn in_logs(
     input: Input,
     cluster: &ClusterConfigs,
@@ -187,12 +196,25 @@ pub(crate) fn in_logs(
 ) -> (Vec<Answer>, Facts) {
     let all = Case::new(input, cluster);
     let incidents = incident::split(&all);
-    let Some(chosen) = incident::choose(&incidents, asked).filter(|_| incidents.len() > 1) else {
-        return (in_case(&all, other_claims), Facts::new(&all));
+    let is_lasting = symptom::present(&all)
+        .iter()
+        .any(|it| matches!(it.layer, Layer::Members | Layer::Links));
+    let lasting =
+        incident::lasting_loss(&all, &incidents).filter(|_| asked.is_none() && is_lasting);
+    let nearest = || {
+        incident::choose(&incidents, asked)
+            .filter(|_| incidents.len() > 1)
+            .map(|it| (it, incidents[it]))
+    };
+    let Some((chosen, incident)) = lasting.or_else(nearest) else {
+        return with_facts(&all, true, other_claims);
     };
     let is_current = asked.is_none() || chosen + 1 == incidents.len();
-    let case = all.during(&incidents[chosen], is_current);
-    let mut facts = Facts::new(&case);
+    let (answers, mut facts) = with_facts(
+        &all.during(&incident, is_current),
+        asked.is_none(),
+        other_claims,
+    );
     let others = incidents
         .iter()
         .enumerate()
@@ -206,7 +228,7 @@ pub(crate) fn in_logs(
     others.sort_by_key(|(index, _)| std::cmp::Reverse(*index));
     facts.story.is_at_another_time = asked.is_some_and(|it| incidents[chosen].distance(it) > NEAR);
     let line = |(_, it): (usize, &Incident)| {
-        let first = in_case(&all.during(it, false), &OtherClaims::default())
+        let first = in_case(&all.during(it, false), &[], &OtherClaims::default())
             .into_iter()
             .next();
         Item {
@@ -214,35 +236,48 @@ pub(crate) fn in_logs(
             text: first.map_or_else(|| "Slight trouble; no node was lost.".into(), |it| it.cause),
         }
     };
-    facts.story.incident = Some(incidents[chosen].begins.dated());
+    facts.story.incident = (incidents.len() > 1).then(|| incident.begins.dated());
     facts.story.other_incidents = others.into_iter().map(line).collect();
-    (in_case(&case, other_claims), facts)
+    (answers, facts)
+}
+
+/// Explains one incident, or what is wrong at its end if the question `is_about_now`.
+fn with_facts(case: &Case, is_about_now: bool, other_claims: &OtherClaims) -> (Vec<Answer>, Facts) {
+    let mut facts = Facts::new(case);
+    if is_about_now {
+        facts.story.symptoms = symptom::present(case);
+    }
+    (in_case(case, &facts.story.symptoms, other_claims), facts)
 }
 
 /// Applies all rules for logs to one incident, and returns their answers, ranked.
-fn in_case(case: &Case, other_claims: &OtherClaims) -> Vec<Answer> {
-    let mut claims: Vec<(Kind, Claim)> = Vec::new();
+fn in_case(case: &Case, symptoms: &[symptom::Symptom], other_claims: &OtherClaims) -> Vec<Answer> {
+    let mut claims: Vec<(Scope, Kind, Claim)> = Vec::new();
     for row in CATALOGUE {
-        let (kind, found) = match row {
-            Log(kind, rule) => (*kind, Vec::from_iter(rule(case))),
-            Several(kind, rule) => (*kind, rule(case)),
-            LastResort(rule) if claims.is_empty() => (Symptom, Vec::from_iter(rule(case))),
-            Files => (Fault, other_claims.of_files.clone()),
-            LastResort(_) | Split(_) => continue,
+        let (scope, kind, found) = match row {
+            Log(scope, kind, rule) => (*scope, *kind, Vec::from_iter(rule(case))),
+            Several(scope, kind, rule) => (*scope, *kind, rule(case)),
+            LastResort(scope, rule) if claims.is_empty() => {
+                (*scope, Symptom, Vec::from_iter(rule(case)))
+            }
+            Files => (NETWORK, Fault, other_claims.of_files.clone()),
+            LastResort(..) | Split(_) => continue,
         };
-        claims.extend(found.into_iter().map(|claim| (kind, claim)));
+        claims.extend(found.into_iter().map(|claim| (scope, kind, claim)));
     }
-    links::name_ports(case, claims.iter_mut().map(|(_, claim)| claim));
-    claims.extend(
-        other_claims
-            .of_recording
-            .iter()
-            .map(|claim| (Fault, claim.clone())),
-    );
+    links::name_ports(case, claims.iter_mut().map(|(.., claim)| claim));
+    for (scope, found) in [
+        (scope::PROVIDER, &other_claims.quorum_errors),
+        (NETWORK, &other_claims.of_recording),
+    ] {
+        claims.extend(found.iter().map(|claim| (scope, Fault, claim.clone())));
+    }
     // A capture has the packets of all nodes, so without logs no node's view is missing.
     let is_whole =
         case.covers_all_nodes() || case.hosts.is_empty() && !other_claims.of_recording.is_empty();
-    answer::rank(
+    scope::rank(
+        case,
+        symptoms,
         claims,
         if is_whole {
             Coverage::AllNodes

@@ -173,6 +173,13 @@ pub(super) fn differences(files: &[File], cluster: &ClusterConfigs) -> Vec<Claim
     short::of_differences(files, &findings)
 }
 
+/// Returns the errors of `check` that leave a whole ring without a working quorum.
+pub(super) fn quorum_errors(files: &[File], cluster: &ClusterConfigs) -> Vec<Claim> {
+    let mut findings = findings(cluster, Implementation::Corosync3_1_7);
+    findings.retain(|rule| ["no-quorum", "device-refused"].contains(&rule.name));
+    short::of_files(files, &findings)
+}
+
 /// Returns the rules of `check` with findings in the files, for one implementation.
 fn findings(cluster: &ClusterConfigs, implementation: Implementation) -> Vec<&'static Rule> {
     let mut findings: Vec<&'static Rule> = Vec::new();

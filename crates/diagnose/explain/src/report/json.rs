@@ -22,7 +22,7 @@ pub(super) fn answers(
 ) -> Value {
     json!({
         "causes": causes,
-        "next": next_command(causes),
+        "next": next_command(causes, &facts.story),
         "logs": facts,
         "evidence": evidence.map(Evidence::json),
         "answers": explained.iter().map(answer).collect::<Vec<_>>(),

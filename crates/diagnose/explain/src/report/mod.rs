@@ -26,7 +26,7 @@ use ringwright_step::{Implementation, UnknownImplementation};
 use ringwright_term::{CONFIG_REFUSED, Failure, Outcome};
 use ringwright_trace::{decode, html};
 
-use crate::answer::{self, Answer};
+use crate::answer::{self, Answer, Length};
 use crate::causes;
 use crate::claim::Claim;
 use crate::evidence::{self, Evidence};
@@ -41,6 +41,7 @@ const UNUSABLE: u8 = 2;
 
 /// Command line options.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct ExplainArgs {
     /// Logs, outputs, a capture, directories, archives and corosync.conf files.
     pub files: Vec<PathBuf>,
@@ -56,6 +57,8 @@ pub struct ExplainArgs {
     pub seeds: Option<u64>,
     /// Shows every detail.
     pub verbose: bool,
+    /// Lists every warning in the logs.
+    pub all: bool,
     /// A capture of the split.
     pub capture: Option<PathBuf>,
     /// The key file with which to decrypt the capture.
@@ -157,18 +160,15 @@ fn explain(args: &ExplainArgs, input: Input, files: Vec<ringwright_term::File>) 
     }
     let asked = args.asked()?;
     warn_of_gaps(&input);
-    let other_claims = causes::OtherClaims {
-        of_files: if has_logs {
-            broken
-                .iter()
-                .map(short::of_broken_file)
-                .chain(ask::differences(&files, &cluster))
-                .collect()
-        } else {
-            Vec::new()
-        },
+    let mut other_claims = causes::OtherClaims {
         of_recording: evidence.iter().flat_map(short::of_evidence).collect(),
+        ..causes::OtherClaims::default()
     };
+    if has_logs {
+        let broken = broken.iter().map(short::of_broken_file);
+        other_claims.of_files = broken.chain(ask::differences(&files, &cluster)).collect();
+        other_claims.quorum_errors = ask::quorum_errors(&files, &cluster);
+    }
     let (answers, facts) = causes::in_logs(input, &cluster, asked, &other_claims);
     let is_shown = has_logs || evidence.is_some();
     let simulates =
@@ -176,12 +176,12 @@ fn explain(args: &ExplainArgs, input: Input, files: Vec<ringwright_term::File>) 
     if is_shown && !args.json {
         // Show these answers before the simulations, which take longer.
         let details = evidence.as_ref().filter(|_| args.verbose);
-        show_answers(&answers, &facts, details, args.verbose)?;
+        show_answers(&answers, &facts, details, args.length())?;
         if args.verbose {
             facts.write(&mut anstream::stdout().lock())?;
         }
         if !simulates {
-            answer::write_next_command(&mut anstream::stdout().lock(), &answers)?;
+            answer::write_next_command(&mut anstream::stdout().lock(), &answers, &facts.story)?;
         }
     }
     if !simulates {
@@ -214,10 +214,10 @@ fn simulate(
             let others = &ranked.answers[1..];
             answer::write_other_causes(&mut anstream::stdout().lock(), others, false)?;
         } else {
-            show_answers(&ranked.answers, &Facts::default(), None, false)?;
+            show_answers(&ranked.answers, &Facts::default(), None, Length::Screen)?;
         }
         let first = observed.unwrap_or(&ranked.answers);
-        answer::write_next_command(&mut anstream::stdout().lock(), first)?;
+        answer::write_next_command(&mut anstream::stdout().lock(), first, &facts.story)?;
         return Ok(status(ranked.starts));
     }
     let ask = |implementation| ask::full_answer(args, files, cluster, implementation, evidence);
@@ -267,14 +267,10 @@ fn show_answers(
     answers: &[Answer],
     facts: &Facts,
     evidence: Option<&Evidence>,
-    verbose: bool,
+    length: Length,
 ) -> io::Result<()> {
     let mut out = anstream::stdout().lock();
-    if answers.is_empty() {
-        writeln!(out, "{}", facts.story.without_cause())?;
-    }
-    answer::write_all(&mut out, answers, verbose)?;
-    facts.story.write(&mut out, !answers.is_empty(), verbose)?;
+    answer::write_all(&mut out, answers, &facts.story, length)?;
     if let Some(evidence) = evidence {
         writeln!(out)?;
         evidence.write(&mut out)?;
@@ -308,6 +304,16 @@ impl ExplainArgs {
             .as_deref()
             .map(|text| RequestedTime::parse(text).ok_or_else(wrong))
             .transpose()
+    }
+
+    fn length(&self) -> Length {
+        if self.verbose {
+            Length::Verbose
+        } else if self.all {
+            Length::AllWarnings
+        } else {
+            Length::Screen
+        }
     }
 
     /// Returns true if there is a capture or a journal.
@@ -380,6 +386,7 @@ fn show(
                 } else {
                     answers.to_vec()
                 },
+                &facts.story,
             )?;
         }
     }

@@ -18,6 +18,7 @@ use super::show::{
 use super::{Explanation, repairs};
 use crate::answer::{Answer, next_command};
 use crate::logs::Facts;
+use crate::logs::story::Story;
 
 /// Writes the page. What logs and captures show comes before what simulations suggest.
 pub(super) fn write(
@@ -29,11 +30,14 @@ pub(super) fn write(
     let question = explained.first().filter(|_| observed.is_empty());
     let title = question.map_or_else(|| "What is wrong with the cluster?".into(), question_text);
     let mut page = Page::new(&title);
-    causes_in_short(&mut page, observed);
+    causes_in_short(&mut page, observed, &facts.story);
     if observed.is_empty() && explained.is_empty() {
         page.text(facts.story.without_cause());
     }
     for (heading, items) in facts.story.lists(!observed.is_empty(), false) {
+        if items.is_empty() {
+            continue;
+        }
         page.heading(&heading);
         let rows: Vec<_> = items
             .iter()
@@ -106,7 +110,7 @@ fn answer(page: &mut Page, explained: &Explanation) {
 
 /// Opens with the answer and the timeline of its shortest schedule.
 fn add_opening(page: &mut Page, explained: &Explanation) {
-    causes_in_short(page, &explained.answers());
+    causes_in_short(page, &explained.answers(), &Story::default());
     if let Some(best) = explained.answer.ranked.first() {
         let text = describe(explained, best.fault);
         page.timeline("How it happens", &text, &best.run.timeline);
@@ -114,7 +118,8 @@ fn add_opening(page: &mut Page, explained: &Explanation) {
 }
 
 /// Shows the first answer in full, and the causes of the others.
-fn causes_in_short(page: &mut Page, answers: &[Answer]) {
+fn causes_in_short(page: &mut Page, answers: &[Answer], story: &Story) {
+    let now = story.now(true).unwrap_or_default();
     let Some(first) = answers.first() else { return };
     page.heading(&first.cause);
     let check = match first.check.split_once("  # ") {
@@ -128,7 +133,8 @@ fn causes_in_short(page: &mut Page, answers: &[Answer]) {
         ("Sure", first.confidence().text()),
         ("Why", &first.why),
         ("More", &first.more),
-        ("Next", next_command(answers).unwrap_or_default()),
+        ("Now", &now),
+        ("Next", next_command(answers, story).unwrap_or_default()),
     ];
     let rows: Vec<Vec<String>> = rows
         .into_iter()

@@ -12,7 +12,11 @@ use crate::answer::{Answer, Coverage, rate};
 use crate::cause::Cause;
 use crate::claim::{Claim, Kind, Support};
 use crate::evidence::Evidence;
+use crate::logs::untrusted::safe_name;
 use crate::simulate::{Fault, FaultSummary, File, Question, Symptom};
+
+/// Checks the files where they are in use.
+const CHECK_ON_NODES: &str = "ringwright check /etc/corosync/corosync.conf  # on each node";
 
 /// Stands for a node whose name is unknown.
 const UNKNOWN: &str = "one node";
@@ -24,6 +28,9 @@ fn answer(
     more: String,
 ) -> Claim {
     let advice = &cause.advice;
+    // A node without a name is called `node 3`.
+    let node = node.map(|it| it.split(' ').map(safe_name).collect::<Vec<_>>().join(" "));
+    let node = node.as_deref();
     let named = |text: &str| text.replace("{}", node.unwrap_or(UNKNOWN));
     let cause = named(advice.cause);
     Claim {
@@ -140,7 +147,7 @@ pub(super) fn of_broken_file(file: &ringwright_term::File) -> Claim {
         support: Support::Hint,
         cause: "A corosync.conf has braces that don't match, so corosync can't start with it."
             .to_owned(),
-        check: "ringwright check /etc/corosync/corosync.conf  # on each node".to_owned(),
+        check: CHECK_ON_NODES.to_owned(),
         remedy: "Correct the line that it names, or copy another node's file.".to_owned(),
         why: format!("The file shows it ({}).", file.name),
         more: String::new(),
@@ -201,6 +208,13 @@ pub(super) fn of_warnings(files: &[File], findings: &[Finding]) -> Vec<Claim> {
 
 fn check_command(files: &[File]) -> String {
     let names: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
+    // A file inside an archive can't be named, and an odd name may mean something to a shell.
+    if names
+        .iter()
+        .any(|it| safe_name(it) != *it || !std::path::Path::new(it).exists())
+    {
+        return CHECK_ON_NODES.to_owned();
+    }
     format!("ringwright check {}", names.join(" "))
 }
 

@@ -114,7 +114,8 @@ fn nodes_that_call_each_other_unclean_are_not_confirmed_as_off() {
     ] {
         let found = text(&excerpt);
         assert!(
-            first(&found).starts_with(cause) && next_command(&found).is_some(),
+            first(&found).starts_with(cause)
+                && next_command(&found, &crate::logs::story::Story::default()).is_some(),
             "{found:#?}"
         );
         assert!(
@@ -175,7 +176,7 @@ fn a_node_that_was_added_without_a_reload_is_found_in_the_logs() {
 }
 
 #[test]
-fn no_warning_is_hidden_behind_an_answer() {
+fn every_warning_is_listed_on_request() {
     let unknown = ('a'..='l').map(|it| format!("[CPG   ] odd{it}"));
     let warnings: Vec<String> = unknown
         .chain([

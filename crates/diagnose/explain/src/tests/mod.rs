@@ -6,6 +6,7 @@ mod fragments;
 mod journals;
 mod messages;
 mod misleading;
+mod present;
 
 use std::path::{Path, PathBuf};
 

@@ -96,7 +96,10 @@ const EQUIVALENTS: [(&str, &str); 81] = [
     ("crm_resource", "`ringwright resource`"),
     ("crm_simulate", "`ringwright place FILE`"),
     ("cibadmin", "`ringwright cib`"),
-    ("node clearstate", "`ringwright stonith confirm`"),
+    (
+        "node clearstate",
+        "`ringwright stonith confirm`, but only if the node is certainly off: otherwise two nodes may write to the same data",
+    ),
     (
         "node delete",
         "remove the node from every corosync.conf, then `ringwright reload`",
@@ -179,7 +182,7 @@ const OPTIONS: [(&str, &str, &str); 6] = [
     (
         "stonith history",
         "cleanup",
-        "`ringwright stonith confirm NODE` ends a fencing that keeps failing",
+        "a failed fencing is tried again by itself; `ringwright status` shows why it fails",
     ),
     (
         "stonith history",

@@ -167,7 +167,7 @@ fn why_fenced(manager: &Manager, node: NodeId) -> &'static str {
         Some(Presence::Member) if is_requested => "an administrator asked for it",
         Some(Presence::Member) => "an agent there could not stop its resource",
         Some(Presence::Unseen) | None => {
-            "it has not been seen since the cluster started; if it is off, `ringwright stonith confirm` ends the wait"
+            "it has not been seen since the cluster started; only if it is certainly off, `ringwright stonith confirm` ends the wait"
         }
         Some(_) => "it is lost",
     }

@@ -10,7 +10,7 @@ use super::Outcome;
 /// Explain why a cluster splits or stops, from its logs, the output of its tools, or its corosync.conf
 ///
 /// The answer has five lines: the most likely cause, how to check it, what to do, how sure it is, and why. Unless it is certain, the
-/// check tells the cause from the next best. Logs are split into incidents, and the latest is explained.
+/// check tells the cause from the next best. It explains what is wrong now, or else the latest incident.
 ///
 /// Without files, it first gathers the evidence from all nodes, as `ringwright collect` does. That gives the best answers.
 ///
@@ -43,6 +43,7 @@ Examples:
   ringwright explain --symptom apart --as all --html why.html conf/
   ringwright explain --capture split.pcap corosync.conf
   ringwright explain --capture split.pcap --key /etc/corosync/authkey")]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct Explain {
     /// Logs, outputs, a capture, directories, archives, corosync.conf; `-` for standard input [default: collect from all nodes]
     #[arg(value_name = "FILE")]
@@ -65,6 +66,9 @@ pub(crate) struct Explain {
     /// Show every detail: facts, all causes, their shortest schedules, and the remedies with proof
     #[arg(short, long)]
     verbose: bool,
+    /// List every warning in the logs, instead of counting them
+    #[arg(long)]
+    all: bool,
     /// Capture of the split in pcap or pcapng format: shows which causes it supports or rules out. With --symptom, those that it rules out are
     /// listed last
     #[arg(long, value_name = "FILE", conflicts_with = "journal")]
@@ -100,6 +104,7 @@ impl Explain {
             implementations: self.implementation,
             seeds: self.seeds,
             verbose: self.verbose,
+            all: self.all,
             capture: self.capture,
             key: self.key,
             journal: self.journal,

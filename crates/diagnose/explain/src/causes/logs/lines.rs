@@ -13,7 +13,6 @@ use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
 use crate::logs::known::{KnownMessage, Role};
 use crate::logs::notes::Note;
-use crate::logs::tools::Resources;
 
 /// Another program's log line may explain a problem that begins up to `.0` seconds after the line, or up to `.1` seconds before it.
 const NOTE_SPAN: (f64, f64) = (60.0, 15.0);
@@ -174,8 +173,23 @@ fn has_recovered(case: &Case, note: &Note) -> bool {
     })
 }
 
-/// Returns a claim for the most informative error in the logs. Errors that another rule evaluates are left out.
+/// A program of the cluster reports an error.
 pub(crate) fn reported_error(case: &Case) -> Option<Claim> {
+    best_error(case, |it| !it.is_about_resources())
+}
+
+/// The resource manager reports an error about resources. A status in which they all run shows that the error is over.
+pub(crate) fn reported_scheduler_error(case: &Case) -> Option<Claim> {
+    let is_over = case.is_collected
+        && find_in_status(case, |it| {
+            it.stopped.is_subset(&it.disabled) && it.unclean.is_empty()
+        })
+        .is_some();
+    best_error(case, |it| !is_over && it.is_about_resources())
+}
+
+/// Returns a claim for the most informative of the errors that `counts` accepts. Errors that another rule evaluates are left out.
+fn best_error(case: &Case, counts: impl Fn(&Note) -> bool) -> Option<Claim> {
     let errors = case
         .notes
         .timed
@@ -188,18 +202,7 @@ pub(crate) fn reported_error(case: &Case) -> Option<Claim> {
                 .host_that_logged(note)
                 .is_some_and(|host| host.has_event(|it| matches!(it, LogEvent::Ended(Some(_)))))
     };
-    // `collect` asks for the status after the logged errors. If all resources run then, the scheduler's errors are over.
-    let all_run = |it: &Resources| {
-        !it.runs.is_empty()
-            && it.stopped.is_empty()
-            && it.unclean.is_empty()
-            && it.failures.is_empty()
-    };
-    let scheduler_is_well = case.is_collected
-        && find_in_status(case, all_run).is_some()
-        && find_in_status(case, |it| !all_run(it)).is_none();
-    let is_over = |note: &Note| scheduler_is_well && note.program == "pacemaker-schedulerd";
-    let errors = errors.filter(|it| !has_exited(it) && !is_over(it));
+    let errors = errors.filter(|it| !has_exited(it) && counts(it));
     // An exit status, or the failure of a whole part, follows from the error that was logged just before it.
     let is_vague = |note: &Note| {
         note.program == "systemd" || note.known.is_some_and(KnownMessage::refers_to_another_line)

@@ -19,6 +19,7 @@ pub(super) mod owner;
 pub(super) mod packets;
 pub(super) mod path;
 pub(super) mod pings;
+mod placement;
 pub(super) mod process;
 pub(super) mod quorum;
 pub(super) mod resources;

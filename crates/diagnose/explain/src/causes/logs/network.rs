@@ -151,7 +151,29 @@ pub(crate) fn one_link(case: &Case) -> Option<Claim> {
     if no_link_between(case).is_some() {
         return None;
     }
-    let (name, link, place) = faulty_interface(case).or_else(|| broken_link(case))?;
+    let (name, link, place) = match faulty_interfaces(case) {
+        Some((name, rings)) if rings.len() > 1 => {
+            return Some(Claim {
+                support: if case.outage.is_some() {
+                    Support::Hint
+                } else {
+                    Support::Named
+                },
+                cause: format!("Both rings of {name} are marked faulty."),
+                check: "corosync-cfgtool -s; corosync-quorumtool -s  # on each node".to_owned(),
+                remedy: "Repair what both networks share, then `corosync-cfgtool -r`.".to_owned(),
+                why: format!(
+                    "Neither has recovered since ({}).",
+                    case.cite(rings.into_values().max()?)
+                ),
+                more: String::new(),
+            });
+        }
+        Some((name, mut rings)) => rings
+            .pop_first()
+            .map(|(ring, place)| (Some(name), ring, place))?,
+        None => broken_link(case)?,
+    };
     let port = port(case, link);
     let is_everywhere = name.is_none();
     let (what, check, remedy) = match name {
@@ -177,7 +199,7 @@ pub(crate) fn one_link(case: &Case) -> Option<Claim> {
         cause: format!("Nothing has split, but {what}"),
         check,
         remedy,
-        why: format!("The other link carries everything ({}).", case.cite(place)),
+        why: format!("No other link is reported as down ({}).", case.cite(place)),
         more: format!(
             "The ring keeps working, so only `info` messages mention it. Each link has its own port, here {port}/udp."
         ),
@@ -189,18 +211,19 @@ fn has_other_link(case: &Case, works: &LinkStates, link: u8) -> bool {
     link > 0 || works.keys().any(|(.., other)| *other != link) || case.has_links()
 }
 
-/// Returns the host and ring number if corosync 2.x marked an interface as faulty. That version names its own interface, not a peer.
-fn faulty_interface(case: &Case) -> Option<(Option<String>, u8, Place)> {
+/// Returns a host and the rings that corosync 2.x has marked as faulty there. That version names its own interface, not a peer.
+fn faulty_interfaces(case: &Case) -> Option<(String, BTreeMap<u8, Place>)> {
     case.hosts.iter().find_map(|host| {
-        let last = host
-            .entries(|event| matches!(event, LogEvent::Interface { .. }))
-            .next_back()?;
-        match last.event {
-            LogEvent::Interface { ring, up: false } => {
-                Some((Some(case.host_name(host)), ring, last.place))
+        let mut faulty = BTreeMap::new();
+        for entry in &host.log {
+            match entry.event {
+                LogEvent::Interface { ring, up: false } => _ = faulty.insert(ring, entry.place),
+                LogEvent::Interface { ring, .. } => _ = faulty.remove(&ring),
+                LogEvent::Starts => faulty.clear(),
+                _ => {}
             }
-            _ => None,
         }
+        (!faulty.is_empty()).then(|| (case.host_name(host), faulty))
     })
 }
 

@@ -161,8 +161,38 @@ fn running_nodelist(host: &HostEvidence) -> Option<(BTreeSet<u32>, Place, Suppor
     })
 }
 
-/// A node was added to the files, but running daemons haven't read them again.
+/// A daemon uses an own address that its file no longer has, as with the sample file of a package. A reload can't change that.
+fn not_restarted(case: &Case, host: &HostEvidence) -> Option<Claim> {
+    let position = host.settings.get("nodelist.local_node_pos")?;
+    let address = host
+        .settings
+        .get(&format!("nodelist.node.{position}.ring0_addr"))?;
+    let (nodes, name) = (&case.config_of(host)?.nodes, case.host_name(host));
+    let is_gone = !nodes.is_empty()
+        && nodes
+            .iter()
+            .flat_map(|it| it.ring_addrs.values())
+            .all(|it| it != address);
+    is_gone.then(|| Claim {
+        support: if host.members().is_some_and(|it| it.len() == 1) {
+            Support::Proof
+        } else {
+            Support::Hint
+        },
+        cause: format!("The daemon of {name} still runs with an earlier corosync.conf."),
+        check: format!("corosync-cmapctl nodelist.  # on {name}: compare it with the file"),
+        remedy: format!("Restart corosync on {name}: a reload can't change its address."),
+        why: format!("It uses {address}, which its file doesn't have."),
+        more: "Debian's package starts corosync with a sample file as soon as it is installed."
+            .to_owned(),
+    })
+}
+
+/// The files were changed, but running daemons haven't read them again.
 pub(crate) fn not_reloaded(case: &Case) -> Option<Claim> {
+    if let Some(claim) = case.hosts.iter().find_map(|host| not_restarted(case, host)) {
+        return Some(claim);
+    }
     let outdated = case.hosts.iter().filter_map(|host| {
         let (running, place, support) = running_nodelist(host)?;
         let listed = case
@@ -177,13 +207,14 @@ pub(crate) fn not_reloaded(case: &Case) -> Option<Claim> {
     });
     let outdated: Vec<_> = outdated.collect();
     let (node, added, place, support) = outdated.iter().min_by_key(|it| it.3)?;
+    let was = if added.len() == 1 { "was" } else { "were" };
     let (hosts, added) = (
         case.list(outdated.iter().map(|it| it.0)),
         case.list(added.clone()),
     );
     Some(Claim {
         support: *support,
-        cause: format!("{added} was added to corosync.conf, but {hosts} never reloaded it."),
+        cause: format!("{added} {was} added to corosync.conf, but {hosts} never reloaded it."),
         check: format!(
             "corosync-cmapctl nodelist.  # on {}: compare it with the file",
             case.name(*node)
