@@ -26,9 +26,12 @@ const AHEAD_MAX: usize = 1 << 20;
 struct RingChange {
     /// The members of the transitional configuration, which move from the old ring to the new one together.
     together: Vec<NodeId>,
-
+    /// Members of the new ring.
+    members: Vec<NodeId>,
     /// Whether the new ring is quorate, if its votes have been counted yet.
     quorate: Option<bool>,
+    /// True from the start of a new ring until its services are synchronised.
+    is_running: bool,
 }
 
 /// Notifies the sessions of events until the node ends.
@@ -61,7 +64,7 @@ pub(super) async fn dispatch_events(hub: &Rc<Hub>) {
                 // The clients would wait forever for the lost messages, so make them reconnect.
                 error!("{count} events were lost: disconnecting all processes in groups");
                 hub.groups.disconnect();
-                // The end of a synchronisation may be among the lost events.
+                // The end of a synchronisation may be among the lost events. It may also still come, so `progress` keeps the members.
                 hub.new_ring.send_replace(None);
             }
         }
@@ -80,7 +83,7 @@ async fn handle_batch(hub: &Rc<Hub>, events: Vec<NodeEvent>, progress: &mut Ring
                 is_map_stale |= match event {
                     Event::Ring(_) | Event::Undeliverable { .. } => false,
                     // Every member sends its version during a synchronisation. One refresh at the end is enough.
-                    Event::ConfigVersion { .. } => hub.new_ring.borrow().is_none(),
+                    Event::ConfigVersion { .. } => !progress.is_running,
                     _ => true,
                 };
                 hub.on_event(event, progress).await;
@@ -98,18 +101,21 @@ impl Hub {
         match event {
             Event::Transitional(ring) => progress.together = ring.members,
             Event::Regular(ring) => {
+                progress.is_running = true;
                 progress.quorate = None;
                 self.listeners
                     .notify(Update::Ring(ring.ring_id, &ring.members));
                 self.new_ring
-                    .send_replace(Some((ring.ring_id, ring.members)));
+                    .send_replace(Some((ring.ring_id, ring.members.clone())));
+                progress.members = ring.members;
             }
-            Event::Quorum { quorate, .. } if self.new_ring.borrow().is_some() => {
+            Event::Quorum { quorate, .. } if progress.is_running => {
                 progress.quorate = Some(quorate);
             }
             Event::Quorum { quorate, .. } => self.on_votes(quorate).await,
             Event::Synchronised(ring) => {
-                let (_, members) = self.new_ring.borrow().clone().unwrap_or_default();
+                progress.is_running = false;
+                let members = take(&mut progress.members);
                 self.synchronise(ring, members, &progress.together);
                 if let Some(quorate) = progress.quorate.take() {
                     self.on_votes(quorate).await;
