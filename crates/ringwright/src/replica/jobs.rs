@@ -218,7 +218,7 @@ pub(super) struct Files {
     pub(super) threads: Threads,
     /// When the last write of the log began.
     write_began: Instant,
-    /// The slot of the archive of old entries, while other nodes need those.
+    /// The slot of the archive of old entries, while other nodes need these entries.
     archive: Option<Arc<Slot>>,
     /// True if the log has no file.
     in_memory: bool,

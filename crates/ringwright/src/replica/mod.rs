@@ -547,7 +547,7 @@ impl<S: Machine> Replica<S> {
         self.0.status().await
     }
 
-    /// Returns the [status](Replica::status) and the latencies in the text format of Prometheus. [`Node::metrics`] has those of all replicas
+    /// Returns the [status](Replica::status) and the latencies in the text format of Prometheus. [`Node::metrics`] covers all replicas
     /// on one page. Cancel safe.
     ///
     /// # Errors

@@ -54,7 +54,7 @@ impl Backlog {
             / u32::try_from(count - slowest.1).unwrap_or(u32::MAX).max(1);
     }
 
-    /// Returns how many commands the state applies in this time, but at least one.
+    /// Returns how many commands the state applies in `time`. The result is at least 1.
     fn commands_in(&self, time: Duration) -> usize {
         let count = time.as_nanos().checked_div(self.command_time.as_nanos());
         count

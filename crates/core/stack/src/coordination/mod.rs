@@ -80,7 +80,7 @@ pub struct Coordinator {
     channels: VecMap<u64, ReplicaId>,
     /// The records of the other nodes, and the datagrams to those nodes, which all replicas share.
     peers: Peers,
-    /// The next deadline of each replica that has one.
+    /// The next deadline of each replica. A replica without a timer has no entry.
     deadlines: BTreeSet<(Duration, ReplicaId)>,
     /// The replicas that keep this process from owning items, or from getting new items.
     not_fit: VecMap<ReplicaId, Fitness>,

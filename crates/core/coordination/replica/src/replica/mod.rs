@@ -528,7 +528,7 @@ impl Replica {
         self.donor.on_part_read(&mut self.shared, part, bytes);
     }
 
-    /// Reports the end of an [`Output::WritePart`]. If it has failed, the snapshot is fetched anew, from another member if there is one.
+    /// Reports the end of an [`Output::WritePart`]. If it has failed, the snapshot is fetched anew, from another donor if possible.
     pub fn on_part_written(&mut self, now: Duration, is_written: bool) {
         self.shared.now = now;
         self.catch_up.on_part_written(now, is_written);

@@ -23,7 +23,7 @@ pub(super) struct Monitor {
 }
 
 impl Monitor {
-    /// Returns the members that the sequencer drops if they are silent: those that the ring has lost, and those whose leases are overdue.
+    /// Returns the members that the sequencer drops if they are silent: members that the ring has lost, or with overdue leases.
     fn suspected(&self, shared: &Shared) -> impl Iterator<Item = u32> {
         let members = shared
             .following

@@ -161,7 +161,7 @@ fn running_nodelist(host: &HostEvidence) -> Option<(BTreeSet<u32>, Place, Suppor
     })
 }
 
-/// A daemon uses an own address that its file no longer has, as with the sample file of a package. A reload can't change that.
+/// A daemon uses an own address that its file no longer has, as with the sample file of a package. Only a restart changes the address.
 fn not_restarted(case: &Case, host: &HostEvidence) -> Option<Claim> {
     let position = host.settings.get("nodelist.local_node_pos")?;
     let address = host
