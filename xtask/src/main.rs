@@ -91,7 +91,7 @@ const LONG: &[&str] = &[
     "env RINGWRIGHT_SCHEDULES=100000 RINGWRIGHT_ENVIRONMENT_FAULTS=FenceDevice cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
     "env RINGWRIGHT_SCHEDULES=10000 cargo test --profile sim -p ringwright-sims --test simulations no_fault_costs",
     "env RINGWRIGHT_SCHEDULES=2000 cargo test --profile sim -p ringwright-sims --test simulations a_lasting_fault",
-    "cargo test -p ringwright-cli -p ringwright-explain -p ringwright-lab --locked -- --ignored long_",
+    "cargo test -p ringwright -p ringwright-cli -p ringwright-explain -p ringwright-lab --locked -- --ignored long_",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --release -p ringwright-cluster",
     "benches/scripts/lockd",
     "python3 benches/scripts/kubestore stack",

@@ -3,6 +3,7 @@
 mod chat;
 mod common;
 mod from_conf;
+mod health;
 mod knet;
 mod leader;
 mod loopback;

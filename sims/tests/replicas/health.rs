@@ -348,7 +348,7 @@ fn each_fault_fires_an_alert() {
     }
     cluster.assert_fires(&["ReplicaKeepsFetching"]);
 
-    // Creating thousands of stored replicas would take minutes, so this one sample is made up.
+    // Creating thousands of stored replicas would take minutes, so this sample is made up. A long test of `ringwright` creates them.
     let mut cluster = Scraped::new();
     cluster.series.insert(
         "ringwright_replica_names_free".into(),
