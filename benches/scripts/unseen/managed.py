@@ -1,6 +1,7 @@
 """Like `collected`, but the clusters run resources, and have had an incident that was mended before the fault.
 
-Even seeds run Pacemaker on corosync, and odd seeds run ringwright's daemon. The verdict also covers the symptom.
+Even seeds run Pacemaker on corosync, and odd seeds run ringwright's daemon. In half of each, fencing is on and fails.
+The verdict also covers the symptom.
 """
 
 import json
@@ -21,6 +22,9 @@ CIB = """<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.7" epoch="1" n
 <operations><op id="m" name="monitor" interval="3s"/></operations></primitive>
 <primitive id="db" class="ocf" provider="pacemaker" type="Dummy"/>
 </resources><constraints><rsc_colocation id="c" rsc="web" with-rsc="db" score="INFINITY"/></constraints></configuration><status/></cib>"""
+# A fence device that never manages to switch a node off.
+DEVICE = """<primitive id="power" class="stonith" type="fence_dummy"><instance_attributes id="f"><nvpair id="f1" name="type" value="fail"/>
+<nvpair id="f2" name="pcmk_host_list" value="n1 n2 n3"/></instance_attributes></primitive>"""
 # For each fault of the resources, the words that a right answer has.
 RESOURCE_FAULTS = {"agent": "agent of web fails to start", "banned": "^web .*cli-ban", "standby": "on standby", "disabled": "^db .*disabled"}
 RING_FAULTS = ("stopped", "killed", "power", "paused", "cable", "interface-off", "address-lost", "route", "firewall", "vlan", "loss", "link",
@@ -36,7 +40,7 @@ def draw(seed):
         "kind": kind, "nodes": 3, "system": ("corosync", "ringwright")[seed % 2], "first": order[0], "other": order[1],
         "victims": sorted(order[:{"pair": 2, "switch": 3}.get(kind, 1)]), "transport": "knet", "links": 1 + (kind == "link"), "token": None,
         "older": rng.choice(["monitor", "cut", "crash", "pause"]), "older_at": rng.choice(order), "has_management": True, "heals": False,
-        "collector": rng.choice(order[kind == "power":]), "sender": None,
+        "collector": rng.choice(order[kind == "power":]), "sender": None, "fences": seed % 4 > 1,
     }
 
 
@@ -88,7 +92,16 @@ class ManagedLab(collected.CollectedLab):
             time.sleep(self.timeout + 2)
             self.boot(host) if kind == "crash" else self.call(*(("heal", host) if kind == "cut" else ("signal", host, "CONT")))
         self.until_well()
+        if self.case["fences"]:
+            self.enable_fencing()
         time.sleep(10)
+
+    def enable_fencing(self):
+        if self.is_ours:
+            (self.dir(1) / "etc/first.xml").write_text(CIB.replace("<resources>", "<resources>" + DEVICE).replace('"false"', '"true"'))
+            self.shell(1, f"{ringwright()} cib replace /etc/corosync/first.xml")
+        else:
+            self.shell(1, f"cibadmin --create -o resources -X '{DEVICE}' && crm_attribute -n stonith-enabled -v true")
 
     def cause_fault(self):
         kind = self.case["kind"]

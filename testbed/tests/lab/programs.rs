@@ -161,6 +161,11 @@ fn tools_and_libraries_get_corosync_answers() {
 #[ignore = "needs root and network namespaces"]
 fn calls_during_a_synchronisation_get_corosync_answers() {
     let program = compile("syncing");
+    assert_same_answers_during_synchronisation(&[&program.path]);
+    assert_same_answers_during_synchronisation(&[&program.path, "shutdown"]);
+}
+
+fn assert_same_answers_during_synchronisation(command: &[&str]) {
     let [ours, theirs] = ["RC", "CC"].map(|kinds| {
         let lab = Lab::up(&format!("sync{kinds}"), kinds);
         let conf =
@@ -175,7 +180,7 @@ fn calls_during_a_synchronisation_get_corosync_answers() {
         lab.hosts().for_each(|host| lab.configure(host, &conf));
         lab.start(1);
         lab.until_ring(&[1]);
-        lab.launch(1, "client", &[&program.path]);
+        lab.launch(1, "client", command);
         until_printed("waiting for node 2");
         lab.start(2);
         until_printed("done")

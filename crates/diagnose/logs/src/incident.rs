@@ -34,6 +34,8 @@ const MENDED: f64 = 10.0;
 
 /// The nodes log a new ring, and what has led to it, within this many seconds.
 const SETTLING: f64 = 1.0;
+/// A link that goes down within this many seconds of a node's loss is taken to be a part of that loss.
+const LINK_TO_LOSS: f64 = 60.0;
 
 /// This many slight events together make an incident serious.
 const SLIGHT_MAX: usize = 5;
@@ -66,6 +68,8 @@ pub struct Incident {
     is_grave: bool,
     /// The range of times, in seconds, whose log lines belong to this incident. It includes the quiet time around it.
     span: (f64, f64),
+    /// True if the ring is whole, so that a link which failed before `span` is what has to be explained.
+    is_about_links: bool,
 }
 
 impl Incident {
@@ -198,6 +202,7 @@ pub fn split(case: &Case) -> Vec<Incident> {
             weight,
             is_grave,
             span: (from, f64::MAX),
+            is_about_links: false,
         });
     }
     all
@@ -255,10 +260,19 @@ pub fn lasting_loss(case: &Case, all: &[Incident]) -> Option<(usize, Incident)> 
         .last()
         .filter(|it| **it > last_whole)
         .map(|it| Moment(*it));
+    let mut broken = case.hosts.iter().flat_map(links_left_down);
+    let is_about_links =
+        lost.is_none() && broken.any(|it| it.at.is_some_and(|at| at.0 < last_whole));
     // What `ringwright collect` has measured is newer than all logs, which may not show it at all.
-    let lost = lost.or(all.last().map(|it| it.ends).filter(|_| case.is_collected))?;
+    let lost = lost.or(all
+        .last()
+        .map(|it| it.ends)
+        .filter(|_| case.is_collected || is_about_links))?;
     let index = all.iter().position(|it| it.contains_time(Some(lost)))?;
-    let mut incident = all[index];
+    let mut incident = Incident {
+        is_about_links,
+        ..all[index]
+    };
     incident.span.1 = f64::MAX;
     let troubles = times(&|it| it.is_trouble() || it.ends_process());
     let is_calm = |ring: &&f64| {
@@ -276,6 +290,35 @@ pub fn lasting_loss(case: &Case, all: &[Incident]) -> Option<(usize, Incident)> 
         (incident.span.0, incident.begins) = (start.0, start);
     }
     Some((index, incident))
+}
+
+/// Returns the lines about links that failed without the loss of their node, and haven't come up since. When a lost node returns, libknet
+/// doesn't always log that its links are up, so a link that failed with its node says nothing about the present.
+fn links_left_down(host: &HostEvidence) -> Vec<&Entry> {
+    let (mut down, mut members, mut changed) = (BTreeMap::new(), None, None);
+    let is_near = |one: Option<Moment>, other| {
+        one.zip(other)
+            .is_some_and(|(one, other)| one.since(other).abs() <= LINK_TO_LOSS)
+    };
+    for entry in &host.log {
+        match &entry.event {
+            LogEvent::Link { node, link, up } if *up || is_near(entry.at, changed) => {
+                _ = down.remove(&(*node, *link))
+            }
+            LogEvent::Link { node, link, .. }
+                if members.is_none_or(|it: &BTreeSet<u32>| it.contains(node)) =>
+            {
+                _ = down.insert((*node, *link), entry)
+            }
+            LogEvent::Members(now) => {
+                down.retain(|_, it| !is_near(entry.at, it.at));
+                (members, changed) = (Some(now), entry.at);
+            }
+            LogEvent::Starts => down.clear(),
+            _ => {}
+        }
+    }
+    down.into_values().collect()
 }
 
 /// Returns when the first daemon started again, if all daemons of several hosts were stopped at one time, and have all started since.
@@ -354,6 +397,14 @@ impl Case {
                 .position(|it| it.at.is_none_or(|at| at.0 >= incident.span.0));
             let (before, rest) = host.log.split_at(first.unwrap_or(host.log.len()));
             let mut log = carried_over_state(before);
+            if incident.is_about_links {
+                log.extend(
+                    links_left_down(host)
+                        .into_iter()
+                        .filter(|it| !incident.contains_time(it.at))
+                        .cloned(),
+                );
+            }
             log.extend(
                 rest.iter()
                     .filter(|it| incident.contains_time(it.at))

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::case::Case;
 use super::event::LogEvent;
 use super::host::HostEvidence;
+use super::tools::Resources;
 
 /// A part of a cluster that can be out of order. Each part but the links depends on the parts before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -262,14 +263,41 @@ fn resources(case: &Case) -> Option<Symptom> {
         symptom(format!("Stopped or failed: {}.", joined(&status.stopped)))
     } else if status.is_idle {
         symptom("The resources aren't managed.".into())
-    } else if status.disabled.is_empty() {
-        return None;
+    } else if !status.multiply_active.is_empty() {
+        symptom(format!(
+            "Active on several nodes: {}.",
+            joined(&status.multiply_active)
+        ))
     } else {
         Symptom {
             is_minor: true,
-            ..symptom(format!("Disabled: {}.", joined(&status.disabled)))
+            ..symptom(partial_service(status)?)
         }
     })
+}
+
+/// Describes resources that don't run in full, which constraints or an operator may intend.
+fn partial_service(status: &Resources) -> Option<String> {
+    let unpromoted = status
+        .roles
+        .iter()
+        .filter(|(_, roles)| !roles.contains(&true));
+    let available = &status.online - &status.standby;
+    let partial = status
+        .gaps
+        .iter()
+        .filter(|(name, nodes)| status.runs.contains_key(*name) && !nodes.is_disjoint(&available));
+    let lists = [
+        ("Not promoted", joined(unpromoted.map(|it| it.0))),
+        ("Remote nodes offline", joined(&status.remote_offline)),
+        (
+            "Stopped on some online nodes",
+            joined(partial.map(|it| it.0)),
+        ),
+        ("Disabled", joined(&status.disabled)),
+    ];
+    let (what, names) = lists.into_iter().find(|(_, names)| !names.is_empty())?;
+    Some(format!("{what}: {names}."))
 }
 
 /// Returns the numbers of a host's links that are down, by its tools or else by its log.

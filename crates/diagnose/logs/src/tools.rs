@@ -341,6 +341,14 @@ pub struct Resources {
     pub stopped: BTreeSet<String>,
     /// The stopped resources that an operator has disabled.
     pub disabled: BTreeSet<String>,
+    /// For each clone, the nodes on which it is stopped or has failed.
+    pub gaps: BTreeMap<String, BTreeSet<String>>,
+    /// The roles in which each promotable clone runs: true stands for promoted.
+    pub roles: BTreeMap<String, BTreeSet<bool>>,
+    /// The resources that are active on several nodes, although they aren't clones.
+    pub multiply_active: BTreeSet<String>,
+    /// The names of the remote nodes that are offline.
+    pub remote_offline: BTreeSet<String>,
     /// Why a resource doesn't run, as `ringwright status` says below the resource.
     pub reasons: BTreeMap<String, String>,
     /// True if the output is from `ringwright status`.
@@ -392,8 +400,9 @@ impl Resources {
 
     /// Handles a line of the list of resources. Returns false for any other line.
     fn read_resource(&mut self, line: &str) -> bool {
-        static PRIMITIVE: LazyLock<Regex> =
-            LazyLock::new(|| pattern(r"^\s*(?:\* )?(\S+)\s+\([\w:.@-]+\):\s+(\w+) ?(\S*)"));
+        static PRIMITIVE: LazyLock<Regex> = LazyLock::new(|| {
+            pattern(r"^\s*(?:\* )?(\S+)\s+\([\w:.@-]+\):\s+(\w+) ?(\[ .* \]|\S*)")
+        });
         static CLONE: LazyLock<Regex> =
             LazyLock::new(|| pattern(r"^\s*(?:\* )?(?:Clone|Master/Slave) Set: \S+ \[(\S+)\]"));
         static INSTANCES: LazyLock<Regex> =
@@ -402,8 +411,14 @@ impl Resources {
             self.subject = Some(safe_name(&found[1]));
             return true;
         } else if let Some(found) = PRIMITIVE.captures(line).filter(|it| &it[1] != "Node") {
-            let (_, [name, role, node]) = found.extract();
-            (self.subject.insert(safe_name(name)).clone(), role, node)
+            let (_, [name, role, nodes]) = found.extract();
+            self.multiply_active
+                .extend(nodes.starts_with('[').then(|| safe_name(name)));
+            (
+                self.subject.insert(safe_name(name)).clone(),
+                role,
+                nodes.trim_matches(['[', ']']),
+            )
         } else if let Some((name, found)) = self
             .subject
             .as_ref()
@@ -419,7 +434,18 @@ impl Resources {
                 .extend(self.subject.clone().map(|it| (it, line.trim().to_owned())));
             return self.subject.is_some();
         };
-        match role.trim_end_matches('s') {
+        let role = role.trim_end_matches('s');
+        match role {
+            "Master" | "Promoted" => _ = self.roles.entry(name.clone()).or_default().insert(true),
+            "Slave" | "Unpromoted" => _ = self.roles.entry(name.clone()).or_default().insert(false),
+            "Stopped" | "FAILED" => self
+                .gaps
+                .entry(name.clone())
+                .or_default()
+                .extend(nodes.split_whitespace().map(safe_name)),
+            _ => {}
+        }
+        match role {
             "Started" | "Master" | "Promoted" | "Slave" | "Unpromoted" => {
                 self.stopped.remove(&name);
                 self.runs
@@ -439,7 +465,7 @@ impl Resources {
 
     pub fn read(&mut self, line: &str) {
         static NODES: LazyLock<Regex> =
-            LazyLock::new(|| pattern(r"^\s*(?:\* )?(Online|OFFLINE): \[ (.*) \]"));
+            LazyLock::new(|| pattern(r"^\s*(?:\* )?(Online|OFFLINE|RemoteOFFLINE): \[ (.*) \]"));
         static NODE: LazyLock<Regex> =
             LazyLock::new(|| pattern(r"^\s*(?:\* )?Node (?:List: )?(\S+?)(?: \(\d+\))?: (.*)"));
 
@@ -482,10 +508,10 @@ impl Resources {
             self.lacks_coordinator = true;
         } else if let Some(found) = NODES.captures(line) {
             let nodes = found[2].split_whitespace().map(safe_name);
-            if &found[1] == "Online" {
-                self.online.extend(nodes);
-            } else {
-                self.offline.extend(nodes);
+            match &found[1] {
+                "Online" => self.online.extend(nodes),
+                "OFFLINE" => self.offline.extend(nodes),
+                _ => self.remote_offline.extend(nodes),
             }
         } else if let Some(found) = NODE.captures(line) {
             let is_away = found[2].to_lowercase().contains("offline");

@@ -149,6 +149,19 @@ pub struct Placement {
     pub now: Vec<Active>,
 }
 
+impl Placement {
+    /// Returns the first reason that excludes a node for a resource; later reasons only lower the score further. Returns `None` if the
+    /// node's final score isn't negative, or if no scores were recorded.
+    pub fn reason_against(&self, resource: &str, node: &str) -> Option<&Reason> {
+        let mut reasons = self.reasons.iter().filter(|it| {
+            ringwright_cib::primitive::base_id(&it.resource) == resource && it.node == node
+        });
+        let is_against = |it: &&Reason| it.after.is_none_or(|score| score < 0);
+        reasons.clone().next_back().filter(is_against)?;
+        reasons.find(is_against)
+    }
+}
+
 /// The error for a configuration that uses features which this scheduler doesn't support.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not supported: {}", features.join(", "))]

@@ -47,7 +47,7 @@ static int send_message(cpg_handle_t h) {
 	return result == CS_OK ? cpg_local_get(h, &members) : result;
 }
 
-static void prepare_calls(void) {
+static void prepare_calls(int shuts_down) {
 	uint64_t h, other;
 	uint32_t type;
 	int number = 0;
@@ -59,6 +59,14 @@ static void prepare_calls(void) {
 	corosync_cfg_node_address_t addresses[8];
 	cpg_callbacks_t none = {0};
 
+#define CFG corosync_cfg_initialize(&h, NULL)
+	/* The daemon's end would race with the other calls. */
+	if (shuts_down) {
+		LATER(CFG, corosync_cfg_try_shutdown(h, COROSYNC_CFG_SHUTDOWN_FLAG_REQUEST));
+		return;
+	}
+	LATER(votequorum_initialize(&h, NULL), votequorum_setexpected(h, 3));
+	LATER(votequorum_initialize(&h, NULL), votequorum_setvotes(h, 1, 1));
 #define CMAP (cmap_initialize(&h), cmap_set_int32(h, "test.number", 7))
 	LATER(CMAP, cmap_get_uint32(h, "runtime.members.2.join_count", (uint32_t *)&number));
 	LATER(CMAP, cmap_set_string(h, "test.text", "x"));
@@ -69,7 +77,6 @@ static void prepare_calls(void) {
 	LATER((CMAP, cmap_iter_init(h, "test.", &other)), cmap_iter_finalize(h, other));
 	LATER(CMAP, cmap_track_add(h, "test.none", CMAP_TRACK_ADD, on_change, NULL, &other));
 	LATER((CMAP, cmap_track_add(h, "test.none", CMAP_TRACK_ADD, on_change, NULL, &other)), cmap_track_delete(h, other));
-#define CFG corosync_cfg_initialize(&h, NULL)
 	LATER(CFG, corosync_cfg_local_get(h, (unsigned *)&number));
 	LATER(CFG, corosync_cfg_get_node_addrs(h, 2, COUNT(addresses), &number, addresses));
 	LATER(CFG, corosync_cfg_node_status_get(h, 2, CFG_NODE_STATUS_V1, &status));
@@ -96,7 +103,7 @@ static void prepare_calls(void) {
 	LATER(QUORUM, quorum_trackstop(h));
 }
 
-int main(void) {
+int main(int argc, char **argv) {
 	votequorum_callbacks_t callbacks = {NULL, NULL, on_nodes};
 	votequorum_handle_t device, late;
 	votequorum_ring_id_t old;
@@ -107,7 +114,7 @@ int main(void) {
 	setlinebuf(stdout);
 	if (pipe(go) || pipe(ready))
 		return 1;
-	prepare_calls();
+	prepare_calls(argc > 1);
 	CALL(votequorum_initialize(&device, &callbacks));
 	CALL(votequorum_qdevice_register(device, "device"));
 	CALL(votequorum_trackstart(device, 0, CS_TRACK_CHANGES));
@@ -136,7 +143,9 @@ int main(void) {
 	CALL(votequorum_qdevice_poll(late, "device", 0, old));
 	for (int i = 0; i < children; i++)
 		pipes[i] = (struct pollfd){.fd = answers[i], .events = POLLIN};
-	poll(pipes, children, 500);
+	/* No event shows that a call is being held back, so the calls get some time to be answered early. */
+	poll(NULL, 0, 500);
+	poll(pipes, children, 0);
 	CALL(votequorum_qdevice_poll(late, "device", 0, ring));
 	for (int i = 0; i < children; i++) {
 		char line[200] = "";

@@ -198,3 +198,60 @@ fn pastes_get_answers_about_what_they_show() {
         assert!(first(&found).starts_with(wanted), "{paste}{found:#?}");
     }
 }
+
+#[test]
+fn resources_that_run_only_in_part_or_twice_are_symptoms() {
+    for (lines, wanted) in [
+        (
+            " * Clone Set: c [db] (promotable):\n  * Unpromoted: [ a b ]",
+            "Not promoted: db.",
+        ),
+        (
+            " * Clone Set: c [db] (promotable):\n  * Promoted: [ a ]\n  * Unpromoted: [ b ]",
+            "",
+        ),
+        (
+            " * Clone Set: c [db]:\n  * Started: [ a ]\n  * Stopped: [ b ]",
+            "Stopped on some online nodes: db.",
+        ),
+        (
+            " * db (ocf:heartbeat:pgsql): Started [ a b ]",
+            "Active on several nodes: db.",
+        ),
+        (" * RemoteOFFLINE: [ r ]", "Remote nodes offline: r."),
+    ] {
+        let mut input = Input::default();
+        input.text("paste".into(), &format!("Online: [ a b ]\n{lines}\n"));
+        let (_, facts) = in_logs(
+            input,
+            &ClusterConfigs::new(Vec::new()),
+            None,
+            &OtherClaims::default(),
+        );
+        assert_eq!(
+            facts.story.symptoms.first().map_or("", |it| &it.text),
+            wanted
+        );
+    }
+}
+
+#[test]
+fn a_link_that_is_down_for_days_comes_before_a_later_mended_incident() {
+    let start = Moment::parse("2026-06-10T08:00:00+0000 ").unwrap().0.0;
+    let line = |after: f64, text: &str| {
+        format!(
+            "{} n1 corosync[7]:   {text}\n",
+            Moment(start + after).dated()
+        )
+    };
+    let down = line(0.0, "[QUORUM] Members[3]: 1 2 3")
+        + &line(4000.0, "[KNET  ] link: host: 2 link: 1 is down");
+    for (repair, is_down) in [
+        (String::new(), true),
+        (line(5000.0, "[KNET  ] rx: host: 2 link: 1 is up"), false),
+    ] {
+        let found =
+            text(&(down.clone() + &repair + &mended_incident("n1", (3, ""), start + 300_000.0)));
+        assert_eq!(first(&found).contains("link 1 "), is_down, "{found:#?}");
+    }
+}

@@ -293,16 +293,11 @@ impl Explainer<'_> {
         if node.pending || node.shutting_down || node.unclean {
             return plain_cause("not accepting resources");
         }
-        let reasons = self.placed.reasons.iter();
-        let mut reasons =
-            reasons.filter(|reason| base_id(&reason.resource) == id && reason.node == *name);
-        let is_against = |reason: &&Reason| reason.after.is_none_or(|score| score < 0);
-        let reason = match reasons.clone().next_back() {
-            None if self.is_asymmetric() => return plain_cause("not named by any constraint"),
-            last => last.filter(is_against)?,
-        };
-        // The first reason against the node is the cause; later ones only lower the score further.
-        let first = reasons.find(is_against).unwrap_or(reason);
+        let is_named = |reason: &Reason| base_id(&reason.resource) == id && reason.node == *name;
+        if self.is_asymmetric() && !self.placed.reasons.iter().any(is_named) {
+            return plain_cause("not named by any constraint");
+        }
+        let first = self.placed.reason_against(id, name)?;
         Some(match &first.cause {
             Cause::Location(constraint) if constraint.starts_with("cli-") => (
                 format!("excluded by {constraint}"),

@@ -87,17 +87,8 @@ fn obstacle(placed: &Placement, resource: &str, node: &NodeOverview) -> Option<S
     if let Some((_, state)) = states.iter().find(|(holds, _)| *holds) {
         return Some((*state).to_owned());
     }
-    let mut reasons = placed
-        .reasons
-        .iter()
-        .filter(|it| base_id(&it.resource) == resource && it.node == node.name);
-    reasons
-        .clone()
-        .next_back()
-        .filter(|it| it.after.is_none_or(|score| score < 0))?;
-    // Later reasons only lower the score further.
-    reasons
-        .find(|it| it.after.is_none_or(|score| score < 0))
+    placed
+        .reason_against(resource, &node.name)
         .map(|it| format!("excluded by {}", it.cause))
 }
 
