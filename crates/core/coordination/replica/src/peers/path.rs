@@ -29,6 +29,9 @@ const BURST_SEGMENTS: usize = 48;
 const QUEUE_DELAY: Duration = Duration::from_millis(15);
 /// A queue only counts once this many acknowledgements in a row have shown it, for [`QUEUE_DELAY`]. A short pause of a host doesn't.
 const QUEUE_SAMPLES: u32 = 3;
+/// On a path without a transfer, a queue has to last this many round trips longer. A transfer to another node may share the uplink, and
+/// should give way before the commands do.
+const MAIN_PATIENCE: u32 = 8;
 /// The round trip that is assumed until one is measured.
 const ROUND_TRIP_FIRST: Duration = Duration::from_millis(20);
 /// The time between two retransmissions doubles up to this limit, unless the path itself is slower.
@@ -169,11 +172,12 @@ impl Path {
         }
         let (since, samples) = self.queue.get_or_insert((now, 0));
         *samples = samples.saturating_add(1);
+        let has_transfer = self.in_flight.keys().any(|(lane, _)| *lane == Lane::Bulk);
+        let due = *since + QUEUE_DELAY + *least * if has_transfer { 0 } else { MAIN_PATIENCE };
         if self.window.bytes == WINDOW_MIN {
             // With the smallest window, our own bytes can't have caused a queue. So the path itself has become longer.
             (*least, self.least_full) = (round_trip.min(smoothed), None);
-        } else if *samples >= QUEUE_SAMPLES && now >= *since + QUEUE_DELAY && self.shrink(now, sent)
-        {
+        } else if *samples >= QUEUE_SAMPLES && now >= due && self.shrink(now, sent) {
             self.before_loss = None;
         }
     }
