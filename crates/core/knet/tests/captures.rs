@@ -63,11 +63,11 @@ fn every_clear_packet_encodes_to_the_same_bytes() {
 struct Recorded(Arc<Mutex<[u8; 16]>>);
 
 impl Provider for Recorded {
-    fn load(&self, suite: Suite, key: &[u8]) -> Box<dyn Loaded> {
+    fn load(&self, suite: Suite, cipher_key: &[u8], mac_key: &[u8]) -> Box<dyn Loaded> {
         if suite.hash() == Hash::None {
             return Box::new(Recorded(self.0.clone()));
         }
-        RustCrypto.load(suite, key)
+        RustCrypto.load(suite, cipher_key, mac_key)
     }
 }
 

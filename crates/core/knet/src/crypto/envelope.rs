@@ -34,7 +34,7 @@ impl Envelope {
         let loaded = credentials.filter(|c| !c.suite.is_clear());
         Self {
             suite: loaded.map_or(Suite::CLEAR, |c| c.suite),
-            loaded: loaded.map(|c| provider.load(c.suite, c.key.bytes())),
+            loaded: loaded.map(|c| provider.load(c.suite, &c.key.cipher, &c.key.mac)),
         }
     }
 

@@ -81,7 +81,7 @@ mod tests {
 
     #[test]
     fn packets_of_any_lengths_are_encrypted_as_one_by_one() {
-        let cipher = RustCrypto.load(Suite::SECAUTH, &[7; 128]);
+        let cipher = RustCrypto.load(Suite::SECAUTH, &[7; 32], &[]);
         let lens = [90, 90, 90, 90, 90, 3, 1, 90, 17, 2, 2, 40, 1];
         for count in 0..=lens.len() {
             let packet = |(seed, len): (u8, &usize)| (seed..=255).cycle().take(16 * len).collect();

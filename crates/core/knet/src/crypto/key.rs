@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use hmac::{Hmac, KeyInit, Mac};
+use hkdf::Hkdf;
 use sha2::Sha256;
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
@@ -14,9 +14,17 @@ pub const KEY_LEN_MIN: usize = 128;
 /// Longest key, in bytes; corosync ignores what follows in a key file.
 pub const KEY_LEN_MAX: usize = 4096;
 
-/// The contents of corosync's key file. It is wiped when dropped, and never printed.
+/// The length of an AES-256 key, and of a derived key for HMAC-SHA-256, in bytes.
+const DERIVED_LEN: usize = 32;
+
+/// The keys of the cipher and of the MAC. They are wiped when dropped, and never printed.
 #[derive(Clone)]
-pub struct Key(Zeroizing<Vec<u8>>);
+pub struct Key {
+    /// The key of AES-256. The shorter variants of AES use its beginning.
+    pub(super) cipher: Zeroizing<Vec<u8>>,
+    /// The key of the HMAC.
+    pub(super) mac: Zeroizing<Vec<u8>>,
+}
 
 /// The key is shorter than [`KEY_LEN_MIN`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -37,36 +45,32 @@ impl Key {
             return Err(KeyTooShort { len: file.len() });
         }
         let len = file.len().min(KEY_LEN_MAX);
-        Ok(Self(Zeroizing::new(file[..len].to_vec())))
+        // libknet takes both keys from the beginning of the file.
+        let [cipher, mac] = [DERIVED_LEN, len].map(|len| Zeroizing::new(file[..len].to_vec()));
+        Ok(Self { cipher, mac })
     }
 
-    /// Derives a key from a secret of any length, by HMAC-SHA-256 in counter mode (NIST SP 800-108). Another `context` gives an unrelated
-    /// key. This doesn't make a password harder to guess.
+    /// Derives independent keys for [`Suite::SECAUTH`](super::Suite::SECAUTH) from a secret of any length, by HKDF-SHA-256 (RFC 5869).
+    /// Another `context` gives unrelated keys. This doesn't make a password harder to guess.
     #[must_use]
-    #[expect(clippy::missing_panics_doc, reason = "HMAC takes any key")]
+    #[expect(clippy::missing_panics_doc, reason = "the length is constant")]
     pub fn derive(secret: &[u8], context: &[u8]) -> Self {
-        let mut bytes = Zeroizing::new(Vec::with_capacity(KEY_LEN_MIN));
-        for counter in (1..=u8::MAX).take(KEY_LEN_MIN / 32) {
-            let mac = Hmac::<Sha256>::new_from_slice(secret).expect("HMAC takes any key");
-            bytes.extend(
-                mac.chain_update([counter])
-                    .chain_update(context)
-                    .finalize()
-                    .into_bytes(),
-            );
-        }
-        Self(bytes)
-    }
-
-    pub(super) fn bytes(&self) -> &[u8] {
-        &self.0
+        let hkdf = Hkdf::<Sha256>::new(Some(b"ringwright links"), secret);
+        // Each label names its algorithm, so that a later suite gets keys of its own from the same secret.
+        let [cipher, mac] = ["aes256-cbc\0", "hmac-sha256\0"].map(|label| {
+            let mut key = Zeroizing::new(alloc::vec![0; DERIVED_LEN]);
+            hkdf.expand_multi_info(&[label.as_bytes(), context], &mut key)
+                .expect("HKDF yields far more bytes");
+            key
+        });
+        Self { cipher, mac }
     }
 }
 
 impl PartialEq for Key {
     /// Compares in constant time.
     fn eq(&self, other: &Self) -> bool {
-        self.0.ct_eq(&other.0).into()
+        (self.cipher.ct_eq(&other.cipher) & self.mac.ct_eq(&other.mac)).into()
     }
 }
 
@@ -74,6 +78,6 @@ impl Eq for Key {}
 
 impl fmt::Debug for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Key({} bytes)", self.0.len())
+        write!(f, "Key({} bytes)", self.mac.len())
     }
 }

@@ -11,10 +11,10 @@ pub const BLOCK_LEN: usize = 16;
 
 /// An implementation of AES and HMAC. This crate provides [`RustCrypto`](super::RustCrypto).
 pub trait Provider: fmt::Debug + Send {
-    /// Prepares `suite` with `key`: the cipher's key is the beginning of `key`, the HMAC's key all of it.
+    /// Prepares `suite` with its keys. The cipher takes as many bytes from the beginning of `cipher_key` as it needs.
     ///
     /// Copies of the key must be wiped when dropped.
-    fn load(&self, suite: Suite, key: &[u8]) -> Box<dyn Loaded>;
+    fn load(&self, suite: Suite, cipher_key: &[u8], mac_key: &[u8]) -> Box<dyn Loaded>;
 }
 
 /// A keyed cipher and hash. Methods for a part that the suite lacks are never called.

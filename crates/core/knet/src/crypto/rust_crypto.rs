@@ -16,8 +16,8 @@ use super::{BLOCK_LEN, Cipher, Hash, Loaded, Provider, Suite};
 pub struct RustCrypto;
 
 impl Provider for RustCrypto {
-    fn load(&self, suite: Suite, key: &[u8]) -> Box<dyn Loaded> {
-        let aes = &key[..suite.cipher().key_len()];
+    fn load(&self, suite: Suite, cipher_key: &[u8], mac_key: &[u8]) -> Box<dyn Loaded> {
+        let aes = &cipher_key[..suite.cipher().key_len()];
         let cipher: Option<Box<dyn CbcCipher>> = match suite.cipher() {
             Cipher::None => None,
             #[cfg(feature = "all-algorithms")]
@@ -37,14 +37,14 @@ impl Provider for RustCrypto {
         let hash: Option<Box<dyn Authenticator>> = match suite.hash() {
             Hash::None => None,
             #[cfg(feature = "all-algorithms")]
-            Hash::Md5 => Some(Box::new(keyed::<Hmac<md5::Md5>>(key))),
+            Hash::Md5 => Some(Box::new(keyed::<Hmac<md5::Md5>>(mac_key))),
             #[cfg(feature = "all-algorithms")]
-            Hash::Sha1 => Some(Box::new(keyed::<Hmac<sha1::Sha1>>(key))),
-            Hash::Sha256 => Some(Box::new(keyed::<Hmac<sha2::Sha256>>(key))),
+            Hash::Sha1 => Some(Box::new(keyed::<Hmac<sha1::Sha1>>(mac_key))),
+            Hash::Sha256 => Some(Box::new(keyed::<Hmac<sha2::Sha256>>(mac_key))),
             #[cfg(feature = "all-algorithms")]
-            Hash::Sha384 => Some(Box::new(keyed::<Hmac<sha2::Sha384>>(key))),
+            Hash::Sha384 => Some(Box::new(keyed::<Hmac<sha2::Sha384>>(mac_key))),
             #[cfg(feature = "all-algorithms")]
-            Hash::Sha512 => Some(Box::new(keyed::<Hmac<sha2::Sha512>>(key))),
+            Hash::Sha512 => Some(Box::new(keyed::<Hmac<sha2::Sha512>>(mac_key))),
             #[cfg(not(feature = "all-algorithms"))]
             _ => unreachable!("`Suite::new` refuses the hash"),
         };

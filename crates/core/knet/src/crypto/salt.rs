@@ -26,7 +26,7 @@ impl Salts {
             hash: Hash::None,
         };
         Self {
-            cipher: provider.load(suite, seed),
+            cipher: provider.load(suite, seed, &[]),
             count: 0,
         }
     }
