@@ -127,6 +127,9 @@ pub enum Refusal {
     /// The key has only this many bytes.
     #[error("the key has {0} bytes, and needs at least 16")]
     KeyTooShort(usize),
+    /// The encoded command has this many bytes.
+    #[error("the command has {0} bytes, and may have at most 16 MiB")]
+    CommandTooLong(usize),
     /// The node has its key from a corosync.conf.
     #[error("this node has its key from a corosync.conf: change it there, and reload")]
     KeyFromConf,

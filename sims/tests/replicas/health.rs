@@ -356,3 +356,16 @@ fn each_fault_fires_an_alert() {
     );
     cluster.assert_fires(&["ReplicaNamesRunOut"]);
 }
+
+#[test]
+fn the_longest_command_is_committed_and_a_longer_command_is_refused() {
+    let mut cluster = Scraped::new();
+    // The text's length takes four bytes.
+    let longest = (16 << 20) - 4;
+    let error = cluster
+        .lab
+        .add(&cluster.replicas[1], &"x".repeat(longest + 1))
+        .unwrap_err();
+    assert!(matches!(error, ApplyError::Refused(_)) && error.effect() == ringwright::Effect::None);
+    cluster.write(2, 1, longest);
+}

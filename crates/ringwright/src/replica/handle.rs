@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use ringwright_cluster::Registry;
-use ringwright_replica::{Condition, Identity};
+use ringwright_replica::{COMMAND_BYTES_MAX, Condition, Identity};
 use ringwright_runtime::{BoxFuture, RequestError, watch};
 use ringwright_stack::coordination::{Input, Open, ReplicaId, group_name};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
@@ -277,6 +277,9 @@ impl Handle {
         condition: Option<Condition>,
     ) -> BoxFuture<'_, Result<Vec<u8>, ApplyError>> {
         let issue = async move {
+            if command.len() > COMMAND_BYTES_MAX {
+                return Err(ApplyError::Refused(Refusal::CommandTooLong(command.len())));
+            }
             let share = u32::try_from(command.len() >> 10)
                 .map_or(IN_FLIGHT_KIB_MAX, |it| it.clamp(1, IN_FLIGHT_KIB_MAX));
             let permit = match self.in_flight.clone().try_acquire_many_owned(share) {

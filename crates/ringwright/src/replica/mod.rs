@@ -314,7 +314,8 @@ impl<S: Machine> Replica<S> {
     /// # Errors
     ///
     /// [`ApplyError::Unavailable`] if the command was not applied and never will be, and [`ApplyError::Unknown`] if it may be. Both name
-    /// the nodes that the replica was waiting for. [`ApplyError::Overloaded`] if too many commands wait already.
+    /// the nodes that the replica was waiting for. [`ApplyError::Overloaded`] if too many commands wait already, and
+    /// [`ApplyError::Refused`] if the encoded command has more than 16 MiB.
     /// For any error, [`ApplyError::effect`] tells whether the command was applied.
     pub async fn apply(&self, command: S::Command) -> Result<S::Reply, ApplyError> {
         self.issue(command, None).await

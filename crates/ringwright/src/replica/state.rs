@@ -632,6 +632,10 @@ impl<S: Machine> DynMachine for S {
         // There is no caller who could be given an error, so this is reported like a panic of the program's method.
         let command = codec::encode(&command)
             .expect("the timer's command can't be encoded and decoded again");
+        assert!(
+            command.len() <= ringwright_replica::COMMAND_BYTES_MAX,
+            "the timer's command has more than 16 MiB"
+        );
         Some(Timer { deadline, command })
     }
 

@@ -73,6 +73,7 @@ pub use output::{ArchivePart, CommandExcerpt, Output, Part, Stop};
 pub use peers::{Packet, Peers};
 pub use replica::{Backup, Compaction, NotReady, Replica, Status};
 pub use requests::ParseRequestIdError;
+pub use stream::COMMAND_BYTES_MAX;
 pub use voter::Identity;
 
 /// State that is the same on every replica. Its snapshots are the caller's: see [`Output::Compact`] and [`Output::Load`].

@@ -11,7 +11,7 @@ use crate::format::message::{Message, Signal, encode};
 use crate::format::packet::{Body, Lane, Segment, StreamId};
 use crate::peers::Peers;
 use crate::peers::path::{Path, RoundTrip, SEGMENT_BYTES};
-use crate::stream::{Incoming, Outgoing};
+use crate::stream::{Incoming, MESSAGE_BYTES_MAX, Outgoing, PIECE_BYTES_MAX};
 
 /// A stream counts as dead after this many retransmissions in a row.
 const TIMEOUTS_MAX: u32 = 8;
@@ -28,7 +28,7 @@ pub(crate) struct Received {
     pub(crate) signal: Option<Signal>,
     /// True if the sender has lost this member's stream, so that a new one has to begin.
     pub(crate) is_reset: bool,
-    /// True if a message that the packet completes can't be decoded.
+    /// True if a message is too long, or can't be decoded.
     pub(crate) is_malformed: bool,
 }
 
@@ -44,7 +44,13 @@ struct Streams {
 
 impl Streams {
     /// Handles a segment. Returns false if its stream can't be followed.
-    fn on_segment(&mut self, now: Duration, segment: Segment, received: &mut Received) -> bool {
+    fn on_segment(
+        &mut self,
+        now: Duration,
+        segment: Segment,
+        limit: usize,
+        received: &mut Received,
+    ) -> bool {
         let (id, known) = (segment.stream, self.incoming.as_ref().map(|it| it.id));
         // This segment belongs to a stream that its sender has since replaced.
         if known.is_some_and(|it| it.process == id.process && it.number > id.number) {
@@ -60,10 +66,13 @@ impl Streams {
             // This may be a late datagram of an earlier process, so the present stream is kept.
             return false;
         }
-        incoming.on_segment(now, segment, |bytes| match postcard::from_bytes(bytes) {
-            Ok(message) => received.messages.push(message),
-            Err(_) => received.is_malformed = true,
+        incoming.on_segment(now, segment, limit, |bytes| {
+            match postcard::from_bytes(bytes) {
+                Ok(message) => received.messages.push(message),
+                Err(_) => received.is_malformed = true,
+            }
         });
+        received.is_malformed |= incoming.is_refused;
         if known != Some(id) {
             self.incoming = Some(new);
         }
@@ -259,12 +268,13 @@ impl Links {
             .push(Body::Signal(signal));
     }
 
-    /// Handles a packet of a node.
+    /// Handles a packet of a node. Only the `donor`, which this member has asked last, may send the long first part of a snapshot.
     pub(crate) fn receive(
         &mut self,
         now: Duration,
         from: u32,
         body: Body,
+        donor: Option<u32>,
         path: &mut Path,
     ) -> Received {
         let (mut received, link) = (Received::default(), self.links.entry(from).or_default());
@@ -288,7 +298,12 @@ impl Links {
                         &mut link.bulk
                     },
                 );
-                if !streams.on_segment(now, segment, &mut received) {
+                let limit = if lane == Lane::Bulk && donor == Some(from) {
+                    PIECE_BYTES_MAX
+                } else {
+                    MESSAGE_BYTES_MAX
+                };
+                if !streams.on_segment(now, segment, limit, &mut received) {
                     link.packets.push(Body::Reset(id));
                 } else if lane == Lane::Bulk {
                     link.bulk_arrived_at = now;

@@ -15,8 +15,12 @@ use crate::log::to_usize;
 use crate::peers::align;
 use crate::peers::path::{ACK_DELAY, Path, SEGMENT_BYTES, SEGMENTS_MAX};
 
-/// The most bytes in a message. A stream with a longer one stands still.
-const MESSAGE_BYTES_MAX: usize = 2 << 30;
+/// The most bytes in an encoded command.
+pub const COMMAND_BYTES_MAX: usize = 16 << 20;
+/// The most bytes in a message: the longest command, and the short commands that share its message.
+pub(crate) const MESSAGE_BYTES_MAX: usize = COMMAND_BYTES_MAX + (1 << 20);
+/// The most bytes in a message that a donor was asked for. A snapshot's first part has all request ids and unconfirmed replies.
+pub(crate) const PIECE_BYTES_MAX: usize = 512 << 20;
 /// A sender with more to send asks for an acknowledgement after this many bytes at the latest.
 const ACK_BYTES: usize = 32 * SEGMENT_BYTES;
 /// Only this many segments behind a gap are each acknowledged at once. The sender knows of the gap by then.
@@ -284,6 +288,8 @@ pub(crate) struct Incoming {
     early: VecDeque<Result<Bytes, Gap>>,
     /// The bytes after the last whole message.
     begun: Vec<u8>,
+    /// True if the sender has exceeded a limit, so that the stream can't go on.
+    pub(crate) is_refused: bool,
     /// When the segment that arrived last was sent, by its sender's clock.
     echo: Duration,
     /// When that segment arrived.
@@ -310,16 +316,29 @@ impl Incoming {
 
     /// Returns false if the sender counts on segments that this end never had, as after a restart. The stream can't go on then.
     pub(crate) fn can_follow(&self, segment: &Segment) -> bool {
-        segment.acknowledged <= self.next
+        segment.acknowledged <= self.next && !self.is_refused
     }
 
-    /// Handles a segment, and passes each message that it completes to `deliver`.
+    /// Ends the stream, and frees its buffers.
+    fn refuse(&mut self) {
+        *self = Self {
+            is_refused: true,
+            ..Self::new(self.id)
+        };
+    }
+
+    /// Handles a segment, and passes each message that it completes to `deliver`. Refuses the stream as soon as it announces a message of
+    /// more than `limit` bytes.
     pub(crate) fn on_segment(
         &mut self,
         now: Duration,
         segment: Segment,
+        limit: usize,
         mut deliver: impl FnMut(&[u8]),
     ) {
+        if segment.bytes.len() > SEGMENT_BYTES {
+            return self.refuse();
+        }
         (self.echo, self.arrived_at) = (segment.sent, now);
 
         // A gap or a copy means that the sender has something to repair.
@@ -333,9 +352,7 @@ impl Incoming {
         };
         self.due = Some(self.due.map_or(due, |at| at.min(due)));
         let place = segment.number.checked_sub(self.next).map(to_usize);
-        let Some(place) =
-            place.filter(|it| *it < SEGMENTS_MAX && self.begun.len() < MESSAGE_BYTES_MAX)
-        else {
+        let Some(place) = place.filter(|it| *it < SEGMENTS_MAX) else {
             return;
         };
         match self.early.get(place) {
@@ -366,7 +383,12 @@ impl Incoming {
             deliver(message);
             rest = after;
         }
-        if rest.len() < self.begun.len() {
+        if rest
+            .first_chunk()
+            .is_some_and(|len| u64::from_le_bytes(*len) > limit as u64)
+        {
+            self.refuse();
+        } else if rest.len() < self.begun.len() {
             // A new vector gives the memory of a long message back.
             self.begun = rest.to_vec();
         }
@@ -455,7 +477,9 @@ mod tests {
                 .map(OccupiedEntry::remove)
             {
                 Some(Ok(segment)) => {
-                    receiver.on_segment(now, segment, |it| whole.push(it.to_vec()));
+                    receiver.on_segment(now, segment, MESSAGE_BYTES_MAX, |it| {
+                        whole.push(it.to_vec())
+                    });
                 }
                 Some(Err(ack)) => sender.on_ack(now, &ack, &mut path),
                 None => {}
@@ -473,6 +497,21 @@ mod tests {
                 segment_time: Duration::from_micros(10),
                 loss,
             });
+        }
+    }
+
+    #[test]
+    fn a_stream_is_refused_at_the_first_segment_of_too_long_a_message() {
+        for (len, is_refused) in [(5000, false), (5001, true)] {
+            let (mut sender, mut receiver, now) =
+                (Outgoing::default(), Incoming::default(), Duration::ZERO);
+            sender.push(vec![0; len]);
+            let segment = sender.poll_segment(now, &mut Path::default(), len).unwrap();
+            receiver.on_segment(now, segment.clone(), 5000, |_| unreachable!());
+            assert_eq!(
+                [!receiver.can_follow(&segment), receiver.begun_bytes() == 0],
+                [is_refused; 2]
+            );
         }
     }
 

@@ -38,6 +38,8 @@ struct OpenFetch {
     active_at: Duration,
     /// The pieces that wait for the disk or the state. The donor's credit bounds them.
     pieces: VecDeque<Piece>,
+    /// The size of `pieces`, in bytes.
+    queued: usize,
     /// The size of the processed pieces for which the donor hasn't got new credit yet, in bytes.
     processed: usize,
 }
@@ -63,7 +65,7 @@ pub(super) struct CatchUp {
     /// When to send the next request, while none is open.
     due: Duration,
     /// The member that was asked last.
-    donor: Option<u32>,
+    pub(super) donor: Option<u32>,
     /// When that donor's first and last pieces were processed. The donor has pinned the entries that follow these pieces.
     served: Option<(Duration, Duration)>,
     /// The number of consecutive requests that have failed.
@@ -203,6 +205,7 @@ impl CatchUp {
             number,
             active_at: shared.now,
             pieces: VecDeque::new(),
+            queued: 0,
             processed: 0,
         });
         let until = match snapshot_after {
@@ -254,8 +257,15 @@ impl CatchUp {
     }
 
     /// Queues a piece of the answer to the request with this number.
-    pub(super) fn on_piece(&mut self, number: u64, piece: Piece) {
-        if let Some(fetch) = self.fetch.as_mut().filter(|it| it.number == number) {
+    pub(super) fn on_piece(&mut self, shared: &Shared, number: u64, piece: Piece) {
+        // A donor that ignores its credit loses the piece, and the gap ends the request.
+        let has_room = |it: &OpenFetch| it.queued <= CREDIT_BUFFERS * shared.config.buffer_bytes;
+        if let Some(fetch) = self
+            .fetch
+            .as_mut()
+            .filter(|it| it.number == number && has_room(it))
+        {
+            fetch.queued += piece.size();
             fetch.pieces.push_back(piece);
         }
     }
@@ -269,6 +279,7 @@ impl CatchUp {
         while self.fetch.is_some() && self.is_ready(shared) {
             let (now, fetch) = (shared.now, self.fetch.as_mut()?);
             let piece = fetch.pieces.pop_front()?;
+            fetch.queued -= piece.size();
             (fetch.active_at, fetch.processed) = (now, fetch.processed + piece.size());
             if fetch.processed >= shared.config.part_bytes.min(shared.config.buffer_bytes) {
                 shared.send_in_term(

@@ -318,7 +318,10 @@ impl Replica {
             return true;
         }
         self.shared.now = now;
-        let received = self.shared.links.receive(now, from, body, peers.path(from));
+        let received =
+            self.shared
+                .links
+                .receive(now, from, body, self.catch_up.donor, peers.path(from));
         // Most packets are acknowledgements, or the middle of a long message.
         let has_news =
             received.is_reset || !received.messages.is_empty() || received.signal.is_some();
@@ -350,7 +353,7 @@ impl Replica {
                 .on_request(shared, from, request),
             Message::Hello { hello, is_first } => return self.on_hello(from, *hello, is_first),
             // The request's random number shows that the piece is the donor's.
-            Message::Piece(number, piece) => self.catch_up.on_piece(number, piece),
+            Message::Piece(number, piece) => self.catch_up.on_piece(shared, number, piece),
             // A clone's history has the same id, so only its hello shows what it is.
             _ if !shared.hellos.contains_key(&from) || shared.is_unrelated_member(from) => {}
             Message::Proposal(proposal) => return self.elector.on_proposal(shared, from, proposal),
