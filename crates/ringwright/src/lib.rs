@@ -33,7 +33,21 @@
 //!
 //! The node runs on a thread of its own. Your agents, your states, and the closures that read them, run on your tokio runtime.
 //!
-//! Logs go to `tracing`, within a span `node`, and gauges to the `metrics` facade. `docs/embedding/cluster.md` has the guarantees.
+//! Logs go to `tracing`, within a span `node`, and gauges to the `metrics` facade.
+//!
+//! # Guarantees
+//! * **Commands.** If [`Replica::apply`] returns a reply, the command was applied exactly once, and survives while a majority of the voters'
+//!   disks is sound. After an error, its [`Effect`] says whether the command may have been applied. [`Replica::apply_once`] makes a retry safe.
+//! * **Reads.** [`Replica::read`] sees every command that was acknowledged before the call, on any node. By default, that relies on no clock.
+//! * **Owners.** A leadership or a shard has at most one valid [`LeaseGuard`] holder, if the clocks' rates differ by less than 3 % and no
+//!   clock is stopped. A paused owner may still act late, so pass its fencing token on: each owner's token is higher, whatever the clocks do.
+//! * **Availability.** All of this needs a connected majority of the voters, and a cluster's first start needs all of them. Use at least three.
+//! * **Disks.** An empty, copied or damaged directory only votes once it has caught up. Replace one machine at a time. Forcing a minority to go
+//!   on, or restoring a backup, may lose acknowledged commands.
+//! * **Trust.** Whoever has the key can read and change everything, even after [`Node::remove_peer`], and can decrypt recorded traffic. Files
+//!   aren't encrypted.
+//!
+//! Paths that begin with `docs/` name guides in the source repository.
 //!
 //! # Features
 //! None is on by default. `cargo doc` only shows the features that your program has chosen.
@@ -53,6 +67,7 @@
 //!
 //! The crate `ringwright-turmoil` runs your program unchanged on simulated hosts. The marks in [`simulation`] help it to aim its faults.
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
 #![warn(clippy::missing_errors_doc)]
 
 mod address;

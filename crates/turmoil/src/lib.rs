@@ -15,6 +15,7 @@
 //! On Linux, the default feature `seeded-getrandom` defines the C function `getrandom`, so that hash order follows from the seed. Threads
 //! outside a search still get the kernel's numbers. Turn the feature off if another crate defines the same function.
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
 #![warn(clippy::missing_errors_doc)]
 
 mod disk;

@@ -20,6 +20,7 @@
 //!
 //! `resources` is on by default. Without it, a node has only members, quorum and messages, and doesn't build Pacemaker's scheduler.
 #![no_std]
+#![cfg_attr(docsrs, feature(doc_cfg))]
 #![warn(clippy::missing_errors_doc)]
 
 extern crate alloc;
