@@ -25,6 +25,7 @@ mod replicas;
 mod resources;
 mod scenarios;
 mod search;
+mod seeds;
 mod sender_lease;
 mod sick;
 mod slow;

@@ -11,18 +11,10 @@ use std::thread;
 use ringwright_faults::panic_text;
 use schedule::Passed;
 
-fn number(name: &str) -> Option<u64> {
-    std::env::var(name).ok().map(|it| it.parse().unwrap())
-}
-
 #[test]
 fn leaders_and_writes_outlast_replaced_machines() {
-    let first = number("RINGWRIGHT_SEED");
-    let count = number("RINGWRIGHT_SCHEDULES").unwrap_or(if first.is_some() { 1 } else { 60 });
-    let (next, end) = (
-        AtomicU64::new(first.unwrap_or(0)),
-        first.unwrap_or(0) + count,
-    );
+    let std::ops::Range { start, end } = crate::seeds::selected(60);
+    let (next, count) = (AtomicU64::new(start), end - start);
     let (total, failed) = (Mutex::new(Passed::default()), Mutex::new(Vec::new()));
     let work = || {
         let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
@@ -53,7 +45,7 @@ fn leaders_and_writes_outlast_replaced_machines() {
     let (total, failed) = (total.into_inner().unwrap(), failed.into_inner().unwrap());
     println!("{count} schedules: {total:?}");
     assert!(failed.is_empty(), "these seeds fail: {failed:?}");
-    assert!(first.is_some() || total.writes > count * 100 && total.retirements > 0);
+    assert!(count == 1 || total.writes > count * 100 && total.retirements > 0);
 }
 
 #[test]

@@ -393,11 +393,6 @@ fn until_all_serve(
     Ok(())
 }
 
-pub(crate) fn seeds(usually: u64) -> Range<u64> {
-    let count = std::env::var("RINGWRIGHT_SCHEDULES").ok();
-    0..count.map_or(usually, |count| count.parse().unwrap())
-}
-
 #[test]
 fn a_program_keeps_its_promises_under_all_faults() {
     let kinds = [
@@ -407,7 +402,7 @@ fn a_program_keeps_its_promises_under_all_faults() {
         FaultKind::REPLACEMENTS,
     ]
     .concat();
-    let search = Search::new(seeds(5)).faults(&kinds);
+    let search = Search::new(crate::seeds::selected(5)).faults(&kinds);
     let summary = search.try_run(trial).unwrap();
     println!("{summary}");
     assert_eq!(summary.difference, None);

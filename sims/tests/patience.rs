@@ -251,11 +251,7 @@ impl Case {
 
 #[test]
 fn no_fault_costs_a_patient_ring_more_than_corosync() {
-    let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
-    let seeds = match (number("RINGWRIGHT_SEED"), number("RINGWRIGHT_SCHEDULES")) {
-        (Some(seed), _) => seed..seed + 1,
-        (None, count) => 0..count.unwrap_or(55),
-    };
+    let seeds = crate::seeds::selected(55);
     let worse: Vec<_> = seeds
         .clone()
         .flat_map(|seed| Case::draw(seed).comparisons_lost())

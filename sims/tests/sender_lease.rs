@@ -129,8 +129,7 @@ fn an_idle_token_rests_after_few_rotations() {
 /// Senders take turns and interrupt each other, while datagrams are lost, repeated and late. `RINGWRIGHT_SCHEDULES` sets how often.
 #[test]
 fn senders_in_any_rhythm_get_one_order() {
-    let count = std::env::var("RINGWRIGHT_SCHEDULES").map_or(30, |it| it.parse().unwrap());
-    for seed in 0..count {
+    for seed in crate::seeds::selected(30) {
         let mut rng = Rng::new(seed);
         let nodes = *rng.pick(&[2, 3, 3, 4, 6]);
         let all: Vec<u32> = (1..=nodes).collect();

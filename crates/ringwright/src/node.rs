@@ -17,7 +17,7 @@ use crate::{Builder, Ended};
 /// method that only reads has no effect at all. The other methods document what a dropped future leaves behind.
 ///
 /// [`Node::builder`] has an example.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Node {
     /// The handle to the event loop.
     pub(crate) runtime: NodeHandle,
@@ -37,6 +37,12 @@ pub struct Node {
     pub(crate) heartbeat: Heartbeat,
     /// The `tracing` span in which the node logs.
     pub(crate) span: tracing::Span,
+}
+
+impl std::fmt::Debug for Node {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Node").field(&self.me()).finish()
+    }
 }
 
 impl Node {

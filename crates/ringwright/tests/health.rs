@@ -56,6 +56,7 @@ async fn a_node_is_not_ready_while_a_read_hangs() {
         .start()
         .await
         .unwrap();
+    node.found().await.unwrap();
     let replica = node
         .replica("slow", Slow)
         .timeout(TIME_LIMIT)
@@ -182,6 +183,7 @@ impl Prometheus {
 async fn commands_at_twice_the_speed_of_apply_fire_an_alert() {
     let directory = tempfile::tempdir().unwrap();
     let node = first_of(1, directory.path()).start().await.unwrap();
+    node.found().await.unwrap();
     let replica = node.replica("slow", Slow).await.unwrap();
     let prometheus = Prometheus::start(&node, directory.path()).await;
     tokio::spawn(async move {
@@ -200,6 +202,7 @@ async fn commands_at_twice_the_speed_of_apply_fire_an_alert() {
 async fn long_an_alert_fires_before_the_names_of_replicas_run_out() {
     let directory = tempfile::tempdir().unwrap();
     let node = first_of(1, directory.path()).start().await.unwrap();
+    node.found().await.unwrap();
     let prometheus = Prometheus::start(&node, directory.path()).await;
     for tenant in 0..3700 {
         let replica = node

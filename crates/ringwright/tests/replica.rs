@@ -366,3 +366,29 @@ async fn a_majority_of_nodes_from_a_nodelist_creates_a_replica() {
     let new = [open(0, "new").await, open(1, "new").await];
     assert_eq!(new[1].apply(7).await, Ok(1));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_in_memory_can_be_reopened_while_its_commands_are_under_way() {
+    let node = lone_node(248).await;
+    for round in 0..200 {
+        let open = node
+            .replica("again", List::default())
+            .in_memory()
+            .timeout(Duration::from_secs(30));
+        let replica = open.await.unwrap();
+        if round % 2 == 0 {
+            replica.apply(0).await.unwrap();
+        }
+        for number in 0..50 {
+            tokio::select! { biased; _ = replica.apply(number) => {} () = async {} => {} }
+        }
+    }
+    let shown = format!(
+        "{:?}",
+        (
+            node.leader("x").await.unwrap(),
+            node.lead("x").await.unwrap()
+        )
+    );
+    assert!(shown.len() < 600, "{shown}");
+}

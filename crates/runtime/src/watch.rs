@@ -85,12 +85,18 @@ impl<T> Sender<T> {
 ///
 /// It works like [`tokio::sync::watch::Receiver`], but waiting tasks wake in a fixed order, so that simulations repeat. Each clone
 /// remembers which value it has seen. The node can't change the value while it is borrowed, so keep borrows short.
-#[derive(Debug)]
 pub struct Receiver<T> {
     /// The value, and the version that this receiver has seen.
     value: watch::Receiver<T>,
     /// The waiting tasks.
     waiting: Arc<Notify>,
+}
+
+impl<T> std::fmt::Debug for Receiver<T> {
+    /// Leaves the value out, which may be the cluster's whole registry.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Receiver").finish_non_exhaustive()
+    }
 }
 
 impl<T> Clone for Receiver<T> {

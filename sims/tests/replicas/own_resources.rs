@@ -421,8 +421,7 @@ fn a_damaged_ring_sequence_is_refused_before_it_reaches_a_token() {
 
 #[test]
 fn no_faults_give_a_resource_two_holders_or_none_for_good() {
-    let seeds = std::env::var("RINGWRIGHT_SCHEDULES").map_or(9, |it| it.parse().unwrap());
-    Search::new(0..seeds).run(|trial| {
+    Search::new(crate::seeds::selected(9)).run(|trial| {
         let (world, count) = (World::default(), 2 + u32::try_from(trial.seed() % 3)?);
         let quorum = if count == 3 {
             Quorum::majority()

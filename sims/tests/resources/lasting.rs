@@ -66,10 +66,9 @@ fn fail_over(
 
 #[test]
 fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
-    let first = number("RINGWRIGHT_SEED").unwrap_or(0);
+    let seeds = crate::seeds::selected(12);
     let (mut late, mut slow_rings) = (Vec::new(), 0);
-    for seed in first..first + number("RINGWRIGHT_SCHEDULES").unwrap_or(12) {
+    for seed in seeds.clone() {
         let mut rng = Rng::new(seed);
         let totem = *rng.pick(&[
             "transport: knet",
@@ -116,7 +115,7 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
             slow_rings += 1;
         }
         if let Err(violation) = verdict {
-            if number("RINGWRIGHT_SCHEDULES") == Some(1) {
+            if seeds.end == seeds.start + 1 {
                 let records = c.world().history().records.iter();
                 for record in records.filter(|record| record.at >= time.start) {
                     println!(

@@ -499,9 +499,7 @@ fn run(seed: u64, environment_faults: BTreeSet<EnvironmentFault>) -> (RandomRun,
 
 #[test]
 fn no_schedule_violates_a_property() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
-    let first: u64 = number("RINGWRIGHT_SEED").unwrap_or(0);
-    let end = first + number("RINGWRIGHT_SCHEDULES").unwrap_or(SCHEDULES);
+    let std::ops::Range { start: first, end } = crate::seeds::selected(SCHEDULES);
     let (next, totals) = (AtomicU64::new(first), Mutex::new(Totals::default()));
     let work = || {
         loop {

@@ -262,10 +262,8 @@ fn operate(c: &mut ScriptedCluster, rng: &mut Rng) {
 
 #[test]
 fn no_schedule_runs_a_service_twice() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
-    let first: u64 = number("RINGWRIGHT_SEED").unwrap_or(0);
     let mut all_resets = 0;
-    for seed in first..first + number("RINGWRIGHT_SCHEDULES").unwrap_or(SCHEDULES) {
+    for seed in crate::seeds::selected(SCHEDULES) {
         let mut rng = Rng::new(seed);
         let count = *rng.pick(&[3, 3, 5]);
         let mut c = cluster(count, seed, count);

@@ -316,7 +316,7 @@ fn scenario(trial: &mut Trial, bug: Bug) -> turmoil::Result {
 
 #[test]
 fn the_right_service_passes() {
-    let search = Search::new(crate::embedded_search::seeds(2));
+    let search = Search::new(crate::seeds::selected(2));
     assert_eq!(
         search
             .try_run(|trial| scenario(trial, Bug::None))

@@ -426,10 +426,7 @@ fn failure(seed: u64) -> Option<String> {
 
 #[test]
 fn nothing_acknowledged_is_lost_in_a_clusters_life() {
-    let only = std::env::var("RINGWRIGHT_SEED")
-        .ok()
-        .map(|it| it.parse::<u64>().unwrap());
-    let seeds = Mutex::new(only.map_or(crate::embedded_search::seeds(20), |seed| seed..seed + 1));
+    let seeds = Mutex::new(crate::seeds::selected(20));
     let count_failures = || {
         let own = std::iter::from_fn(|| seeds.lock().unwrap().next());
         own.filter_map(failure)

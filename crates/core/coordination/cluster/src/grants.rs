@@ -9,7 +9,6 @@ use ringwright_map::VecMap;
 
 use crate::format::{Command, Datagram, Process, Registry};
 /// The leases that this node has granted as a voter.
-
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Grants {

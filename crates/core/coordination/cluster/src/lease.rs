@@ -28,7 +28,6 @@ impl Span {
     }
 }
 /// The lease of this process.
-
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Lease {

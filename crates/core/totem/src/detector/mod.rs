@@ -44,7 +44,6 @@ pub(crate) struct Detector {
     pub(crate) verdicts: Vec<Verdict>,
 }
 /// The two implementations of the failure detector.
-
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Kind {

@@ -10,7 +10,6 @@ use crate::lists::Lists;
 use crate::tuning::LONG_MEMORY;
 use crate::{Instant, NodeId};
 /// The state of the adaptive detector.
-
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Peers {
@@ -58,7 +57,6 @@ pub(super) enum Stage {
     Forming,
 }
 /// What the detector remembers about one node across changes of the ring.
-
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Peer {
@@ -81,7 +79,6 @@ pub(super) struct Peer {
     pub(super) isolated_since: Instant,
 }
 /// What the detector knows about one node while the next ring is being negotiated.
-
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Candidate {
@@ -103,7 +100,6 @@ pub(super) struct Candidate {
     pub(super) is_excluded: bool,
 }
 /// The kind of evidence on which a node is suspected.
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Sign {

@@ -8,7 +8,6 @@ use crate::event::GatherReason;
 use crate::wire::Join;
 use crate::{Instant, NodeId};
 /// The state of corosync's failure detection.
-
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Plain {

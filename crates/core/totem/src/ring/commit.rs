@@ -59,7 +59,6 @@ impl Hop {
     }
 }
 /// The state of the commit phase.
-
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Commit {

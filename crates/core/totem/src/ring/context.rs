@@ -43,7 +43,6 @@ pub(super) struct InstalledRing {
     pub(super) uses_extensions: bool,
 }
 /// What this node's next JOIN depends on, besides the two lists.
-
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Joins {

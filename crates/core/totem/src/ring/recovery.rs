@@ -23,7 +23,6 @@ use crate::wire::{
     self, CommitEntry, ENCAPSULATED, Frame, Join, Mcast, SenderLease, Token, Writer,
 };
 /// The state of the recovery phase.
-
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Recovery {

@@ -150,7 +150,7 @@ impl<'a> WorkingSet<'a> {
             }
         }
         if masked {
-            self.mask_probe_failure(scan, entry, op.rc);
+            self.mask_probe_failure(scan, entry);
             return;
         }
         self.apply_outcome(scan, entry, &op);
@@ -291,16 +291,7 @@ impl<'a> WorkingSet<'a> {
 
     /// Handles a probe that failed because the resource can't run on the node, for example because it isn't installed. The resource counts
     /// as stopped, and the node is banned.
-    fn mask_probe_failure(
-        &mut self,
-        scan: &mut HistoryScan<'a>,
-        entry: &'a HistoryEntry,
-        _code: i32,
-    ) {
-        let fail = self
-            .on_fail(scan.rsc, &entry.operation, entry.interval_ms)
-            .0;
-        let _ = fail;
+    fn mask_probe_failure(&mut self, scan: &mut HistoryScan<'a>, entry: &'a HistoryEntry) {
         self.apply_success(scan, entry, rc::NOT_INSTALLED);
         self.ban_for_failure(scan, entry, Some(scan.node));
     }

@@ -163,3 +163,31 @@ fn a_replica_with_commands_that_the_others_have_lost_takes_their_state() {
         );
     }
 }
+
+/// A voter that forgets its promise in a crash could still acknowledge the entries of the earlier term.
+#[test]
+fn no_term_begins_before_a_majority_has_stored_its_promise() {
+    for seed in 0..30 {
+        let mut world = running(seed);
+        let sequencer =
+            |world: &World, at: usize| world.hosts[at].replica.as_ref()?.status().sequencer;
+        let lost = sequencer(&world, 0).unwrap();
+        let others = [1, 2].map(|step| (lost as usize + step) % 3);
+        world.crash(lost as usize);
+        world.hosts[others[0]].is_full = true;
+        world.form_ring(&others.into());
+        world.command(others[1], None);
+        world.handle_outputs(others[1]);
+        for _ in 0..3000 {
+            world.work_for_a_millisecond();
+            assert!(
+                others
+                    .iter()
+                    .all(|at| sequencer(&world, *at).is_none_or(|it| it == lost)),
+                "seed {seed}"
+            );
+        }
+        world.connect(others);
+        world.assert_answered();
+    }
+}

@@ -24,7 +24,6 @@ use crate::wire::{
 };
 use sender_lease::SenderLeaseState;
 /// The state of the operational phase.
-
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Operational {
