@@ -42,6 +42,8 @@ class MapCluster:
         self.program, self.directory = program, directory
         self.lab = Hosts(os.environ.get("LAB", f"replicas{os.getpid()}"), len(NODES))
         self.processes, self.cuts, self.drops = {}, set(), set()
+        # The nodes that no fault kills.
+        self.spared = ()
 
     async def hosts(self, *words):
         await asyncio.to_thread(self.lab.result, *words)
@@ -72,7 +74,7 @@ class MapCluster:
 
     async def kill(self, *nodes):
         self.check_alive()
-        killed = [self.processes.pop(node) for node in nodes if node in self.processes]
+        killed = [self.processes.pop(node) for node in nodes if node in self.processes and node not in self.spared]
         for process in killed:
             process.kill()
         for process in killed:
@@ -253,9 +255,7 @@ class Round:
         await action
         self.is_rushed = False
 
-    async def play(self):
-        pace = asyncio.create_task(self.pace())
-        clients = [asyncio.create_task(self.client(node, at < 2)) for node in NODES for at in range(CLIENTS_PER_NODE)]
+    async def inject_faults(self):
         faults = draw(self.dice.getrandbits(32), len(NODES), self.dice.randint(1, 5), KINDS, 4, LENGTHS)
         edges = sorted((fault[edge], number, edge) for number, fault in enumerate(faults) for edge in ("start", "end"))
         began = time.monotonic()
@@ -267,6 +267,12 @@ class Round:
             else:
                 for node in victims(faults[number]):
                     await self.cluster.repair(node)
+
+    async def play(self, action=None):
+        """Runs the load beside random faults, or beside `action`. Returns the seconds from the repair until all nodes answer."""
+        pace = asyncio.create_task(self.pace())
+        clients = [asyncio.create_task(self.client(node, at < 2)) for node in NODES for at in range(CLIENTS_PER_NODE)]
+        await (action or self.inject_faults())
         for node in NODES:
             await self.cluster.repair(node)
         repaired = time.monotonic()

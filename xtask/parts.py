@@ -1,0 +1,117 @@
+"""The parts of the release check, `cargo xtask long`, in the order in which they start."""
+
+from dataclasses import dataclass
+
+from hosts import ROOT
+
+# The lanes. One BUSY job for each core runs with low priority, beside one job on real HOSTS. The jobs that need an IDLE machine run last.
+BUSY, HOSTS, IDLE = "busy", "hosts", "idle"
+
+# The paths that can affect a part's result, as pathspecs of git.
+LIBRARY = ("crates/core", "crates/corosync", "crates/pacemaker", "crates/ringwright", "crates/runtime", "crates/turmoil")
+SIMULATIONS = (*LIBRARY, "sims", ":!sims/mutants")
+RINGS = (*SIMULATIONS, ":!sims/tests")
+REPLICAS = ("crates/core/coordination", "crates/core/map")
+PROGRAMS = ("crates", "testbed", "sims/faults", "packaging", "examples", "benches", "xtask/hosts.py")
+
+
+@dataclass
+class Part:
+    # The name on the command line and on the page of evidence.
+    name: str
+    # What the part checks.
+    subject: str
+    # A shell command. `{}` stands for one of the arguments.
+    command: str
+    # The paths that can affect the result, besides the workspace's manifest and lock file.
+    inputs: tuple
+    # The part has one job for each argument.
+    arguments: tuple = ("",)
+    # When the jobs may run.
+    lane: str = BUSY
+
+
+def seeds(count, jobs):
+    return tuple(f"{it * count // jobs}..{(it + 1) * count // jobs}" for it in range(jobs))
+
+
+def replay(name, subject, options, *counts):
+    # Selecting the test as well gives both programs the same features, and so one build of their dependencies.
+    build = "cargo build --quiet --locked --profile sim -p ringwright-sims --bin replay --test simulations"
+    return Part(name, subject, f'{build} && "$CARGO_TARGET_DIR/sim/replay" {options} --seeds {{}}', RINGS, seeds(*counts))
+
+
+def search(name, subject, test, *counts, environment=""):
+    return Part(name, subject, f"{environment} RINGWRIGHT_SCHEDULES={{}} {SIMULATE} {test} -- --nocapture", SIMULATIONS, seeds(*counts))
+
+
+def task(name, subject, *inputs, lane=HOSTS):
+    return Part(name, subject, f"xtask/{name}", (*PROGRAMS, f"xtask/{name}", *inputs), lane=lane)
+
+
+def script(name, subject, options="", lane=HOSTS):
+    return Part(name, subject, f"python3 benches/scripts/{name} {options}", PROGRAMS, lane=lane)
+
+
+def names(pattern):
+    return tuple(sorted(it.stem for it in ROOT.glob(pattern)))
+
+
+TEST = "cargo test --locked --no-fail-fast"
+SIMULATE = f"{TEST} --profile sim -p ringwright-sims --test simulations"
+LONG = "-- --ignored long_"
+CAMPAIGNS = ("over_udpu", "over_knet", "in_a_patient_ring", "without_fence_devices", "under_pacemaker")
+
+PARTS = [
+    search("embedded", "a program on the production loop, under all faults", "under_all_faults", 10_000, 100),
+    search("lifecycle", "upgrades, bad disks, replacements and restores", "in_a_clusters_life", 600, 3),
+    search("coordination", "leaders, shards and replicas on `Step`", "outlast_replaced", 1000, 5),
+    search("own-resources", "a program's own resources", "two_holders_or_none", 200, 2),
+    search("billing", "a service on axum, with clients and a database", "the_right_service", 100, 2),
+    Part("replica", "20,000 schedules of replication, and 800 of load",
+         f"RINGWRIGHT_SCHEDULES=20000 {TEST} --profile sim -p ringwright-replica --test schedules", REPLICAS),
+    Part("leases", "20,000 schedules of leases and voters", f"RINGWRIGHT_SCHEDULES=20000 {TEST} --profile sim -p ringwright-cluster", REPLICAS),
+    replay("random", "random schedules of rings", "", 5000, 2),
+    replay("random-turmoil", "random schedules on the production loop", "--engine turmoil", 300, 1),
+    replay("swarm", "swarm schedules", "--schedule swarm", 3000, 6),
+    replay("swarm-turmoil", "swarm schedules on the production loop", "--schedule swarm --engine turmoil", 100, 2),
+    search("resources", "schedules of resources, and of watchdogs", "no_schedule", 3000, 3),
+    search("fencing", "schedules of resources with fence devices", "no_schedule_violates", 1000, 1,
+           environment="RINGWRIGHT_ENVIRONMENT_FAULTS=FenceDevice"),
+    search("patient", "patient rings beside the model of corosync", "no_fault_costs", 1000, 1),
+    search("lasting", "failovers while another fault lasts", "a_lasting_fault", 200, 1),
+    search("senders", "the sender lease", "in_any_rhythm", 1000, 1),
+    Part("scenarios", "the long scenarios", f"{SIMULATE} {LONG} && {TEST} --profile sim -p ringwright-step {LONG}", SIMULATIONS),
+    Part("exhaustive", "every sequence of 4 faults, and of 2 faults with an interruption",
+         "cargo run --locked --profile sim -p ringwright-model -- {}", ("crates/core", "sims/model"), ("2 1", "4 0")),
+    Part("mutants", "each deliberate fault is found", "xtask/mutants {}", (*LIBRARY, "sims", "xtask/mutants"), names("sims/mutants/*.patch")),
+    Part("fuzz", "each fuzzer for five minutes", "xtask/fuzz 300 {}", ("crates", "sims/step", "fuzz", "xtask/fuzz"), names("fuzz/corpus/*")),
+    Part("unstable", "the search under `tokio_unstable`",
+         f"RUSTFLAGS=--cfg=tokio_unstable {TEST} --target-dir target/unstable -p ringwright-sims --test simulations search:: -- --skip by_hand",
+         SIMULATIONS),
+    Part("programs", "the long tests of `ringwright`, the commands and `explain`",
+         f"{TEST} -p ringwright -p ringwright-cli -p ringwright-explain -p ringwright-lab {LONG}", (*PROGRAMS, "sims")),
+    Part("benches", "each benchmark runs", f"{TEST} --workspace --bench '*'", (*PROGRAMS, "sims")),
+    task("sanitize", "the crate with unsafe code, under valgrind", lane=BUSY),
+    task("upgrade", "embedded nodes and daemons are upgraded from a pinned commit, and taken back", "xtask/loaded.py"),
+    task("soak", "an hour of load and faults, with flat memory, descriptors and disk use", "xtask/loaded.py"),
+    task("lab", "all tests beside real corosync and Pacemaker"),
+    Part("campaigns", "random faults on real daemons, for ten minutes each", "RINGWRIGHT_MINUTES=10 xtask/lab long_faults_{}", PROGRAMS,
+         CAMPAIGNS, HOSTS),
+    Part("links", "200 rounds of failing links under load", "RINGWRIGHT_ROUNDS=200 xtask/lab links_and_nodes_fail_under_load", PROGRAMS, lane=HOSTS),
+    Part("systems", "the README's example with musl and under wine", "xtask/systems {}", (*LIBRARY, "xtask/systems", "README.md"),
+         ("musl", "wine"), HOSTS),
+    task("installed", "the Debian package on hosts with systemd", "xtask/deb", "xtask/booted.sh"),
+    task("first-cluster", "the tutorial, line by line", "xtask/deb", "xtask/booted.sh", "docs/operating/first-cluster.md"),
+    task("watchdog", "self-fencing in virtual machines"),
+    script("lockd", "lockd through changes of addresses, peers and keys"),
+    script("kubestore", "real Kubernetes on kubestore", "stack"),
+    script("k3s", "real API servers behind a floating address"),
+    script("replicas", "ten minutes of faults in which all hosts may lose power", "--faults 10"),
+    script("predictions", "the benchmark's answers against real corosync"),
+    script("patience", "patient rings beside real corosync"),
+    script("large", "the loss of one of 48 real daemons", lane=IDLE),
+    Part("steady", "real rings beside busy processes, and at full load",
+         f"cargo build --workspace --release --locked && {TEST} --release -p ringwright-testbed --test lab -- --ignored --test-threads=1 steady::long_",
+         PROGRAMS, lane=IDLE),
+]
