@@ -377,9 +377,11 @@ impl Case {
             .iter()
             .filter(is_there)
             .for_each(|host| rings.add(&host.log));
+        // If no host has logged anything in this period, the clocks aren't the reason.
+        let is_logged = self.hosts.iter().any(|it| is_there(&it));
         let host = |host: &HostEvidence| {
             let mut incident = *incident;
-            if current && !is_there(&host) && rings.offset(&host.log).is_none() {
+            if current && is_logged && !is_there(&host) && rings.offset(&host.log).is_none() {
                 let mut times = host.log.iter().rev().filter_map(|it| it.at);
                 let last = times.next().unwrap_or_default();
                 let first = times.try_fold(last, |later, at| {

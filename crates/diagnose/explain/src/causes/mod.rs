@@ -15,7 +15,7 @@ use self::logs::{
     path, pings, process, quorum, resources, settings, split, twin, weigh,
 };
 use self::scope::{
-    ANYTHING, HOST, LINKS, LOSS, MACHINE, NETWORK, RESOURCES, RING, SIDES, Scope, VOTES,
+    ANYTHING, HOST, LINKS, LOSS, MACHINE, NETWORK, RESOURCES, RING, SERVICE, SIDES, Scope, VOTES,
 };
 use crate::answer::{Answer, Coverage};
 use crate::cause::Cause;
@@ -63,6 +63,7 @@ const CATALOGUE: &[Row] = &[
     Several(NETWORK, Reason, addresses::no_usable_interface),
     Several(NETWORK, Reason, filters::blocks_all_links),
     Log(HOST, Reason, process::frozen),
+    Log(HOST, Reason, pings::paused_host),
     Log(RING, Reason, settings::not_reloaded),
     Log(RING, Reason, files::outdated_config_version),
     Log(RING, Reason, packets::other_version),
@@ -127,9 +128,9 @@ const CATALOGUE: &[Row] = &[
     Log(RESOURCES, Fault, resources::no_fence_device),
     Log(RESOURCES, Symptom, resources::no_coordinator),
     Log(LOSS, Symptom, resources::unfenced),
-    Log(RESOURCES, Fault, resources::agent_fails),
+    Log(SERVICE, Fault, resources::agent_fails),
     Log(RESOURCES, Fault, resources::maintenance),
-    Log(RESOURCES, Fault, resources::has_no_place),
+    Log(SERVICE, Fault, resources::has_no_place),
     Log(RING, Symptom, resources::offline),
     Log(RING, Symptom, network::isolated),
     Log(RING, Symptom, network::lists_nobody),

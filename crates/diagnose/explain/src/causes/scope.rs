@@ -43,6 +43,8 @@ pub(super) const PROVIDER: Scope = of(&[Quorum, Resources]);
 pub(super) const LOSS: Scope = of(&[Members, Fencing]);
 /// The cause lies in the resources, their manager or their fence devices.
 pub(super) const RESOURCES: Scope = of(&[Fencing, Resources]);
+/// The cause only keeps a resource from running.
+pub(super) const SERVICE: Scope = of(&[Resources]);
 /// The cause may disturb its own host's part in the ring, or have that host fenced.
 pub(super) const MACHINE: Scope = Scope {
     layers: &[Members, Quorum, Fencing, Links],

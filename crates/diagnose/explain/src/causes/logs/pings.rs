@@ -332,6 +332,40 @@ fn silent_nodes(case: &Case) -> BTreeSet<u32> {
     case.nodes.iter().copied().filter(is_silent).collect()
 }
 
+/// A missing node's kernel answers pings and accepts connections, but its sshd says nothing.
+pub(crate) fn paused_host(case: &Case) -> Option<Claim> {
+    let pings: Vec<_> = link_numbers(case)
+        .into_iter()
+        .flat_map(|link| tallies(case, link, false))
+        .collect();
+    case.nodes.iter().find_map(|node| {
+        let name = case.name(*node);
+        let (_, place) = case
+            .unreached
+            .get(&name)
+            .filter(|(why, _)| why.contains("timed out during banner exchange"))?;
+        let is_member = case
+            .hosts
+            .iter()
+            .any(|host| host.members().is_some_and(|it| it.contains(node)));
+        // Behind a jump host, ssh gives the same message for a host that is off.
+        let answers = pings
+            .iter()
+            .any(|(pair, it)| (pair.0 == *node || pair.1 == *node) && it.received > 0);
+        (answers && !is_member).then(|| Claim {
+            support: Support::Named,
+            cause: format!("{name} was paused, or hangs: only its kernel answers."),
+            check: format!("ps -eo stat,wchan,comm; free  # on the console of {name}"),
+            remedy: "Thaw it, or repair its storage or memory. If that fails, reset it.".to_owned(),
+            why: format!(
+                "It answers pings, but its sshd is silent too ({}).",
+                case.cite(*place)
+            ),
+            more: STILL_RUNS.to_owned(),
+        })
+    })
+}
+
 /// Nodes answer neither ping nor ssh.
 pub(crate) fn unreachable_nodes(case: &Case) -> Option<Claim> {
     let silent = silent_nodes(case);

@@ -178,10 +178,7 @@ fn stop_reasons(case: &Case, place: Place, status: &Resources) -> BTreeMap<Strin
 /// The configuration lets a resource run nowhere, according to `ringwright status` or to the scheduler.
 pub(crate) fn has_no_place(case: &Case) -> Option<Claim> {
     let (place, status) = find_in_status(case, |it| {
-        it.quorate != Some(false)
-            && it.unclean.is_empty()
-            && !it.lacks_coordinator
-            && !it.stopped.is_empty()
+        it.quorate != Some(false) && !it.lacks_coordinator && !it.stopped.is_empty()
     })?;
     let reasons = stop_reasons(case, place, status);
     let needs = |why: &str, other: &str| {
@@ -267,11 +264,10 @@ pub(crate) fn agent_fails(case: &Case) -> Option<Claim> {
     let same = failures.filter(|it| (&it.resource, &it.action) == (resource, action));
     let nodes: BTreeSet<String> = same.map(|it| it.node.clone()).collect();
     Some(Claim {
-        // While a node waits to be fenced, Pacemaker recovers nothing, so a failed action isn't why the resources stand still.
-        support: match (resources.unclean.is_empty(), runs.is_some()) {
-            (true, false) => Support::Proof,
-            (true, true) if !has_ring_trouble(case) => Support::Inference,
-            _ => Support::Hint,
+        support: match runs {
+            None => Support::Proof,
+            Some(_) if has_ring_trouble(case) => Support::Hint,
+            Some(_) => Support::Inference,
         },
         cause: if let Some(runs) = runs {
             format!(
