@@ -23,7 +23,7 @@ pub enum ReadinessError {
     /// The node is [drained](Node::drain).
     #[error("the node is drained")]
     Drained,
-    /// The program has [hung](crate::Builder::hang_timeout) for so long that it has lost its leaderships and shards.
+    /// The program has [hung](crate::Builder::hang_timeout) for too long, and has lost any leaderships and shards.
     #[error("the program hangs: its runtime is blocked, or `apply` or `read` doesn't return")]
     Hung,
     /// The cluster's own state, which has the peers, leaders and shards, isn't available on this node.

@@ -63,7 +63,13 @@ async fn a_node_is_not_ready_while_a_read_hangs() {
         .await
         .unwrap();
     let (release, released) = mpsc::channel::<()>();
-    tokio::spawn(async move { replica.read(move |_| released.recv()).await });
+    let reader = replica.clone();
+    // A worker that simply blocks may take the runtime's timers with it, which this test needs.
+    tokio::spawn(async move {
+        reader
+            .read(move |_| tokio::task::block_in_place(|| released.recv()))
+            .await
+    });
     until("hung", async || {
         node.readiness().await == Err(ReadinessError::Hung)
     })

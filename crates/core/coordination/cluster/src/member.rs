@@ -222,11 +222,6 @@ impl Member {
         self.lease.set_least(least);
     }
 
-    /// Returns true if this process is a candidate in any group.
-    pub fn is_candidate(&self) -> bool {
-        !self.wanted.is_empty()
-    }
-
     /// Returns the program's candidacy in a group, unless the program hangs.
     fn wanted_in(&self, group: &str) -> Option<&WantedGroup> {
         self.wanted.get(group).filter(|_| !self.is_hung)

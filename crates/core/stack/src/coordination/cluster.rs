@@ -210,9 +210,9 @@ impl ClusterProcess {
         }
     }
 
-    /// Returns when the program counts as hung without another heartbeat; `None` if it wants to own nothing, or already counts as hung.
+    /// Returns when the program counts as hung without another heartbeat; `None` if it already counts as hung.
     fn hangs_at(&self) -> Option<Duration> {
-        (!self.member.is_hung() && self.member.is_candidate()).then_some(self.hang_deadline)
+        (!self.member.is_hung()).then_some(self.hang_deadline)
     }
 
     /// Handles the content of a datagram about a lease. Returns `None` if it can't be decoded.
