@@ -83,7 +83,8 @@ class Daemons(Hosts):
         until("one host has the address", lambda: len(self.holders(NODES, FLOATING)) == 1)
         for host in NODES:
             self.read(host)
-            until(f"host {host} gets all hosts' messages", lambda: {it[0] for it in self.read(host)} == set(NODES))
+            unheard = set(NODES)
+            until(f"host {host} gets all hosts' messages", lambda: unheard.difference_update(it[0] for it in self.read(host)) or not unheard)
         for one, other in itertools.combinations(self.delivered.values(), 2):
             common = set(one) & set(other)
             require([it for it in one if it in common] == [it for it in other if it in common], "two hosts disagree on the order")
@@ -115,7 +116,8 @@ def be_member(host):
             sent = cpg.cpg_mcast_joined(handle, CPG_TYPE_AGREED, c.byref(Piece(message, len(message))), 1)
             number += sent == CS_OK
             works = {sent, cpg.cpg_dispatch(handle, CS_DISPATCH_ALL)} <= {CS_OK, CS_ERR_TRY_AGAIN}
-            time.sleep(0.02)
+            # Between the bursts the ring holds its token, and leaves the processor to other tests.
+            time.sleep(0.5 - time.time() % 0.5 if sent != CS_OK or number % 25 == 0 else 0)
         cpg.cpg_finalize(handle)
 
 

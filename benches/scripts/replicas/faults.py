@@ -22,8 +22,9 @@ CLIENTS_PER_NODE = 25
 KEYS = 20_000
 # Seconds that the cluster may take to answer after the last fault.
 RECOVERY = 60
-REFUSED = "no majority"
-TIMED_OUT = "timeout"
+# How the errors begin after which a command certainly wasn't applied, or may have been.
+REFUSED = ("timeout: nothing was changed", "the replica is overloaded")
+TIMED_OUT = "timeout: the command may have been applied"
 
 
 class Violation(Exception):
@@ -152,7 +153,7 @@ class History:
             answer = await ask(connection, f"set {command % KEYS} {command}")
         self.answers[command] = answer
         if not answer.startswith("stored "):
-            require(answer.startswith((REFUSED, TIMED_OUT)), f"command {command}: {answer}")
+            require(answer.startswith((*REFUSED, TIMED_OUT)), f"command {command}: {answer}")
             return False
         revision = int(answer.split()[1])
         require(revision > known, f"command {command} got revision {revision}, although {known} was acknowledged before")
