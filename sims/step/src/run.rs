@@ -124,11 +124,12 @@ pub fn run<W: World>(world: &mut W, plan: &Plan) -> Result<PassedRun, Violation>
     let start = world.now();
     let plan = plan.delayed(start.since(Instant::ZERO));
     let passed = run_script(world, &plan, budget)?;
+    wait_for_resources(world, &plan, service, false, budget)?;
+    check::one_holder::check(world.history(), &plan.settings)?;
+    // This comes last, so that a seed which is known to exclude a healthy node can't hide a worse failure.
     if let Some(healthy) = &service.healthy {
         healthy.check(world.history(), &(start..plan.faults_end))?;
     }
-    wait_for_resources(world, &plan, service, false, budget)?;
-    check::one_holder::check(world.history(), &plan.settings)?;
     Ok(passed)
 }
 

@@ -234,3 +234,47 @@ fn one_of_two_takes_over_only_while_it_is_connected() {
     // Both are quorate for a moment, as the old holder's lease outlasts its process.
     let _ = c.verdict();
 }
+
+#[test]
+fn a_first_monitor_ends_its_step_although_the_lease_has_expired_meanwhile() {
+    let resources = |interval: u32| {
+        format!(
+            r#"<group id="site"><primitive id="ClusterIP" class="ocf" provider="heartbeat" type="IPaddr2">
+<operations><op id="m" name="monitor" interval="{interval}s" timeout="100s"/></operations></primitive>
+<primitive id="db" class="ocf" provider="pacemaker" type="Dummy"/></group><primitive id="power" class="stonith" type="fence_x"/>"#
+        )
+    };
+    let mut c = ScriptedCluster::started(managed(3, "transport: knet", &[]));
+    run(&mut c, &resources(600));
+    // The new monitor hangs. Then the renewals become so slow that the lease expires.
+    c.environment().blocked.insert(1, Call::Action);
+    c.change(1, configuration(&[], &resources(700))).unwrap();
+    c.pass(millis(1000)).environment().job_time = millis(30_000)..=millis(30_000);
+    c.until("expired", |c| c.holders("ClusterIP").is_empty());
+    c.environment().job_time = millis(1)..=millis(1);
+    c.pass(millis(100)).environment().blocked.clear();
+    assert!(c.within(millis(5000), |c| c.is_whole()
+        && c.holders("ClusterIP") == [1]));
+}
+
+#[test]
+fn a_start_that_was_given_up_does_not_take_effect_after_the_stop() {
+    let service = |role| {
+        format!(
+            r#"<primitive id="db" class="ocf" provider="pacemaker" type="Dummy">
+<meta_attributes id="m"><nvpair id="r" name="target-role" value="{role}"/></meta_attributes></primitive>"#
+        )
+    };
+    let mut c = ScriptedCluster::started(managed(3, "transport: knet", &[]));
+    let options = [("stonith-enabled", "false")];
+    c.until("whole", ringwright_sims::Step::is_whole);
+    c.change(1, configuration(&options, &service("Stopped")))
+        .unwrap();
+    c.pass(millis(5000)).environment().job_time = millis(40_000)..=millis(40_000);
+    c.request(1, configuration(&options, &service("Started")));
+    c.until("a start", |c| {
+        c.executor(1).actions.contains(&"start db".into())
+    });
+    c.environment().job_time = millis(1)..=millis(1);
+    assert_eq!(c.pass(millis(60_000)).holders("db"), [2]);
+}

@@ -159,7 +159,8 @@ pub enum Output {
         /// The start that waits.
         action: Action,
     },
-    /// The request with this id is no longer needed. No answer is required.
+    /// The request with this id is no longer needed. No answer is required. The caller must end a cancelled action, or wait for it,
+    /// before it begins the resource's next action.
     Cancel(AttemptId),
     /// Move the end of a resource's lease to a later or an earlier time, and answer with [`Input::Renewed`].
     Renew {

@@ -190,10 +190,19 @@ impl Step {
             }
             Output::Event(event) => return self.record_event(id, RecordKind::Resource(event)),
             Output::Cancel(attempt) => {
-                let awaits = |job: &Job| {
-                    job.of.node == id && matches!(job.work, Work::AwaitNetwork(it) if it == attempt)
+                let is_killed = |job: &Job| {
+                    job.of.node == id
+                        && match &job.work {
+                            Work::AwaitNetwork(it) => *it == attempt,
+                            // The daemon kills a cancelled agent, so its start can't take effect after the next stop. A monitor changes nothing, and may
+                            // still answer.
+                            Work::Act(_, action) => {
+                                action.attempt == attempt && action.interval.is_zero()
+                            }
+                            _ => false,
+                        }
                 };
-                return self.resources.jobs.retain(|_, job| !awaits(job));
+                return self.resources.jobs.retain(|_, job| !is_killed(job));
             }
             Output::AwaitNetwork { attempt, .. } => Work::AwaitNetwork(attempt),
             Output::Act(action) => {

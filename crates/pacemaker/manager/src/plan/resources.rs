@@ -16,7 +16,7 @@ use crate::lease::Leases;
 use crate::lease::policy::OwnLeasePolicy;
 use crate::local::delay::delay;
 use crate::local::retry::Retries;
-use crate::local::{EndedJob, Job, JobQueue};
+use crate::local::{EndedJob, ExecutorRequest, Job, JobQueue};
 use crate::resource::{Action, AttemptId, Execution, ExitCode, Operation, Outcome, Renewal};
 use crate::shared::SharedState;
 use crate::shared::history::History;
@@ -128,6 +128,9 @@ impl ResourceHandler<'_> {
         if job.action.operation == Operation::Monitor && !job.action.interval.is_zero() {
             // A monitor can't find a suspended resource, which must not be reported as stopped yet.
             if self.suspended.contains(&job.action.resource) {
+                // The members wait for a monitor's first run, and would plan nothing for the resource until that step is overdue.
+                self.out
+                    .emit(Vec::from_iter(job.step.map(ExecutorRequest::Drop)));
                 return;
             }
         } else {
