@@ -1,6 +1,6 @@
 """The parts of the release check, `cargo xtask long`, in the order in which they start."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from hosts import ROOT
 
@@ -13,6 +13,9 @@ SIMULATIONS = (*LIBRARY, "sims", ":!sims/mutants")
 RINGS = (*SIMULATIONS, ":!sims/tests")
 REPLICAS = ("crates/core/coordination", "crates/core/map")
 PROGRAMS = ("crates", "testbed", "sims/faults", "packaging", "examples", "benches", "xtask/hosts.py")
+
+# Each row has a part, a seed, a property and a kind.
+KNOWN_SLOW = [it.split(maxsplit=3) for it in (ROOT / "xtask/known-slow.txt").read_text().splitlines() if it and it[0] != "#"]
 
 
 @dataclass
@@ -74,6 +77,8 @@ PARTS = [
     replay("random", "random schedules of rings", "", 5000, 2),
     replay("random-turmoil", "random schedules on the production loop", "--engine turmoil", 300, 1),
     replay("swarm", "swarm schedules", "--schedule swarm", 3000, 6),
+    replace(replay("swarm-known", "the slow seeds of a longer sweep stay safe, and recover", "--schedule swarm", 1, 1),
+            arguments=tuple(f"{it[1]}..{int(it[1], 0) + 1:#x}" for it in KNOWN_SLOW if it[0] == "swarm-known")),
     replay("swarm-turmoil", "swarm schedules on the production loop", "--schedule swarm --engine turmoil", 100, 2),
     search("resources", "schedules of resources, and of watchdogs", "no_schedule", 3000, 3),
     search("fencing", "schedules of resources with fence devices", "no_schedule_violates", 1000, 1,
