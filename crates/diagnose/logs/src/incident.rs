@@ -303,12 +303,12 @@ fn links_left_down(host: &HostEvidence) -> Vec<&Entry> {
     for entry in &host.log {
         match &entry.event {
             LogEvent::Link { node, link, up } if *up || is_near(entry.at, changed) => {
-                _ = down.remove(&(*node, *link))
+                down.remove(&(*node, *link));
             }
             LogEvent::Link { node, link, .. }
                 if members.is_none_or(|it: &BTreeSet<u32>| it.contains(node)) =>
             {
-                _ = down.insert((*node, *link), entry)
+                down.insert((*node, *link), entry);
             }
             LogEvent::Members(now) => {
                 down.retain(|_, it| !is_near(entry.at, it.at));
@@ -400,12 +400,8 @@ impl Case {
             let (before, rest) = host.log.split_at(first.unwrap_or(host.log.len()));
             let mut log = carried_over_state(before);
             if incident.is_about_links {
-                log.extend(
-                    links_left_down(host)
-                        .into_iter()
-                        .filter(|it| !incident.contains_time(it.at))
-                        .cloned(),
-                );
+                let down = links_left_down(host).into_iter();
+                log.extend(down.filter(|it| !incident.contains_time(it.at)).cloned());
             }
             log.extend(
                 rest.iter()

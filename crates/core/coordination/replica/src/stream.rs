@@ -478,7 +478,7 @@ mod tests {
             {
                 Some(Ok(segment)) => {
                     receiver.on_segment(now, segment, MESSAGE_BYTES_MAX, |it| {
-                        whole.push(it.to_vec())
+                        whole.push(it.to_vec());
                     });
                 }
                 Some(Err(ack)) => sender.on_ack(now, &ack, &mut path),
