@@ -250,6 +250,15 @@ impl Outgoing {
         }
         self.sent.drain(..whole);
         self.first = ack.next;
+        // The receiver lacks a segment that it has acknowledged, so it has restarted since. Its acknowledgements of later segments would put
+        // the timeout off again and again.
+        if self
+            .sent
+            .front()
+            .is_some_and(|it| it.state == SegmentState::Arrived)
+        {
+            self.set_state(0, SegmentState::Lost);
+        }
         let round_trip = now.saturating_sub(ack.echo.saturating_add(ack.delay));
         if is_full {
             path.on_full_segment(round_trip);
@@ -513,6 +522,25 @@ mod tests {
                 [is_refused; 2]
             );
         }
+    }
+
+    #[test]
+    fn a_segment_is_resent_if_only_an_earlier_process_has_acknowledged_it() {
+        let (mut sender, mut path, now) = (Outgoing::default(), Path::default(), Duration::ZERO);
+        sender.push(vec![0; SEGMENT_BYTES]);
+        let [first, second] =
+            [(); 2].map(|()| sender.poll_segment(now, &mut path, usize::MAX).unwrap());
+        for segment in [second, first] {
+            let mut receiver = Incoming::default();
+            receiver.on_segment(now, segment, MESSAGE_BYTES_MAX, |_| unreachable!());
+            sender.on_ack(now, &receiver.take_ack(now).unwrap(), &mut path);
+        }
+        assert_eq!(
+            sender
+                .poll_segment(now, &mut path, usize::MAX)
+                .map(|it| it.number),
+            Some(1)
+        );
     }
 
     #[test]
