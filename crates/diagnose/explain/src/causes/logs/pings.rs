@@ -302,57 +302,51 @@ fn was_tried_elsewhere(case: &Case, node: u32, messages: &str) -> bool {
             .any(|addresses| !addresses.is_empty() && addresses.iter().all(|it| !own.contains(it)))
 }
 
-/// Returns the nodes that are in no ring, and answer neither ping nor ssh.
-fn silent_nodes(case: &Case) -> BTreeSet<u32> {
+/// Returns the nodes that are in no ring and that answer pings, or with `answers` false, that answer no ping.
+fn missing_nodes(case: &Case, answers: bool) -> impl Iterator<Item = u32> {
     let pings: Vec<_> = link_numbers(case)
         .into_iter()
         .flat_map(|link| tallies(case, link, false))
         .collect();
-    let is_silent = |node: &u32| {
-        let mut own = pings
-            .iter()
-            .filter(|(pair, _)| pair.0 == *node || pair.1 == *node);
-        // A host that refuses the login is up.
-        let is_unanswered = |why: &str| {
-            ["timed out", "No route", "unreachable", "no answer"]
-                .iter()
-                .any(|it| why.contains(it))
-                && !why.contains("denied")
-        };
-        let is_missing = case
-            .hosts
-            .iter()
-            .all(|host| host.members().is_none_or(|members| !members.contains(node)));
-        case.unreached
-            .get(&case.name(*node))
-            .is_some_and(|(why, _)| is_unanswered(why))
-            && is_missing
-            && own.all(|(_, it)| it.received == 0)
-    };
-    case.nodes.iter().copied().filter(is_silent).collect()
-}
-
-/// A missing node's kernel answers pings and accepts connections, but its sshd says nothing.
-pub(crate) fn paused_host(case: &Case) -> Option<Claim> {
-    let pings: Vec<_> = link_numbers(case)
-        .into_iter()
-        .flat_map(|link| tallies(case, link, false))
-        .collect();
-    case.nodes.iter().find_map(|node| {
-        let name = case.name(*node);
-        let (_, place) = case
-            .unreached
-            .get(&name)
-            .filter(|(why, _)| why.contains("timed out during banner exchange"))?;
+    case.nodes.iter().copied().filter(move |node| {
         let is_member = case
             .hosts
             .iter()
             .any(|host| host.members().is_some_and(|it| it.contains(node)));
-        // Behind a jump host, ssh gives the same message for a host that is off.
-        let answers = pings
+        let mut own = pings
             .iter()
-            .any(|(pair, it)| (pair.0 == *node || pair.1 == *node) && it.received > 0);
-        (answers && !is_member).then(|| Claim {
+            .filter(|(pair, _)| pair.0 == *node || pair.1 == *node);
+        !is_member && own.any(|(_, it)| it.received > 0) == answers
+    })
+}
+
+/// Returns the nodes that are in no ring, and answer neither ping nor ssh.
+fn silent_nodes(case: &Case) -> BTreeSet<u32> {
+    // A host that refuses the login is up.
+    let is_unanswered = |why: &str| {
+        ["timed out", "No route", "unreachable", "no answer"]
+            .iter()
+            .any(|it| why.contains(it))
+            && !why.contains("denied")
+    };
+    let is_silent = |node: &u32| {
+        case.unreached
+            .get(&case.name(*node))
+            .is_some_and(|(why, _)| is_unanswered(why))
+    };
+    missing_nodes(case, false).filter(is_silent).collect()
+}
+
+/// A missing node's kernel answers pings and accepts connections, but its sshd says nothing.
+pub(crate) fn paused_host(case: &Case) -> Option<Claim> {
+    // The pings are needed too: behind a jump host, ssh gives the same message for a host that is off.
+    missing_nodes(case, true).find_map(|node| {
+        let name = case.name(node);
+        let (_, place) = case
+            .unreached
+            .get(&name)
+            .filter(|(why, _)| why.contains("timed out during banner exchange"))?;
+        Some(Claim {
             support: Support::Named,
             cause: format!("{name} was paused, or hangs: only its kernel answers."),
             check: format!("ps -eo stat,wchan,comm; free  # on the console of {name}"),
