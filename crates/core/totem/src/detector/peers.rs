@@ -39,8 +39,7 @@ pub(crate) struct Peers {
     pub(super) last_received: Instant,
     /// When fragments of a long message were last seen to arrive slowly, from any node.
     pub(super) last_slow_reassembly: Option<Instant>,
-    /// When this node last showed a sign of an outage of its own: it lost its address, it heard the first JOIN of a gather phase late, or
-    /// its link to a corosync member came back.
+    /// When this node last showed a sign of an outage of its own: it lost its address, or it heard the first JOIN of a gather phase late.
     pub(super) reconnected: Option<Instant>,
 }
 

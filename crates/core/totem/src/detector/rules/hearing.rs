@@ -45,10 +45,6 @@ pub(in crate::detector) fn observations(peers: &Peers, view: &View<'_>) -> Obser
 /// Records that a link of knet to a node works again.
 pub(in crate::detector) fn on_link_up(peers: &mut Peers, view: &View<'_>, node: NodeId) {
     peers.peer(node).last_heard = Some(view.now);
-    // libknet takes much longer to use its end of the link, so even a short outage of this node goes on towards a corosync member.
-    if view.is_member(node) && view.modes.advertised.is_corosync(node) {
-        peers.reconnected = Some(view.now);
-    }
 }
 
 /// Returns when this node's last pause or outage ended.
