@@ -91,20 +91,40 @@ impl WireIdentity {
     }
 }
 
-/// The cluster that a node with an empty disk is joining, and when that cluster last answered. The node refuses other clusters meanwhile.
-/// Otherwise it would connect two clusters with each other.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Adoption(Option<(u64, Instant)>);
+/// Chooses the cluster that a node with an empty disk joins: the cluster to which most of its answering peers belong. The node refuses
+/// other clusters meanwhile. Otherwise it would connect two clusters with each other.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Adoption {
+    /// For each peer that has answered lately, its cluster and the time of its last answer.
+    answers: VecMap<NodeId, (u64, Instant)>,
+    /// The chosen cluster. The choice only holds while a peer of this cluster answers.
+    chosen: Option<u64>,
+}
 
 impl Adoption {
     /// Records that a node of this cluster has answered at its configured address.
-    pub(crate) fn renew(&mut self, now: Instant, cluster: u64) {
-        self.0 = Some((cluster, now));
+    pub(crate) fn on_answer(&mut self, now: Instant, node: NodeId, cluster: u64) {
+        self.answers.retain(|_, (_, at)| now - *at < ADOPTION_TIME);
+        self.answers.insert(node, (cluster, now));
+        // The first answer may have come from a single machine with a foreign disk, whose cluster can never give this node a state.
+        if self
+            .chosen
+            .is_none_or(|it| self.peers_of(now, cluster) > self.peers_of(now, it))
+        {
+            self.chosen = Some(cluster);
+        }
     }
 
-    fn cluster(self, now: Instant) -> Option<u64> {
-        let (cluster, at) = self.0?;
-        (now - at < ADOPTION_TIME).then_some(cluster)
+    /// Returns how many peers of a cluster have answered lately.
+    fn peers_of(&self, now: Instant, cluster: u64) -> usize {
+        self.answers
+            .values()
+            .filter(|(it, at)| *it == cluster && now - *at < ADOPTION_TIME)
+            .count()
+    }
+
+    fn cluster(&self, now: Instant) -> Option<u64> {
+        self.chosen.filter(|it| self.peers_of(now, *it) > 0)
     }
 }
 
@@ -114,13 +134,13 @@ impl Identity {
     pub(crate) fn admit(
         &self,
         now: Instant,
-        adoption: Adoption,
+        adoption: &Adoption,
         from: NodeId,
         sender_identity: &WireIdentity,
     ) -> Result<(), DropReason> {
         let clusters = self
             .cluster
-            .or(adoption.cluster(now))
+            .or_else(|| adoption.cluster(now))
             .zip(sender_identity.cluster);
         if clusters.is_some_and(|(own, other)| own != other) {
             return Err(DropReason::OtherCluster);
@@ -137,5 +157,21 @@ impl Identity {
             return Err(DropReason::Retired);
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_node_follows_the_cluster_of_most_peers() {
+        let (mut adoption, now) = (Adoption::default(), Instant::ZERO);
+        let chosen = [(1, 70), (2, 80), (2, 80), (4, 80), (5, 70)].map(|(node, cluster)| {
+            adoption.on_answer(now, NodeId(node), cluster);
+            adoption.cluster(now).unwrap()
+        });
+        assert_eq!(chosen, [70, 70, 70, 80, 80]);
+        assert_eq!(adoption.cluster(now + ADOPTION_TIME), None);
     }
 }

@@ -110,8 +110,8 @@ pub const RELAY_AFTER_SILENCE: Duration = Duration::from_millis(100);
 pub const SETUP_INTERVAL: Duration = Duration::from_millis(50);
 /// The time between two checks that a path still carries its MTU. It is shorter than the default `token`.
 pub const MTU_CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// A node without a cluster belongs to the first cluster that answers it, until that cluster has been silent for this long. A
-/// restart of its members takes less.
+/// A node without a cluster follows the cluster of most of its peers. A peer counts until it has been silent for this long, which is longer
+/// than a restart takes.
 pub const ADOPTION_TIME: Duration = Duration::from_secs(10);
 /// If the reassembly buffers are full, an incomplete message is usually evicted once this many later messages have begun to arrive.
 pub const REASSEMBLY_EVICTION_AGE: u64 = 8;

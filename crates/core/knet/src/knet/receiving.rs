@@ -46,17 +46,24 @@ impl Knet {
         if matches!(packet.body, Body::Ping(_) | Body::Pong(_)) && self.config.identity.is_some() {
             let sender_identity =
                 WireIdentity::decode(&bytes[range]).ok_or(DropReason::OtherCluster)?;
+            // The answers of a refused cluster count too, so that it can outnumber the adopted cluster.
+            if let (Body::Pong(pong), Some(index), Some(cluster)) =
+                (packet.body, index, sender_identity.cluster)
+                && self
+                    .config
+                    .identity
+                    .as_ref()
+                    .is_some_and(|it| it.cluster.is_none())
+                && u32::from(sender_identity.to) == self.config.me.0
+                && self.hosts[index].link_to(pong.link, from).is_some()
+            {
+                self.adoption.on_answer(now, node, cluster);
+            }
             self.check_identity(now, node, &packet.body, &sender_identity)?;
             if sender_identity.retired.is_some() {
                 return Ok(());
             }
             has_cluster = sender_identity.cluster.is_some();
-            if let (Body::Pong(pong), Some(index), Some(cluster)) =
-                (packet.body, index, sender_identity.cluster)
-                && self.hosts[index].link_to(pong.link, from).is_some()
-            {
-                self.adoption.renew(now, cluster);
-            }
         }
         if self.config.reports_callers
             && matches!(packet.body, Body::Ping(_))
@@ -96,7 +103,7 @@ impl Knet {
         let Some(identity) = &self.config.identity else {
             return Ok(());
         };
-        let admitted = identity.admit(now, self.adoption, node, sender_identity);
+        let admitted = identity.admit(now, &self.adoption, node, sender_identity);
         if admitted == Err(DropReason::Retired) && matches!(body, Body::Ping(_)) {
             let disk = sender_identity.disk;
             self.outbox.event(Event::RetiredCaller { node, disk });
