@@ -146,6 +146,33 @@ fn an_address_moves_although_its_stop_never_returns() {
 }
 
 #[test]
+fn a_stop_that_hangs_without_a_lease_is_tried_again() {
+    let mut c = ScriptedCluster::started(managed(3, "transport: udpu", &[]));
+    run(&mut c, ADDRESS);
+    let unleased = ("ringwright-lease", "false");
+    c.change(1, configuration(&[unleased], ADDRESS)).unwrap();
+    c.pass(Duration::from_secs(10))
+        .environment()
+        .blocked
+        .insert(1, Call::Action);
+    c.change(
+        1,
+        configuration(&[unleased, ("stop-all-resources", "true")], ADDRESS),
+    )
+    .unwrap();
+    assert_eq!(c.pass(Duration::from_mins(3)).holders("ClusterIP"), [1]);
+    c.environment().blocked.clear();
+    assert!(c.within(Duration::from_mins(3), |c| {
+        c.holders("ClusterIP").is_empty()
+    }));
+    c.change(1, configuration(&[unleased], ADDRESS)).unwrap();
+    assert!(
+        c.within(Duration::from_mins(3), |c| c.holders("ClusterIP").len()
+            == 1)
+    );
+}
+
+#[test]
 fn a_round_trip_that_jumps_to_300_ms_costs_no_address() {
     for (nodes, totem) in [
         (3, "transport: knet"),

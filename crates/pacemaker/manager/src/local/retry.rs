@@ -2,7 +2,7 @@
 //!
 //! A start that was delayed until its lease had expired (a *late* start) doesn't count as a failure, and is planned again at once. A real
 //! failure bans the resource from this node, like Pacemaker's fail count, but not for ever: if the resource runs nowhere, its failures are
-//! cleared after a pause.
+//! cleared after a pause. So is the failure of a stop that the executor couldn't carry out, for example because a call blocked.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -13,7 +13,9 @@ use serde::{Deserialize, Serialize};
 
 use super::pause::backoff;
 use crate::config::intent;
+use crate::resource::Execution;
 use crate::shared::SharedState;
+use crate::shared::history::History;
 use crate::shared::status::NodeStatus;
 use crate::sync::context::Context;
 use crate::sync::message::Message;
@@ -101,7 +103,7 @@ impl Retries {
         times.filter(|at| *at > now).min()
     }
 
-    /// Sends a cleanup for each failed resource that runs nowhere and whose pause is over, because the cause may have been fixed.
+    /// Sends a cleanup for each failed resource that runs nowhere or couldn't be stopped, once its pause is over. The cause may have been fixed.
     pub(crate) fn try_again(
         &mut self,
         cx: &Context,
@@ -111,12 +113,18 @@ impl Retries {
         is_at_work_on: impl Fn(&str) -> bool,
     ) {
         for resource in self.due(cx.now) {
+            // Such a stop gets no node fenced, so it would block the resource for ever. After the cleanup, a probe shows what is left to stop.
+            let is_blocked = own
+                .resources
+                .get(&resource)
+                .and_then(History::failed_stop)
+                .is_some_and(|it| it.status == Execution::Error.op_status());
             if !own.has_failed(&resource) {
                 // An operator has cleaned the resource up already.
                 self.0.remove(&resource);
             } else if !is_at_work_on(&resource)
-                && !shared.is_held(&resource)
-                && intent::is_enabled(&shared.config, &resource)
+                && (is_blocked
+                    || !shared.is_held(&resource) && intent::is_enabled(&shared.config, &resource))
             {
                 // If the message is lost in a membership change, it is sent again after another pause.
                 let retry = self.state_mut(&resource);
