@@ -18,7 +18,7 @@ PROGRAMS = ("crates", "testbed", "sims/faults", "packaging", "examples", "benche
 KNOWN_SLOW = [it.split(maxsplit=3) for it in (ROOT / "xtask/known-slow.txt").read_text().splitlines() if it and it[0] != "#"]
 
 
-@dataclass
+@dataclass(frozen=True)
 class Part:
     # The name on the command line and on the page of evidence.
     name: str
