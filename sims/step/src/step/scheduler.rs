@@ -14,13 +14,13 @@ const BATCH: usize = 64;
 /// The most timers that a daemon handles in one turn: those of the ring, of knet and of the disk.
 const TIMERS: usize = 3;
 /// The most packets that wait for a busy daemon. Both daemons enlarge their sockets' buffers to some megabytes.
-const BACKLOG_MAX: usize = 4096;
+const UNREAD_MAX: usize = 4096;
 
 impl Step {
     /// Keeps a packet for its daemon's next turn.
     pub(super) fn add_to_backlog(&mut self, flight: PacketInFlight) {
         let backlog = &mut self.host(flight.to).backlog;
-        if backlog.len() < BACKLOG_MAX {
+        if backlog.len() < UNREAD_MAX {
             backlog.push_back(flight);
         } else {
             self.network.overflow(self.now, flight.from, flight.to);

@@ -189,10 +189,7 @@ fn add(summary: &mut Summary, work: &SharedProgress, seed: u64) -> Result<(), Fa
             summary.add(seed, run);
         }
         Err(panic) => {
-            let text = panic.downcast_ref::<String>().map(String::as_str);
-            let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
-            let text = text
-                .unwrap_or("no message")
+            let text = ringwright_faults::panic_text(&*panic)
                 .lines()
                 .next()
                 .unwrap_or_default();
