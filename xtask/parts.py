@@ -49,7 +49,8 @@ def search(name, subject, test, *counts, environment=""):
 
 
 def task(name, subject, *inputs, lane=HOSTS):
-    return Part(name, subject, f"xtask/{name}", (*PROGRAMS, f"xtask/{name}", *inputs), lane=lane)
+    # With its own flag for the linker, `xtask/deb` would discard the release build that the other parts share.
+    return Part(name, subject, f"RUSTFLAGS= xtask/{name}", (*PROGRAMS, f"xtask/{name}", *inputs), lane=lane)
 
 
 def script(name, subject, options="", lane=HOSTS):

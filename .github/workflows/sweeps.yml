@@ -25,7 +25,7 @@ jobs:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
       - uses: Swatinem/rust-cache@v2
-      - run: .ci/install && apt-get install -y valgrind
+      - run: .ci/install long
       - run: rm -rf target/long xtask/results.json && cargo xtask long ${{ matrix.jobs }}
       - if: always()
         uses: actions/upload-artifact@v4

@@ -54,7 +54,7 @@ def program(options):
     if options.control:
         return ["corosync", "-f"]
     if not options.programs:
-        subprocess.run(["cargo", "build", "--locked", "--quiet", "--release", "-p", "ringwright-daemon"], check=True, cwd=ROOT)
+        subprocess.run(["cargo", "build", "--locked", "--quiet", "--release", "--workspace"], check=True, cwd=ROOT)
     directory = options.programs or Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"), "release")
     return [str(Path(directory, "ringwrightd").resolve(strict=True))]
 
