@@ -7,6 +7,7 @@ import ctypes
 import functools
 import json
 import os
+import re
 import subprocess
 import time
 from contextlib import contextmanager
@@ -17,6 +18,19 @@ TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 NET4 = "192.168.56"
 ENCRYPTED = ("transport: knet", "crypto_cipher: aes256", "crypto_hash: sha256")
 LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+def machine():
+    """Describes this machine's processor, for published results."""
+    info = Path("/proc/cpuinfo").read_text() if Path("/proc/cpuinfo").exists() else ""
+    model = re.search(r"model name\s*: (.*)|$", info)[1] or os.uname().machine
+    lacks_sha = bool(info) and not {"sha_ni", "sha2"} & set(info.split())
+    return f"{os.cpu_count()} cores of {model}" + ", without SHA instructions" * lacks_sha
+
+
+def write_table(name, text):
+    """Publishes a table of measurements, and names the processor below it."""
+    (ROOT / f"docs/measurements/tables/{name}.txt").write_text(f"{text.rstrip()}\n\nMeasured on {machine()}.\n")
 
 
 def built(variable, path, *options):

@@ -22,7 +22,7 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent.parent))
-from hosts import ROOT, Hosts, conf, ringwright, until
+from hosts import Hosts, conf, ringwright, until, write_table
 
 LAB = os.environ.get("LAB", "clients")
 NODES = (1, 2, 3)
@@ -170,7 +170,7 @@ def main():
     output = "\n".join(table(figures)) + "\n"
     print(output, end="")
     if options.docs:
-        (ROOT / "docs/measurements/tables/clients.txt").write_text(f"$ python3 benches/scripts/clients\n{output}")
+        write_table("clients", f"$ python3 benches/scripts/clients\n{output}")
 
 
 main()

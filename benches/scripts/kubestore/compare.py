@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from cluster import Client, Cluster, kubestore
-from hosts import ROOT, TARGET, until
+from hosts import TARGET, until, write_table
 from kubernetes import NAMES, SERVERS, VIP
 
 PARTS = ("puts", "memory", "failover")
@@ -159,4 +159,4 @@ def run(parts, repeats, updates_docs):
     output = "\n".join(table(results, repeats)) + "\n"
     print(output, end="")
     if updates_docs:
-        (ROOT / "docs/measurements/tables/kubestore.txt").write_text(f"$ python3 benches/scripts/kubestore compare --repeats {repeats}\n{output}")
+        write_table("kubestore", f"$ python3 benches/scripts/kubestore compare --repeats {repeats}\n{output}")

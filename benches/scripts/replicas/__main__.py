@@ -30,8 +30,8 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parent.parent))
 import faults
+from hosts import ROOT, write_table
 
-ROOT = Path(__file__).resolve().parents[3]
 PROGRAMS = ROOT / "target/load/release"
 NODES = (1, 2, 3)
 KEYS = 100_000
@@ -215,7 +215,7 @@ def compare(options):
     output = "\n".join(table(results, options)) + "\n"
     print(output, end="")
     if options.docs:
-        (ROOT / "docs/measurements/tables/replicas.txt").write_text(f"$ python3 benches/scripts/replicas\n{output}")
+        write_table("replicas", f"$ python3 benches/scripts/replicas\n{output}")
 
 
 def main():
