@@ -149,15 +149,20 @@ fn an_address_moves_although_its_stop_never_returns() {
 fn a_stop_that_hangs_without_a_lease_is_tried_again() {
     let mut c = ScriptedCluster::started(managed(3, "transport: udpu", &[]));
     run(&mut c, ADDRESS);
+    let unfenced = ("stonith-enabled", "false");
     let unleased = ("ringwright-lease", "false");
-    c.change(1, configuration(&[unleased], ADDRESS)).unwrap();
+    c.change(1, configuration(&[unfenced, unleased], ADDRESS))
+        .unwrap();
     c.pass(Duration::from_secs(10))
         .environment()
         .blocked
         .insert(1, Call::Action);
     c.change(
         1,
-        configuration(&[unleased, ("stop-all-resources", "true")], ADDRESS),
+        configuration(
+            &[unfenced, unleased, ("stop-all-resources", "true")],
+            ADDRESS,
+        ),
     )
     .unwrap();
     assert_eq!(c.pass(Duration::from_mins(3)).holders("ClusterIP"), [1]);
@@ -165,7 +170,8 @@ fn a_stop_that_hangs_without_a_lease_is_tried_again() {
     assert!(c.within(Duration::from_mins(3), |c| {
         c.holders("ClusterIP").is_empty()
     }));
-    c.change(1, configuration(&[unleased], ADDRESS)).unwrap();
+    c.change(1, configuration(&[unfenced, unleased], ADDRESS))
+        .unwrap();
     assert!(
         c.within(Duration::from_mins(3), |c| c.holders("ClusterIP").len()
             == 1)
