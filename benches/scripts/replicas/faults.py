@@ -208,9 +208,15 @@ async def ask(connection, line):
 
 async def get(connection, keys):
     """Returns the values of keys, and asks again while the node has no majority."""
-    connection[1].write("".join(f"get {key}\n" for key in keys).encode())
-    values = [await answer_of(connection[0]) for _ in keys]
-    return [(await get(connection, [key]))[0] if value.startswith(REFUSED) else value for key, value in zip(keys, values)]
+    values = []
+    # Each read takes a round trip, and there may be thousands. So the time limit applies to a hundred reads at a time.
+    for at in range(0, len(keys), 100):
+        batch = keys[at:at + 100]
+        async with asyncio.timeout(RECOVERY):
+            connection[1].write("".join(f"get {key}\n" for key in batch).encode())
+            answers = [await answer_of(connection[0]) for _ in batch]
+            values += [(await get(connection, [key]))[0] if it.startswith(REFUSED) else it for key, it in zip(batch, answers)]
+    return values
 
 
 class Round:
@@ -286,8 +292,8 @@ class Round:
             # A node applies its commands in order, so none that timed out can be applied after these.
             await self.write_everywhere()
             connection = await self.cluster.connect(self.dice.choice(NODES))
-            await self.history.settle(connection)
-            connection[1].close()
+        await self.history.settle(connection)
+        connection[1].close()
         return recovery
 
     async def write_everywhere(self, repeats=1):
@@ -336,9 +342,8 @@ async def play(cluster, minutes, seed, how):
         print(f"; answers {recovery:.1f} s after the repair, revision {history.settled}", flush=True)
         faults.update(round.faults)
         longest = max(longest, recovery)
-    async with asyncio.timeout(RECOVERY):
-        for node in NODES:
-            await history.compare(await cluster.connect(node), node)
+    for node in NODES:
+        await history.compare(await cluster.connect(node), node)
     print(f"{rounds} rounds with {faults.total()} faults: " + ", ".join(f"{count} {name}" for name, count in sorted(faults.items())))
     print(", ".join(f"{count} {name}" for name, count in sorted(history.counts.items())))
     print(f"all nodes answered at most {longest:.1f} s after a repair")
