@@ -280,8 +280,6 @@ fn a_dependent_service_survives_a_short_pause() {
     assert_eq!(c.holders("ClusterIP"), [home]);
 }
 
-/// When a default source address is removed, the kernel also removes the host's routes. So it has no lease, and stays until its
-/// node is fenced.
 /// Runs a group with an address, and with `IPsrcaddr` for it if `is_source`. Returns its node.
 fn run_site(c: &mut ScriptedCluster, is_source: bool) -> u32 {
     let parameter = |name: &str| {
@@ -323,6 +321,28 @@ fn a_source_address_stays_on_an_unplugged_interface() {
     assert_eq!(c.holders("ClusterIP"), [home]);
 }
 
+#[test]
+fn a_deleted_source_is_stopped_before_its_address() {
+    for left in [ADDRESS, ""] {
+        let mut c = settled(3);
+        let home = run_site(&mut c, true);
+        c.environment()
+            .delays
+            .insert("stop src".into(), Duration::from_secs(5));
+        // The second change makes the members plan again while the stop is running.
+        for off in ["false", "no"] {
+            c.change(1, configuration(&[("stonith-enabled", off)], left))
+                .unwrap();
+            assert!(!c.within(Duration::from_secs(2), |c| c.holders("ClusterIP") != [home]));
+        }
+        c.until("stopped", |c| {
+            c.holders("src").is_empty() && c.holders("ClusterIP").is_empty() == left.is_empty()
+        });
+    }
+}
+
+/// When a default source address is removed, the kernel also removes the host's routes. So it has no lease, and stays until its
+/// node is fenced.
 #[test]
 fn a_default_source_address_has_no_lease() {
     let mut c = settled(3);

@@ -101,5 +101,15 @@ mod matrix {
         until_served_by(&lab, 2);
         lab.unblock(4, 1);
         until_served_by(&lab, 1);
+        // Without `IPsrcaddr`, the address is restarted on a lease. The host must keep its routes meanwhile.
+        lab.shell(1, &format!("{RINGWRIGHT} resource delete source"));
+        lab.until("the default route has no source", || {
+            let route = lab.shell(1, "ip route show default");
+            assert!(
+                route.contains("default via"),
+                "the host has lost its routes"
+            );
+            (!route.contains(FLOATING)).then_some(())
+        });
     }
 }

@@ -15,6 +15,7 @@ pub(crate) mod warnings;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_cib::primitive::{self, base_id};
@@ -65,6 +66,7 @@ pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<PlanResult, String> {
     if let Some(other) = unplugged::place_with_bans(shared, &cib, &placed, &asked) {
         (cib, placed) = other;
     }
+    stop_deleted_sources_first(situation, &mut placed.graph.steps);
     let mut planner = Planner {
         situation,
         names: names(situation, &cib),
@@ -102,6 +104,29 @@ pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<PlanResult, String> {
     made.graph.steps.sort_by_key(|step| step.id);
     made.graph.recheck = Some(next_recheck(situation));
     Ok(made)
+}
+
+/// Makes the stops of a node's addresses wait for the stop of a deleted `IPsrcaddr` there, whose constraints were deleted with it. If a
+/// source address went first, the kernel would remove the host's routes.
+fn stop_deleted_sources_first(situation: &PlanInput<'_>, steps: &mut [placement::Step]) {
+    let stops = |step: &placement::Step, kind: &str| {
+        step.task == "stop" && step.agent.as_ref().is_some_and(|(_, _, it)| &**it == kind)
+    };
+    let is_deleted = |id: &str| situation.shared.config.agent_of(base_id(id)).is_none();
+    let sources: Vec<_> = steps
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| stops(it, "IPsrcaddr") && it.resource.as_deref().is_some_and(is_deleted))
+        .map(|(place, it)| (place, it.node.clone()))
+        .collect();
+    for (place, node) in sources {
+        for step in steps
+            .iter_mut()
+            .filter(|it| it.node == node && stops(it, "IPaddr2"))
+        {
+            step.waits_for.push(place);
+        }
+    }
 }
 
 /// Returns all nodes by name, including those that are only configured.
