@@ -513,13 +513,14 @@ pub(super) const ALL_LINKS: Clue = of_ring("All links to a node go down at once"
         .map(|it| it.entry.place)
 });
 
-pub(super) const TWO_LEFT: Clue = of_ring("Each reports only the other one as lost", |view, _| {
-    view.case
-        .outage
-        .as_ref()
-        .filter(|it| it.is_mutual && it.outside.len() == 1)
-        .map(|it| it.place)
-});
+pub(super) const TWO_LEFT: Clue =
+    of_ring("One of two nodes reports the other as lost", |view, _| {
+        view.case
+            .outage
+            .as_ref()
+            .filter(|it| it.is_mutual && it.outside.len() == 1)
+            .map(|it| it.place)
+    });
 
 /// Returns the last loss in each log in which it left the node alone, after losing several others.
 fn losses_leaving_alone<'a>(view: &'a IncidentView<'_>) -> impl Iterator<Item = Place> + 'a {
