@@ -134,7 +134,14 @@ impl Clients {
     fn end(mut self) -> Vec<Delivered> {
         self.sender.join().unwrap();
         assert!(self.send.wait().unwrap().success());
-        let there = self.at_corosync.iter().map(Delivered).collect();
+        // If the ring has split, the C client has missed messages, and would wait for them for ever.
+        let received = std::iter::from_fn(|| self.at_corosync.recv_timeout(TIME_LIMIT).ok());
+        let there: Vec<_> = received.map(Delivered).collect();
+        assert_eq!(
+            there.len(),
+            2 * COUNT,
+            "the libcpg client gets all messages"
+        );
         assert!(self.theirs.wait().unwrap().success());
         self.watch.kill().unwrap();
         self.watch.wait().unwrap();
@@ -159,7 +166,6 @@ pub(crate) fn disturbed_messages(lab: &Lab, disturb: &dyn Fn(usize)) {
     let clients = Clients::start(lab, &client.path);
     let here = clients.collect(disturb);
     let there = clients.end();
-    assert_eq!(there.len(), 2 * COUNT);
     let difference = here.iter().zip(&there).position(|(a, b)| a != b);
     assert_eq!(
         difference, None,
