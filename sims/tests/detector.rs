@@ -40,6 +40,16 @@ fn an_excluded_node_loses_its_quorum_at_once() {
     }
 }
 
+/// A decision by id alone would keep node 1, and exclude two nodes.
+#[test]
+fn the_node_with_most_broken_paths_gives_way() {
+    for totem in [FAST, PATIENT] {
+        let mut c = ring_of(5, totem);
+        c.cut_one_way(&[1], &[2, 3]).cut_one_way(&[2, 3], &[1]);
+        c.until_ring_of(&without(5, &[1]));
+    }
+}
+
 /// Node 5 was away, so it has a worse rank than node 2, whose exclusion it only repeats.
 #[test]
 fn an_excluded_node_does_not_wait_for_a_member_with_a_worse_rank() {
