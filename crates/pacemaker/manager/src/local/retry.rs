@@ -103,7 +103,8 @@ impl Retries {
         times.filter(|at| *at > now).min()
     }
 
-    /// Sends a cleanup for each failed resource that runs nowhere or couldn't be stopped, once its pause is over. The cause may have been fixed.
+    /// Sends a cleanup for each failed resource that runs nowhere or couldn't be stopped, once its pause is over, because the cause may
+    /// have been fixed.
     pub(crate) fn try_again(
         &mut self,
         cx: &Context,
@@ -113,7 +114,8 @@ impl Retries {
         is_at_work_on: impl Fn(&str) -> bool,
     ) {
         for resource in self.due(cx.now) {
-            // Such a stop gets no node fenced, so it would block the resource for ever. After the cleanup, a probe shows what is left to stop.
+            // A stop that the executor couldn't carry out gets no node fenced, so it would block the resource for ever. After the cleanup,
+            // a probe shows what is left to stop.
             let is_blocked = own
                 .resources
                 .get(&resource)

@@ -109,20 +109,22 @@ pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<PlanResult, String> {
 /// Makes the stops of a node's addresses wait for the stop of a deleted `IPsrcaddr` there, whose constraints were deleted with it. If a
 /// source address went first, the kernel would remove the host's routes.
 fn stop_deleted_sources_first(situation: &PlanInput<'_>, steps: &mut [placement::Step]) {
-    let stops = |step: &placement::Step, kind: &str| {
+    let is_stop_of = |step: &placement::Step, kind: &str| {
         step.task == "stop" && step.agent.as_ref().is_some_and(|(_, _, it)| &**it == kind)
     };
     let is_deleted = |id: &str| situation.shared.config.agent_of(base_id(id)).is_none();
     let sources: Vec<_> = steps
         .iter()
         .enumerate()
-        .filter(|(_, it)| stops(it, "IPsrcaddr") && it.resource.as_deref().is_some_and(is_deleted))
+        .filter(|(_, it)| {
+            is_stop_of(it, "IPsrcaddr") && it.resource.as_deref().is_some_and(is_deleted)
+        })
         .map(|(place, it)| (place, it.node.clone()))
         .collect();
     for (place, node) in sources {
         for step in steps
             .iter_mut()
-            .filter(|it| it.node == node && stops(it, "IPaddr2"))
+            .filter(|it| it.node == node && is_stop_of(it, "IPaddr2"))
         {
             step.waits_for.push(place);
         }
