@@ -39,7 +39,7 @@ pub use history::{
     payload,
 };
 pub use implementation::{Implementation, UnknownImplementation};
-pub use ringwright_faults::Rng;
+pub use ringwright_faults::{Rng, panic_text};
 pub use settings::Settings;
 pub use setup::{Machine, Setup};
 pub use step::{Call, Environment, Executor, Step};

@@ -189,7 +189,7 @@ fn add(summary: &mut Summary, work: &SharedProgress, seed: u64) -> Result<(), Fa
             summary.add(seed, run);
         }
         Err(panic) => {
-            let text = ringwright_faults::panic_text(&*panic)
+            let text = ringwright_sims::panic_text(&*panic)
                 .lines()
                 .next()
                 .unwrap_or_default();
