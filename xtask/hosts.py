@@ -77,6 +77,14 @@ def conf(names, *totem, node=lambda _: (), more=""):
             + section("nodelist", *nodes) + section("logging", "to_stderr: yes", "to_syslog: no", "timestamp: hires") + more)
 
 
+def etcd_command(name, members, client_url):
+    """Returns the words that start a member of etcd, except for its directory. `members` has the IP address of each name."""
+    urls = {it: f"http://{ip}:2380" for it, ip in members.items()}
+    return ["etcd", f"--name={name}", "--initial-cluster=" + ",".join(f"{it}={url}" for it, url in urls.items()),
+            f"--listen-peer-urls={urls[name]}", f"--initial-advertise-peer-urls={urls[name]}",
+            f"--listen-client-urls={client_url}", f"--advertise-client-urls={client_url}"]
+
+
 def until(what, holds, limit=60):
     """Waits for a condition, and returns the seconds that it took."""
     began = time.monotonic()

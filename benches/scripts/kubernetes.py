@@ -3,7 +3,7 @@
 import os
 import subprocess
 
-from hosts import ROOT, Hosts, address, conf, ringwright, until
+from hosts import ROOT, Hosts, address, conf, etcd_command, ringwright, until
 
 VIP = "192.168.56.56"
 SERVERS = (1, 2, 3)
@@ -36,11 +36,8 @@ class Servers(Hosts):
 
     def etcd(self, host, url=PLAIN, *options):
         beat, election = self.timers
-        own = f"http://{address(host)}"
-        members = ",".join(f"{name}=http://{address(it)}:2380" for it, name in enumerate(NAMES, 1))
-        self.start(host, "etcd", "etcd", "--name", NAMES[host - 1], "--data-dir", self.dir(host) / "etcd", "--initial-cluster", members,
-                   "--listen-peer-urls", f"{own}:2380", "--initial-advertise-peer-urls", f"{own}:2380",
-                   "--listen-client-urls", url, "--advertise-client-urls", url,
+        members = {name: address(it) for it, name in enumerate(NAMES, 1)}
+        self.start(host, "etcd", *etcd_command(NAMES[host - 1], members, url), "--data-dir", self.dir(host) / "etcd",
                    "--heartbeat-interval", beat, "--election-timeout", election, *options)
 
     def server(self, host, url=PLAIN, *options):

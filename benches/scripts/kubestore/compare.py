@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from cluster import Client, Cluster, kubestore
-from hosts import TARGET, until, write_table
+from hosts import TARGET, etcd_command, until, write_table
 from kubernetes import NAMES, SERVERS, VIP
 
 PARTS = ("puts", "memory", "failover")
@@ -34,10 +34,7 @@ def members(store):
         processes = []
         for number, ip in enumerate(ADDRESSES, 1):
             if store == "etcd":
-                peers = ",".join(f"{id}=http://{it}:2380" for id, it in enumerate(ADDRESSES, 1))
-                words = ["etcd", f"--name={number}", f"--initial-cluster={peers}", f"--listen-peer-urls=http://{ip}:2380",
-                         f"--initial-advertise-peer-urls=http://{ip}:2380", f"--listen-client-urls=http://{ip}:2379",
-                         f"--advertise-client-urls=http://{ip}:2379"]
+                words = etcd_command(number, dict(enumerate(ADDRESSES, 1)), f"http://{ip}:2379")
             else:
                 peers = ",".join(f"{id}={it}:7400" for id, it in enumerate(ADDRESSES, 1))
                 words = [kubestore(), f"--id={number}", f"--peers={peers}", "--secret-file=secret", f"--listen={ip}:2379"]

@@ -30,7 +30,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parent.parent))
 import faults
-from hosts import ROOT, write_table
+from hosts import ROOT, etcd_command, write_table
 
 PROGRAMS = ROOT / "target/load/release"
 NODES = (1, 2, 3)
@@ -113,13 +113,8 @@ def hiqlite(directory):
 
 
 def etcd(directory):
-    cluster = ",".join(f"e{node}=http://{address(node)}:2380" for node in NODES)
-    commands = {}
-    for node in NODES:
-        peer, client = (f"http://{address(node)}:{port}" for port in (2380, 2379))
-        commands[node] = ["etcd", "--name", f"e{node}", "--data-dir", directory / f"etcd{node}", "--initial-cluster", cluster,
-                          "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                          "--listen-client-urls", client, "--advertise-client-urls", client]
+    members = {node: address(node) for node in NODES}
+    commands = {node: [*etcd_command(node, members, f"http://{ip}:2379"), "--data-dir", directory / f"etcd{node}"] for node, ip in members.items()}
     return Store(directory, "etcd", 2379, commands)
 
 
