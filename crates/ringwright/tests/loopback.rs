@@ -4,7 +4,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Waker};
+use std::time::{Duration, Instant};
 
 use crate::common::{
     Disk, Flaky, LoopbackCluster, ReceiveBlocker, TIME_LIMIT, group, in_ring_of, lacks_addresses,
@@ -542,16 +544,26 @@ async fn a_closed_port_is_reported() {
 }
 
 /// A transport that endlessly receives junk.
-struct Flooded;
+#[derive(Clone, Default)]
+struct Flooded {
+    /// How long each batch keeps the processor busy.
+    cost: Duration,
+    /// The number of batches so far.
+    batches: Arc<AtomicU32>,
+}
 
 impl Transport for Flooded {
     type Socket = Self;
 
     async fn bind(&mut self) -> io::Result<Self> {
-        Ok(Self)
+        Ok(self.clone())
     }
 
     fn reconfigure(&mut self, _: &Config, _: Option<&mut Self>) {}
+
+    fn needs_callers_runtime(&self) -> bool {
+        true
+    }
 }
 
 impl Socket for Flooded {
@@ -561,10 +573,15 @@ impl Socket for Flooded {
 
     async fn receive(&mut self, batch: &mut Batch) -> io::Result<()> {
         batch.push_back(Bytes::from_static(b"junk"));
+        self.batches.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
 
     fn link_hint(&mut self) -> Option<LinkHint> {
+        let begun = Instant::now();
+        while begun.elapsed() < self.cost {
+            std::hint::spin_loop();
+        }
         None
     }
 
@@ -575,9 +592,28 @@ impl Socket for Flooded {
 async fn a_flooded_node_can_leave() {
     let config = LoopbackCluster::of_test(15).config(1);
     let (store, address) = (MemoryStore::default(), watch::channel(true).1);
-    let node = Driver::start(config, 7, Flooded, store, address).unwrap();
+    let node = Driver::start(config, 7, Flooded::default(), store, address).unwrap();
     node.until(|node| node.ring_id().seq > 0).await.unwrap();
     assert!(matches!(node.leave().await, Ended::Left));
+}
+
+/// tokio only polls the sockets while the loop yields. A node that sent a snapshot without yielding missed the grants of its lease.
+#[tokio::test]
+async fn a_busy_loop_yields_after_each_long_turn() {
+    let config = LoopbackCluster::of_test(15).config(1);
+    let (store, address) = (MemoryStore::default(), watch::channel(true).1);
+    let flood = Flooded {
+        cost: Duration::from_millis(1),
+        ..Flooded::default()
+    };
+    let _node = Driver::start(config, 7, flood.clone(), store, address).unwrap();
+    let mut total = 0;
+    while total < 200 {
+        yield_now().await;
+        let turns = flood.batches.swap(0, Ordering::Relaxed);
+        assert!(turns <= 2, "{turns} turns in a row");
+        total += turns;
+    }
 }
 
 /// Every reader of the feed receives a message after the membership that precedes it.

@@ -46,6 +46,10 @@ const BIND_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration:
 /// Maximum number of consecutive batches of datagrams before requests and other tasks get a turn.
 const CONSECUTIVE_BATCHES_MAX: u32 = 64;
 
+/// The loop yields to the runtime after this much work. tokio only learns that a socket has datagrams while the task isn't running. So a
+/// loop that always finds a deadline due, as between the bursts of a snapshot, would receive nothing, and would lose its leases.
+const WORK_TIME_MAX: Duration = Duration::from_millis(1);
+
 /// The event loop around a node. See [`Driver::start`].
 pub struct Driver<T: Transport> {
     /// The node's clock.
@@ -174,8 +178,10 @@ impl<T: Transport> Driver<T> {
     async fn run_loop(&mut self) -> Result<Infallible, Ended> {
         let usable = *self.address.borrow_and_update();
         self.on_address(usable);
+        let mut work_time = Duration::ZERO;
         loop {
             let wakeup = self.wait().await;
+            let woken_at = time::Instant::now();
             self.on_wakeup(wakeup)?;
             self.take_delayed()?;
             self.bind_if_due().await?;
@@ -198,6 +204,11 @@ impl<T: Transport> Driver<T> {
                 self.log.ring_counters(node.engine().ring().stats());
             }
             self.log.summarize();
+            work_time += woken_at.elapsed();
+            if work_time >= WORK_TIME_MAX {
+                work_time = Duration::ZERO;
+                yield_now().await;
+            }
         }
     }
 

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_knet::{Event, Input, Knet as Protocol, Output, PacketType, Rekey, Slots};
+use ringwright_stack::coordination::Topic;
 use ringwright_stack::{Instant, LinkHint, NodeId, Target};
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
@@ -460,11 +461,14 @@ fn read_port(layer: &mut Layer, link: u8, port: &mut Port) -> io::Result<bool> {
 impl Socket for KnetSocket {
     async fn send(&mut self, datagrams: &[(Target, Bytes)]) -> io::Result<()> {
         let mut bytes = 0;
-        for (to, message) in datagrams {
+        for (index, (to, message)) in datagrams.iter().enumerate() {
             self.layer.input(Input::Send { to: *to, message });
             bytes += message.len();
-            // A datagram for a single node is the token. It is sent at once, so that the next node can begin.
-            if bytes >= FLUSH_BYTES || *to != Target::All {
+            // The segments of a replica's stream share a system call. Any other datagram for a single node is sent at once: it may be the
+            // token, for which the next node is waiting.
+            let is_in_burst = Topic::Replicas.content(message).is_some()
+                && datagrams.get(index + 1).is_some_and(|(next, _)| next == to);
+            if bytes >= FLUSH_BYTES || *to != Target::All && !is_in_burst {
                 bytes = 0;
                 self.flush(*to != Target::All).await;
             }
