@@ -123,6 +123,9 @@ int main(int argc, char **argv) {
 	puts("waiting for node 2");
 	while (members < 2 && votequorum_dispatch(device, CS_DISPATCH_ONE) == CS_OK)
 		continue;
+	/* corosync refuses votequorum_setvotes while it lacks the votes for a quorum, and node 2's votes arrive after the new ring. */
+	while (votequorum_getinfo(device, 2, &info) != CS_OK || info.node_votes == 0)
+		poll(NULL, 0, 10);
 	close(go[1]);
 
 	members = 0;
