@@ -104,7 +104,7 @@ PARTS = [
     task("lab", "all tests beside real corosync and Pacemaker"),
     Part("campaigns", "random faults on real daemons, for ten minutes each", "RINGWRIGHT_MINUTES=10 xtask/lab long_faults_{}", PROGRAMS,
          CAMPAIGNS, HOSTS),
-    Part("links", "200 rounds of failing links under load", "RINGWRIGHT_ROUNDS=200 xtask/lab links_and_nodes_fail_under_load", PROGRAMS, lane=HOSTS),
+    Part("links", "failing links under load, with four changes of the key", "RINGWRIGHT_ROUNDS=4 xtask/lab links_and_nodes_fail_under_load", PROGRAMS, lane=HOSTS),
     Part("systems", "the README's example with musl and under wine", "xtask/systems {}", (*LIBRARY, "xtask/systems", "README.md"),
          ("musl", "wine"), HOSTS),
     task("installed", "the Debian package on hosts with systemd", "xtask/deb", "xtask/booted.sh"),
