@@ -2,10 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use nix::unistd::Pid;
 use ringwright_faults::{Fault, FaultKind, Rng};
 use ringwright_testbed::address;
 
 use super::cluster::{ADDRESSES, CampaignCluster};
+use super::wait;
 
 /// The faults of every campaign.
 pub(super) const KINDS: &[FaultKind] = &[
@@ -167,6 +169,10 @@ fn reload<'a>(cluster: &'a CampaignCluster, host: usize, rng: &mut Rng) -> Undo<
     // A stopping node exits anyway.
     let stays = cluster.health(host).starts_at.is_none();
     let before = life();
+    if let Some(process) = before.0.filter(|_| stays) {
+        // SIGHUP ends any process that has only just been started, and has no handler yet.
+        wait(Duration::from_secs(1), || catches_hangups(process));
+    }
     cluster.lab.send(host, "daemon", "HUP");
     Box::new(move || {
         let now = life();
@@ -176,6 +182,13 @@ fn reload<'a>(cluster: &'a CampaignCluster, host: usize, rng: &mut Rng) -> Undo<
                 .fail(format!("a reload ended the daemon of n{host}"));
         }
     })
+}
+
+fn catches_hangups(process: Pid) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
+    let caught = status.lines().find_map(|it| it.strip_prefix("SigCgt:"));
+    // SIGHUP is signal 1, and so the lowest bit.
+    caught.is_some_and(|mask| u64::from_str_radix(mask.trim(), 16).unwrap() & 1 == 1)
 }
 
 /// Configures a resource with the address of a machine outside the cluster, and removes it later.
