@@ -40,7 +40,7 @@ def seeds(count, jobs):
 
 def replay(name, subject, options, *counts):
     # Selecting the test as well gives both programs the same features, and so one build of their dependencies.
-    build = "cargo build --quiet --locked --profile sim -p ringwright-sims --bin replay --test simulations"
+    build = f"cargo build --quiet --locked {SHARED} --bin replay --test simulations"
     return Part(name, subject, f'{build} && "$CARGO_TARGET_DIR/sim/replay" {options} --seeds {{}}', RINGS, seeds(*counts))
 
 
@@ -62,7 +62,9 @@ def names(pattern):
 
 
 TEST = "cargo test --locked --no-fail-fast"
-SIMULATE = f"{TEST} --profile sim -p ringwright-sims --test simulations"
+# Selecting the simulations gives other packages the same features, and so one build of the core.
+SHARED = "--profile sim -p ringwright-sims"
+SIMULATE = f"{TEST} {SHARED} --test simulations"
 LONG = "-- --ignored long_"
 CAMPAIGNS = ("over_udpu", "over_knet", "in_a_patient_ring", "without_fence_devices", "under_pacemaker")
 
@@ -87,9 +89,10 @@ PARTS = [
     search("patient", "patient rings beside the model of corosync", "no_fault_costs", 1000, 1),
     search("lasting", "failovers while another fault lasts", "a_lasting_fault", 200, 1),
     search("senders", "the sender lease", "in_any_rhythm", 1000, 1),
-    Part("scenarios", "the long scenarios", f"{SIMULATE} {LONG} && {TEST} --profile sim -p ringwright-step {LONG}", SIMULATIONS),
+    Part("scenarios", "the long scenarios", f"{SIMULATE} {LONG} && {TEST} {SHARED} -p ringwright-step --lib {LONG}", SIMULATIONS),
     Part("exhaustive", "every sequence of 4 faults, and of 2 faults with an interruption",
-         "cargo run --locked --profile sim -p ringwright-model -- {}", ("crates/core", "sims/model"), ("2 1", "4 0")),
+         f'cargo build --locked {SHARED} -p ringwright-model --bin ringwright-model && "$CARGO_TARGET_DIR/sim/ringwright-model" {{}}',
+         ("crates/core", "sims/model"), ("2 1", "4 0")),
     Part("mutants", "each deliberate fault is found", "xtask/mutants {}", (*LIBRARY, "sims", "xtask/mutants"), names("sims/mutants/*.patch")),
     Part("fuzz", "each fuzzer for five minutes", "xtask/fuzz 300 {}", ("crates", "sims/step", "fuzz", "xtask/fuzz"), names("fuzz/corpus/*")),
     Part("unstable", "the search under `tokio_unstable`",
