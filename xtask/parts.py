@@ -91,8 +91,8 @@ PARTS = [
     search("senders", "the sender lease", "in_any_rhythm", 1000, 1),
     Part("scenarios", "the long scenarios", f"{SIMULATE} {LONG} && {TEST} {SHARED} -p ringwright-step --lib {LONG}", SIMULATIONS),
     Part("exhaustive", "every sequence of 4 faults, and of 2 faults with an interruption",
-         f'cargo build --locked {SHARED} -p ringwright-model --bin ringwright-model && "$CARGO_TARGET_DIR/sim/ringwright-model" {{}}',
-         ("crates/core", "sims/model"), ("2 1", "4 0")),
+         f'cargo build --locked {SHARED} -p ringwright-model --bin ringwright-model --test simulations && '
+         '"$CARGO_TARGET_DIR/sim/ringwright-model" {}', ("crates/core", "sims/model"), ("2 1", "4 0")),
     Part("mutants", "each deliberate fault is found", "xtask/mutants {}", (*LIBRARY, "sims", "xtask/mutants"), names("sims/mutants/*.patch")),
     Part("fuzz", "each fuzzer for five minutes", "xtask/fuzz 300 {}", ("crates", "sims/step", "fuzz", "xtask/fuzz"), names("fuzz/corpus/*")),
     Part("unstable", "the search under `tokio_unstable`",
