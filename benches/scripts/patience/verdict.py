@@ -14,6 +14,8 @@ BROKEN = "the ring was still broken"
 REPEATS, MORE_REPEATS = [1, 0, 0, 1, 0, 0], [0, 0, 0, 0]
 # A case counts if it recurs in this many repeats. Even at worst, corosync itself does that in one doubtful fault of a hundred.
 RECURRENCES = 3
+# Two sides that give each other up on the same timeout report that within this many seconds: a lone node forms its ring sooner.
+SIMULTANEOUS = 0.05
 
 
 def firsts(fault, losses):
@@ -29,7 +31,7 @@ def charges(fault, losses):
     """Returns the losses that count against a ring unless corosync reported them too."""
     found = firsts(fault, losses)
     # If the others have already excluded the victim, it does no harm that the victim notices this early.
-    if found.get(VICTIM, -1) >= found.get(OTHERS, float("inf")):
+    if found.get(VICTIM, -1) + SIMULTANEOUS >= found.get(OTHERS, float("inf")):
         del found[VICTIM]
     # A restarted process proves that the old one is gone, so this time only shows which daemon starts faster.
     if fault.kind == "kill" and found.get(OTHERS, -1) >= fault.length:
