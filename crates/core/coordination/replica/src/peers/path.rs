@@ -161,10 +161,11 @@ impl Path {
         let smooth = |old: Duration| (old * 3 + round_trip.min(old * 4 + 2 * QUEUE_DELAY)) / 4;
         let smoothed = *smoothed.insert(smoothed.map_or(round_trip, smooth));
         let least = least.insert(least.unwrap_or(round_trip).min(round_trip));
-        // To keep a narrow link busy, a segment has to wait while another segment is transmitted.
+        // To keep a narrow link busy, a segment has to wait while another segment is transmitted. A third transmission allows for jitter
+        // that is shorter than a transmission, and so reorders nothing.
         let transmission = self.least_full.unwrap_or_default().saturating_sub(*least);
         // The jitter that reorders segments isn't a queue, and it delays both directions.
-        if round_trip <= *least + 2 * transmission + QUEUE_DELAY + self.reordering {
+        if round_trip <= *least + 3 * transmission + QUEUE_DELAY + self.reordering {
             self.queue = None;
             self.loss_budget = (self.loss_budget + arrived / LOSS_TOLERATED)
                 .min(WINDOW_FIRST / 2 + self.window.bytes / LOSS_TOLERATED);
@@ -264,5 +265,28 @@ impl Path {
     pub(crate) fn timeout(&self, timeouts: u32) -> Duration {
         let first = 2 * (self.round_trip.smoothed() + ACK_DELAY);
         (first * (1 << timeouts.min(8))).min(RETRANSMIT_MAX.max(first))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_transfer_gives_way_to_a_queue_long_before_the_commands_do() {
+        let ms = Duration::from_millis;
+        let [transfer, commands] = [Lane::Bulk, Lane::Main].map(|lane| {
+            let mut path = Path::default();
+            path.set_in_flight((lane, 0), SEGMENT_BYTES);
+            path.on_ack(ms(40), ms(0), ms(40), 0);
+            (0..1000).find(|&sent| {
+                path.on_ack(ms(sent + 100), ms(sent), ms(100), 0);
+                path.share((lane, 0)) < WINDOW_FIRST
+            })
+        });
+        assert!(
+            transfer.unwrap() < 40 && commands.unwrap() > 200,
+            "{transfer:?} {commands:?}"
+        );
     }
 }

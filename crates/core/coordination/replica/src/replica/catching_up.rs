@@ -34,6 +34,8 @@ const CREDIT_BUFFERS: usize = 2;
 struct OpenFetch {
     /// The request's number.
     number: u64,
+    /// True if it asks for all entries that the donor has, because the sequencer holds new entries back.
+    is_open_ended: bool,
     /// When it was sent, or when its last piece was processed.
     active_at: Duration,
     /// The pieces that wait for the disk or the state. The donor's credit bounds them.
@@ -201,18 +203,19 @@ impl CatchUp {
             self.served = None;
         }
         let (number, snapshot_after) = (shared.random(), wanted_snapshot(shared));
-        self.fetch = Some(OpenFetch {
-            number,
-            active_at: shared.now,
-            pieces: VecDeque::new(),
-            queued: 0,
-            processed: 0,
-        });
         let until = match snapshot_after {
             Some(_) => shared.tail.end().index,
             None if follower.is_paused => u64::MAX,
             None => shared.tail.before().index,
         };
+        self.fetch = Some(OpenFetch {
+            number,
+            is_open_ended: until == u64::MAX,
+            active_at: shared.now,
+            pieces: VecDeque::new(),
+            queued: 0,
+            processed: 0,
+        });
         let fetch = Fetch {
             number,
             ends: shared.log.term_ends(),
@@ -301,8 +304,12 @@ impl CatchUp {
                     is_last,
                 } => {
                     if is_last {
+                        // A request from before the pause ends far behind the new entries. If those flowed again now, they would overflow
+                        // the tail again, and the member could lag for ever.
+                        if fetch.is_open_ended {
+                            follower.set_paused(shared, false);
+                        }
                         self.cancel_fetch();
-                        follower.set_paused(shared, false);
                     }
                     self.on_entries(shared, after, entries)
                 }

@@ -1,7 +1,7 @@
 //! A search over large states, narrow links and overload, in which links, disks and the program take time. Its checkers bound the time in
 //! which an empty member catches up, that member's effect on the writers, and what overload may cost.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,7 +14,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const JOINER: u32 = 2;
 
 /// The conditions of one run. Sizes are in bytes, and rates are per second.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Case {
     /// The size of the state.
     state: u32,
@@ -373,6 +373,37 @@ fn a_member_catches_up_with_one_snapshot_in_bounded_time() {
 }
 
 #[test]
+fn new_entries_only_flow_again_once_the_gap_is_small() {
+    catch_up(Case {
+        state: 30_000,
+        buffer: 15_000,
+        link: 30_000,
+        round_trip: 40 * MS,
+        loss: 2,
+        commands: 10,
+        command: 1800,
+        outage: 3 * SECOND,
+        ..Case::default()
+    });
+}
+
+#[test]
+fn jitter_that_reorders_nothing_leaves_a_narrow_link_busy() {
+    catch_up(Case {
+        state: 90_000,
+        has_store: true,
+        buffer: 15_000,
+        link: 30_000,
+        round_trip: 100 * MS,
+        jitter: 40 * MS,
+        commands: 10,
+        command: 2100,
+        outage: 3 * SECOND,
+        ..Case::default()
+    });
+}
+
+#[test]
 fn a_gigabyte_crosses_a_long_path_at_half_its_rate_or_more() {
     for (state, jitter, loss) in [
         (1_000_000_000, Duration::ZERO, 0),
@@ -396,6 +427,7 @@ fn a_gigabyte_crosses_a_long_path_at_half_its_rate_or_more() {
 
 #[test]
 fn overload_is_refused_and_ends_with_the_load() {
+    let mut seen = BTreeSet::new();
     for draw in seeds() {
         let (capacity, factor) = (draw(&[50, 500, 2000]), draw(&[2, 3, 10]));
         let case = Case {
@@ -408,7 +440,12 @@ fn overload_is_refused_and_ends_with_the_load() {
             speedup: draw(&[1, 1, 2]).min(if factor == 2 { 2 } else { 1 }),
             ..Case::default()
         };
-        let mut site = Site::new(case, draw(&[1, 3]));
+        let writers = draw(&[1, 3]);
+        // There are only a few dozen cases, and a case always runs the same way.
+        if !seen.insert((case, writers)) {
+            continue;
+        }
+        let mut site = Site::new(case, writers);
         site.pass(8 * SECOND);
         assert!(
             site.latencies.len() > 6 * capacity as usize * 9 / 10 && site.refused > 0,
