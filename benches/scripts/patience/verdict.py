@@ -92,7 +92,15 @@ class Trial:
     def worse(self, losses):
         """Returns the losses of a ring that corosync never reported, or only reported later."""
         return {kind: at for kind, at in charges(self.fault, losses).items()
-                if at + self.spread < self.at_worst.get(kind, float("inf"))}
+                if at + self.spread < self.at_worst.get(kind, float("inf")) and not self.is_known_exception(kind, at)}
+
+    def is_known_exception(self, kind, at):
+        """Returns true if a host that has received nothing for `token` plus `consensus` is lost then, and corosync loses it too.
+
+        corosync may first lose a commit token to that host: see "Never earlier than corosync" in docs/internals/invariants.md.
+        """
+        is_deaf = self.fault.kind == "send-only" and min(self.fault.length, at + self.spread) >= self.fault.shape.limit
+        return is_deaf and kind == OTHERS and OTHERS in self.corosync
 
     def cases(self):
         """Returns at most one case for each of our rings."""
