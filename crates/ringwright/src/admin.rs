@@ -346,10 +346,29 @@ async fn compare(replica: Remote) -> Step {
     }
 }
 
-/// Returns true if this node has never had the cluster's state.
+/// Returns true if this node has never had the cluster's state, or the state of any of its open stored replicas.
 async fn is_blank(node: &Node) -> bool {
     let status = node.all_replicas().swap_remove(0).status().await;
-    status.is_ok_and(|it| it.log_condition == LogCondition::Blank)
+    if status.is_ok_and(|it| it.log_condition == LogCondition::Blank) {
+        return true;
+    }
+    // A new disk gets the cluster's small state long before a large replica.
+    let (view, mut stored) = (node.view().await.unwrap_or_default(), node.replicas.all());
+    stored.retain(|it| {
+        view.registry
+            .replicas()
+            .get(&it.name)
+            .is_some_and(|it| it.kind != ReplicaKind::InMemory)
+    });
+    let is_empty = |it: Status| {
+        it.log_condition == LogCondition::Blank && it.commands == 0 && it.unavailability.is_some()
+    };
+    for replica in &stored {
+        if !replica.status().await.is_ok_and(is_empty) {
+            return false;
+        }
+    }
+    !stored.is_empty()
 }
 
 /// Forces the cluster and then each replica to go on with these nodes.
@@ -360,7 +379,8 @@ async fn recover_all(client: &mut Client, node: &Node, nodes: &BTreeSet<u32>) {
     let step = recover(node.all_replicas().swap_remove(0), nodes, true).await;
     // If the cluster refuses these nodes, no replica may be forced either.
     let may_go_on = step.is_ok();
-    report(client, step.map(|it| format!("the cluster: {it}"))).await;
+    let named = |line| format!("the cluster: {line}");
+    report(client, step.map(named).map_err(named)).await;
     if may_go_on {
         for_each_replica(client, node, |it| recover(it, nodes, false)).await;
     }
@@ -384,7 +404,7 @@ async fn recover(replica: Remote, nodes: &BTreeSet<u32>, is_registry: bool) -> S
             Ok("has a majority, and is left as it is".into())
         }
         Err(ApplyError::Refused(Refusal::Absent(nodes))) => Err(format!(
-            "isn't open on node {}; open it there, which may bring the majority back",
+            "isn't running on node {}; start it there, which may bring the majority back",
             list(&nodes)
         )),
         Err(ApplyError::Unknown(_)) => {

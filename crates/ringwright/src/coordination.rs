@@ -76,8 +76,8 @@ pub(crate) struct Coordination {
     flushes: Vec<oneshot::Sender<()>>,
     /// The tasks of stopped replicas that are still writing the reason to disk.
     stopping: Vec<JoinHandle<()>>,
-    /// True once the voters have reported that they have retired this node's disk.
-    is_retired: bool,
+    /// Why the voters have permanently excluded this node's disk, once they have reported that.
+    exclusion: Option<ringwright_runtime::Ended>,
     /// The kind of the last input for the core.
     fed: InputKind,
 }
@@ -94,7 +94,7 @@ impl Coordination {
             publisher: None,
             flushes: Vec::new(),
             stopping: Vec::new(),
-            is_retired: false,
+            exclusion: None,
             fed: InputKind::Other,
         }
     }
@@ -140,9 +140,14 @@ impl Coordination {
         };
         self.inputs.push_back(Input::Close(id));
         if let Some((hosted, why)) = self.replicas.remove(&id).zip(why) {
-            // Retirement concerns the whole disk, and so all replicas.
-            if id == ReplicaId::REGISTRY && why == Ended::Retired {
-                self.is_retired = true;
+            let exclusion = match why {
+                Ended::Retired => Some(ringwright_runtime::Ended::Retired),
+                Ended::ShutOut => Some(ringwright_runtime::Ended::ShutOut),
+                _ => None,
+            };
+            // An exclusion from the cluster concerns the whole disk. Excluded nodes may still be a majority of some replica's voters.
+            if id == ReplicaId::REGISTRY && exclusion.is_some() {
+                self.exclusion = exclusion;
                 for other in self.replicas.values() {
                     other.announce_end_of_node(&why);
                 }
@@ -262,8 +267,8 @@ impl CoordinationRunner for Coordination {
         self.flushes.clear();
     }
 
-    fn take_retirement(&mut self) -> bool {
-        std::mem::take(&mut self.is_retired)
+    fn take_exclusion(&mut self) -> Option<ringwright_runtime::Ended> {
+        self.exclusion.take()
     }
 
     fn finish(&mut self, why: ringwright_runtime::Ended) -> BoxFuture<'_, ()> {

@@ -110,6 +110,11 @@ pub enum Refusal {
         "nothing has to be forced: a majority of the voters is present. If nodes have only just stopped, try again"
     )]
     HasMajority,
+    /// No present node has any data of the replica, so forcing it would replace its state by an empty state.
+    #[error(
+        "no present node has this replica's data: bring a disk back, restore a backup, or call `Node::delete_replica` to begin anew"
+    )]
+    NoData,
     /// These nodes were named as the new voters, but aren't running the replica on this ring.
     #[error("the new voters must run their replicas on this ring, but these don't: {}", list(.0))]
     Absent(BTreeSet<u32>),
@@ -180,6 +185,7 @@ impl Ended {
         match why {
             ringwright_runtime::Ended::Left => Self::Left,
             ringwright_runtime::Ended::Retired => Self::Retired,
+            ringwright_runtime::Ended::ShutOut => Self::ShutOut,
             other => Self::Failed(other.to_string()),
         }
     }

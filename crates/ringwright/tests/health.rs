@@ -88,6 +88,45 @@ async fn a_node_without_data_refuses_to_recover() {
         .start()
         .await
         .unwrap();
+    assert_refuses_to_recover(&path).await;
+}
+
+#[cfg(unix)]
+#[tokio::test]
+async fn a_node_with_only_the_clusters_state_refuses_to_recover() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("admin");
+    let node = first_of(1, directory.path()).start().await.unwrap();
+    node.found().await.unwrap();
+    let replica = node.replica("slow", Slow).await.unwrap();
+    replica.apply(Duration::ZERO).await.unwrap();
+    node.leave().await;
+    drop((replica, node));
+    for file in std::fs::read_dir(directory.path()).unwrap().flatten() {
+        if file
+            .file_name()
+            .to_string_lossy()
+            .starts_with("replica-slow.")
+        {
+            std::fs::remove_file(file.path()).unwrap();
+        }
+    }
+    let node = first_of(1, directory.path())
+        .admin_socket(&path)
+        .start()
+        .await
+        .unwrap();
+    let replica = node.replica("slow", Slow).await.unwrap();
+    let reason = Some(ringwright::replica::UnavailabilityReason::NoLogs);
+    until("no logs", async || {
+        replica.status().await.unwrap().unavailability == reason
+    })
+    .await;
+    assert_refuses_to_recover(&path).await;
+}
+
+#[cfg(unix)]
+async fn assert_refuses_to_recover(path: &Path) {
     let (mut client, mut answer) = (
         tokio::net::UnixStream::connect(path).await.unwrap(),
         String::new(),

@@ -30,6 +30,9 @@ pub enum Ended {
     /// Another disk was started with this node's id, and the voters have permanently retired this node's disk.
     #[error("the node left: another disk has replaced its disk, which is retired")]
     Retired,
+    /// The cluster was forced to go on without this node's disk.
+    #[error("the node left: an operator has forced other nodes to go on without it")]
+    ShutOut,
     /// The node had to leave while the ring's state could not be stored: its peers were not notified.
     #[error("the node stopped: cannot store the ring's state: {0}")]
     Store(#[source] Arc<io::Error>),

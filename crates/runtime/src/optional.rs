@@ -70,8 +70,8 @@ pub trait CoordinationRunner: Send {
     /// Ends a turn of the loop, after all outputs were carried out. This may produce new inputs.
     fn flush(&mut self, node: &Node);
 
-    /// Returns true once, after the voters have reported that they have retired this node's disk.
-    fn take_retirement(&mut self) -> bool;
+    /// Returns the reason once, after the voters have reported that this node's disk is retired or shut out.
+    fn take_exclusion(&mut self) -> Option<Ended>;
 
     /// Ends all replicas and lease guards, because the node has ended.
     fn finish(&mut self, why: Ended) -> BoxFuture<'_, ()>;

@@ -10,7 +10,7 @@ use ringwright::{ReadinessError, State};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
-use super::{HostReplica, Lab, name};
+use super::{HostReplica, Lab, List, name};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -194,6 +194,25 @@ fn no_node_is_ready_while_two_disks_are_full() {
             .failures_tolerated(),
         Some(0)
     );
+}
+
+#[test]
+fn a_new_node_without_room_for_the_snapshot_blames_its_disk() {
+    let mut lab = Lab::new(3, 1);
+    let [first, ..] = &lab.lists::<3>();
+    for _ in 0..8 {
+        lab.add(first, &"x".repeat(100_000)).unwrap();
+    }
+    lab.pass(SECOND);
+    lab.wipe(3);
+    let new = lab.open(3, List::default());
+    lab.until(|lab| lab.status(&new).fetching.is_some());
+    lab.hosts.disk("n3").set_full(true);
+    // No write of the log can be overdue this early.
+    lab.pass(SECOND);
+    assert_eq!(lab.status(&new).not_ready, Some(NotReady::Disk));
+    lab.hosts.disk("n3").set_full(false);
+    lab.until(|lab| lab.status(&new).serves);
 }
 
 #[test]

@@ -11,7 +11,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 impl Lab {
     /// Cuts a host off from these others, or ends those cuts.
-    fn set_cut(&mut self, id: u32, others: &[u32], is_cut: bool) {
+    pub(super) fn set_cut(&mut self, id: u32, others: &[u32], is_cut: bool) {
         for other in others {
             if is_cut {
                 self.sim.partition(name(id), name(*other));

@@ -336,6 +336,43 @@ fn a_survivor_goes_on_when_it_is_forced_and_shuts_the_others_out() {
 }
 
 #[test]
+fn a_survivor_without_data_is_not_forced() {
+    let mut lab = Lab::new(3, 1);
+    let [first, ..] = &lab.lists::<3>();
+    lab.add(first, "a").unwrap();
+    lab.wipe(3);
+    lab.until_quorate(3, 3);
+    lab.pass(Duration::from_secs(1));
+    lab.sim.crash("n1");
+    lab.sim.crash("n2");
+    let empty = lab.open(3, List::default());
+    lab.pass(Duration::from_secs(10));
+    assert_eq!(
+        lab.call(&empty, async |it| it.force([3]).await)
+            .unwrap_err(),
+        ApplyError::Refused(Refusal::NoData)
+    );
+    lab.reboot(1);
+    lab.reboot(2);
+    let _others = lab.lists::<2>();
+    lab.until(|lab| lab.read(&empty).is_ok_and(|it| it == ["a"]));
+}
+
+#[test]
+fn nodes_that_are_shut_out_of_the_cluster_stop_all_their_replicas() {
+    let mut lab = Lab::new(3, 1);
+    let [first, ..] = &lab.lists::<3>();
+    lab.add(first, "a").unwrap();
+    lab.set_cut(3, &[1, 2], true);
+    lab.pass(Duration::from_secs(10));
+    lab.on(3, async |node| node.force_peers([3]).await.unwrap());
+    lab.set_cut(3, &[1, 2], false);
+    lab.pass(Duration::from_secs(10));
+    assert_eq!(lab.add(first, "b"), Err(ApplyError::Ended(Ended::ShutOut)));
+    assert_eq!(lab.on(2, async |node| node.ended().await), Ended::ShutOut);
+}
+
+#[test]
 fn running_donors_replace_their_damaged_snapshots() {
     let mut lab = Lab::new(3, 1);
     let [first, ..] = &lab.lists::<3>();

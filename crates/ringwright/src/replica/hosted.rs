@@ -521,6 +521,7 @@ impl HostedReplica {
                 coordination::Refusal::FollowsCluster => Refusal::FollowsCluster,
                 coordination::Refusal::NoVoter => Refusal::NoVoter,
                 coordination::Refusal::HasMajority => Refusal::HasMajority,
+                coordination::Refusal::NoData => Refusal::NoData,
                 coordination::Refusal::Absent(nodes) => Refusal::Absent(nodes),
                 coordination::Refusal::NotPanicked(index) => Refusal::NotPanicked(index),
                 coordination::Refusal::AppliedBy(nodes) => Refusal::AppliedBy(nodes),

@@ -134,7 +134,7 @@ impl Page {
         self.metric(
             "disk_stalled",
             "gauge",
-            "1 if this node hasn't been able to write its log for seconds.",
+            "1 if this node hasn't been able to write its log for seconds, or a snapshot that it fetches.",
         )("", "", &u8::from(status.not_ready == Some(NotReady::Disk)));
         self.metric(
             "archive_bytes",

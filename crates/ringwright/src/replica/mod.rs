@@ -495,8 +495,8 @@ impl<S: Machine> Replica<S> {
     ///
     /// # Errors
     ///
-    /// [`ApplyError::Refused`] while a majority is present, or if one of the new voters is absent; [`ApplyError::Unknown`] after the
-    /// timeout. The call makes a single attempt, and may be repeated.
+    /// [`ApplyError::Refused`] while a majority is present, if one of the new voters is absent, or if no present node has any of the
+    /// replica's data; [`ApplyError::Unknown`] after the timeout. The call makes a single attempt, and may be repeated.
     pub async fn force(&self, voters: impl IntoIterator<Item = u32>) -> Result<Forced, ApplyError> {
         let (commands, shut_out) = self.0.force(voters.into_iter().collect()).await?;
         Ok(Forced { commands, shut_out })

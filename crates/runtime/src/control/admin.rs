@@ -30,7 +30,7 @@ pub enum Request {
 }
 
 /// Why a node whose disk [is blank](Overview::is_blank) refuses a recovery.
-pub const BLANK_DISK: &str = "this node has no data, so it would found a second, empty cluster. \
+pub const BLANK_DISK: &str = "this node has no data, so the cluster would go on empty. \
     Start a node that has its files, and run the command there; or restore a backup";
 
 /// The result of one part of a request, as a line for the operator.
@@ -51,7 +51,7 @@ pub struct Overview {
     pub replicas: Vec<Replica>,
     /// The stored replicas that aren't open on this node.
     pub closed: Vec<String>,
-    /// True if this node's disk has never been part of a cluster.
+    /// True if this node's disk has never been part of a cluster, or has the state of none of the stored replicas that are open.
     pub is_blank: bool,
 }
 

@@ -28,9 +28,9 @@ impl<T: Transport> Driver<T> {
                 return Ok(());
             };
             runner.flush(node);
-            if runner.take_retirement() {
+            if let Some(why) = runner.take_exclusion() {
                 // This node has to leave, because the other nodes can't open links to its successor while it still answers.
-                self.reason = Some(Ended::Retired);
+                self.reason = Some(why);
                 self.leave()?;
                 self.input(Input::Leave);
             } else if !runner.has_work() {

@@ -160,6 +160,11 @@ impl<'a> Election<'a> {
         self.best.id().is_none()
     }
 
+    /// Returns true if a present member has a log, or a restored state.
+    pub(crate) fn has_data(&self) -> bool {
+        self.has_history || self.best.commands.is_some_and(|it| it > 0)
+    }
+
     /// Returns the hellos of those of these nodes that are present, whichever disks they have.
     fn present_hellos(&self, nodes: &BTreeSet<u32>) -> impl Iterator<Item = (u32, &Hello)> + Clone {
         let nodes = nodes.iter();

@@ -334,6 +334,9 @@ impl ReplicaInstance {
         if status.unavailability.is_none() {
             return Err(Refusal::HasMajority);
         }
+        if self.replica.is_all_data_absent() {
+            return Err(Refusal::NoData);
+        }
         self.await_forced(call, deadline, voters.clone(), &status.voters)?;
         self.replica.force(now, voters);
         Ok(())

@@ -291,6 +291,8 @@ pub enum Refusal {
     NotPanicked(u64),
     /// These nodes have applied the command that is to be skipped.
     AppliedBy(BTreeSet<u32>),
+    /// No present node has any data of the replica that is to be forced.
+    NoData,
 }
 
 /// What a node knows of its cluster.

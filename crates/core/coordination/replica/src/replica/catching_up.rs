@@ -80,6 +80,8 @@ pub(super) struct CatchUp {
     download: Option<Download>,
     /// True while the caller is writing a part of a snapshot.
     is_writing: bool,
+    /// True from a failed write of a snapshot until a whole snapshot has been stored, or a donor sends entries instead.
+    pub(super) has_write_failed: bool,
     /// The number of snapshots that this process has fetched.
     pub(super) snapshots: u64,
 }
@@ -311,6 +313,7 @@ impl CatchUp {
                         }
                         self.cancel_fetch();
                     }
+                    self.has_write_failed = false;
                     self.on_entries(shared, after, entries)
                 }
                 Piece::Part {
@@ -378,7 +381,6 @@ impl CatchUp {
     fn on_part(
         &mut self,
         shared: &mut Shared,
-
         snapshot: Option<Snapshot>,
         (file, offset): (SnapshotFile, u64),
         bytes: Bytes,
@@ -418,6 +420,7 @@ impl CatchUp {
         if !is_written {
             self.clear();
             (self.due, self.has_failed, self.served) = (now + TIMEOUT, true, None);
+            self.has_write_failed = true;
         }
     }
 
@@ -427,6 +430,7 @@ impl CatchUp {
         let Download { snapshot, .. } = self
             .download
             .take_if(|it| it.offset == it.file.len && is_free)?;
+        self.has_write_failed = false;
         let (committed, wanted) = (shared.known_committed(), wanted_snapshot(shared));
         let following = shared.following.as_mut()?;
         let (last, own) = (snapshot.last, shared.log.last());

@@ -106,8 +106,14 @@ impl Replica {
 
     /// Returns why this node can't serve commands and reads now, if it can't.
     pub fn not_ready(&self) -> Option<NotReady> {
-        self.health
+        match self
+            .health
             .not_ready(&self.shared, &self.elector, self.shared.now)
+        {
+            // The log's small writes may still succeed on a disk that has no room for the snapshot.
+            Some(NotReady::CatchingUp) if self.catch_up.has_write_failed => Some(NotReady::Disk),
+            other => other,
+        }
     }
 
     /// Returns true if this member's state has lagged for seconds, while another member's state is further.
@@ -176,6 +182,15 @@ impl Replica {
             LogCondition::Blank => !is_first_voter,
             LogCondition::Damaged | LogCondition::Copied => true,
         }
+    }
+
+    /// Returns true if the replica was created with files, but no present member has any of its data. [Forcing](Replica::force) such a
+    /// replica would begin its history again, with an empty state.
+    pub fn is_all_data_absent(&self) -> bool {
+        let election = self.elector.election(&self.shared);
+        self.recorded_history().is_some()
+            && !self.is_volatile()
+            && election.is_some_and(|it| !it.has_data())
     }
 
     /// Returns true if this log has its node's vote among the committed voters.

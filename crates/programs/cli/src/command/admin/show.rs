@@ -159,7 +159,15 @@ fn remarks(replica: &Replica, member: &Member) -> Vec<String> {
             member.is_voter && !member.is_healthy && replica.sequencer.is_some(),
             format!("LAGS: entries not stored: {}", member.unstored),
         ),
-        (behind > 0, format!("{} behind", counted(behind, "command"))),
+        // The indices jump in a new epoch, so their difference says nothing about an empty node.
+        (
+            behind > 0,
+            if behind == furthest {
+                "has applied no command yet".into()
+            } else {
+                format!("{} behind", counted(behind, "command"))
+            },
+        ),
     ];
     remarks
         .into_iter()
