@@ -34,9 +34,13 @@ pub fn decode(data: &[u8]) {
         Ok(&frame),
         "a frame changed in a round trip"
     );
+    let mut expected = datagram[..encoded.len()].to_vec();
+    if matches!(&frame, Frame::HoldCancel(it) if it.extension == Extension::LeaseRequest) {
+        // A request ends with a serial and a holder. Its serial has no meaning: senders write 0, and receivers ignore it.
+        expected[encoded.len() - 8..][..4].fill(0);
+    }
     assert_eq!(
-        encoded,
-        datagram[..encoded.len()],
+        encoded, expected,
         "a frame is encoded differently than received"
     );
     let Frame::Mcast(mcast) = frame else { return };
