@@ -10,6 +10,7 @@ mod earlier_life;
 mod embedded_search;
 mod embedding;
 mod fuzz_corpus;
+mod harsh;
 mod large;
 mod ledger;
 mod links;

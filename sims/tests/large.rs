@@ -22,7 +22,7 @@ pub(crate) fn without(nodes: u32, lost: &[u32]) -> Vec<u32> {
 }
 
 /// Returns a ring of 20 on a lossy network. Half of its processes have been paused, so their deadlines differ widely.
-fn uneven(totem: &str, seed: u64) -> ScriptedCluster {
+pub(crate) fn uneven(totem: &str, seed: u64) -> ScriptedCluster {
     let mut c = idle(settings(&conf(20, totem), &[], seed));
     let (mut rng, all) = (Rng::new(seed), without(20, &[]));
     let longest = Duration::from_millis(1500);
@@ -39,19 +39,26 @@ fn uneven(totem: &str, seed: u64) -> ScriptedCluster {
     c
 }
 
-/// Asserts that all rings of the nodes that weren't `lost` have had all of them, since they had all `nodes`.
-pub(crate) fn assert_together(c: &ScriptedCluster, nodes: u32, lost: &[u32], seed: u64) {
+/// Describes a ring in which a node that wasn't `lost` lacked another such node, after it had had a ring of all `nodes`.
+pub(crate) fn find_split(c: &ScriptedCluster, nodes: u32, lost: &[u32]) -> Option<String> {
     let healthy = without(nodes, lost);
-    for &node in &healthy {
-        let rings = c.rings(node);
-        for ring in rings
+    healthy.iter().find_map(|&node| {
+        c.rings(node)
             .iter()
             .skip_while(|ring| ring.members.len() < nodes as usize)
-        {
-            let members = ring.members.iter().filter(|it| healthy.contains(&it.0));
-            assert_eq!(members.count(), healthy.len(), "seed {seed}: {ring:?}");
-        }
-    }
+            .find(|ring| {
+                ring.members
+                    .iter()
+                    .filter(|it| healthy.contains(&it.0))
+                    .count()
+                    < healthy.len()
+            })
+            .map(|ring| format!("{ring:?}"))
+    })
+}
+
+pub(crate) fn assert_together(c: &ScriptedCluster, nodes: u32, lost: &[u32], seed: u64) {
+    assert_eq!(find_split(c, nodes, lost), None, "seed {seed}");
 }
 
 /// The other members go on advertising relay routes to the lost hosts for many seconds.

@@ -274,7 +274,7 @@ fn small_rings_give_way_to_a_majority_that_is_connected() {
 }
 
 /// Lets each node send once a second for a minute. Returns the seconds in which no quorate majority delivered anything.
-fn seconds_without_service(c: &mut ScriptedCluster, nodes: u32) -> usize {
+pub(crate) fn seconds_without_service(c: &mut ScriptedCluster, nodes: u32) -> usize {
     let is_lost = |_: &u32| {
         let before: Vec<_> = (1..=nodes).map(|it| (it, c.delivered(it).len())).collect();
         for node in 1..=nodes {
