@@ -6,7 +6,7 @@ use std::time::Duration;
 use ringwright_sims::Rng;
 use ringwright_sims::script::{End, Link};
 
-use crate::large::{find_split, idle, uneven, without};
+use crate::large::{find_split, five_hosts_return, idle, uneven, without};
 use crate::patience::{conf, settings};
 use crate::sick::seconds_without_service;
 
@@ -96,13 +96,8 @@ fn long_a_ring_recovers_from_many_one_way_cuts() {
 #[ignore = "takes a minute"]
 fn long_five_of_twenty_hosts_return_together() {
     report("five hosts return", |seed| {
-        let (mut c, lost) = (uneven("transport: udpu", seed), [3, 4, 5, 6, 7]);
-        for node in lost {
-            c.isolate(&[node])
-                .pass(Duration::from_millis(400 + seed % 4 * 100));
-        }
-        let took = c.pass(Duration::from_secs(5)).heal().until_one_ring();
-        (took, find_split(&c, 20, &lost).is_some())
+        let (took, split) = five_hosts_return(seed);
+        (took, split.is_some())
     });
 }
 

@@ -106,19 +106,24 @@ fn a_send_only_member_gets_no_healthy_one_excluded() {
     }
 }
 
+/// Five of twenty hosts are lost one by one, and return together. Returns the time until all are in one ring, and any split of the others.
+pub(crate) fn five_hosts_return(seed: u64) -> (Duration, Option<String>) {
+    let (mut c, lost) = (uneven("transport: udpu", seed), [3, 4, 5, 6, 7]);
+    for node in lost {
+        c.isolate(&[node])
+            .pass(Duration::from_millis(400 + seed % 4 * 100));
+    }
+    let took = c.pass(Duration::from_secs(5)).heal().until_one_ring();
+    (took, find_split(&c, 20, &lost))
+}
+
 /// The members exclude and readmit the returning hosts at very different times.
 #[test]
 fn hosts_that_return_while_the_ring_changes_do_not_split_it() {
-    let lost = [3, 4, 5, 6, 7];
     for seed in 0..8 {
-        let mut c = uneven("transport: udpu", seed);
-        for node in lost {
-            c.isolate(&[node])
-                .pass(Duration::from_millis(400 + seed % 4 * 100));
-        }
-        let took = c.pass(Duration::from_secs(5)).heal().until_one_ring();
+        let (took, split) = five_hosts_return(seed);
         assert!(took < Duration::from_secs(15), "seed {seed}: {took:?}");
-        assert_together(&c, 20, &lost, seed);
+        assert_eq!(split, None, "seed {seed}");
     }
 }
 
