@@ -16,7 +16,7 @@ use ringwright_map::VecMap;
 use crate::Config;
 use crate::format::message::Consent;
 use crate::format::message::{Hello, Proposal};
-use crate::format::stored::{DiskId, History, LogCondition, Term, Voters};
+use crate::format::stored::{DiskId, History, Log, LogCondition, Term, Voters};
 
 /// The reason why a replica is unavailable: why no term can begin with the present members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -75,6 +75,8 @@ fn is_quorum(all: &Voters, voters: usize, witnesses: usize) -> bool {
 pub(crate) enum Mandate {
     /// A majority of the voters' disks promises to follow it.
     Majority,
+    /// A majority of the three voters before the last change promises to follow it. The term goes back to those three voters.
+    EarlierMajority,
     /// All voters promise to follow the term, with the disks that they have now. These disks have everything that was committed.
     All,
     /// All voters promise, but committed entries may be missing. So the term supersedes all logs that don't have it.
@@ -97,6 +99,8 @@ pub(crate) struct Election<'a> {
     forced: Option<&'a BTreeSet<u32>>,
     /// This member's settings.
     config: &'a Config,
+    /// This member's log.
+    log: &'a Log,
 }
 
 impl<'a> Election<'a> {
@@ -106,7 +110,7 @@ impl<'a> Election<'a> {
         (all, heard): (&'a VecMap<u32, Hello>, &BTreeSet<u32>),
         id: Option<u64>,
         forced: Option<&'a BTreeSet<u32>>,
-        config: &'a Config,
+        (config, log): (&'a Config, &'a Log),
     ) -> Option<Self> {
         let heard = || all.iter().filter(|(node, _)| heard.contains(node));
         let ids = heard().filter_map(|(_, it)| it.id());
@@ -140,6 +144,7 @@ impl<'a> Election<'a> {
             unrelated: unrelated.map(|(node, _)| *node),
             forced,
             config,
+            log,
         })
     }
 
@@ -181,6 +186,21 @@ impl<'a> Election<'a> {
             .is_some_and(|it| it.condition != LogCondition::Damaged)
     }
 
+    /// Returns true if the present disks of these voters are enough for a term.
+    fn has_quorum_of(&self, voters: &Voters) -> bool {
+        let holders = voters.count(|node, disk| self.hello_of(node, disk).is_some());
+        let witnesses = voters.count(|node, disk| self.is_witness(node, disk));
+        is_quorum(voters, holders, witnesses)
+    }
+
+    /// Returns the three earlier voters, if the last change in the most complete log has removed one of them. Only the proposer knows
+    /// these voters, because they aren't in its hello.
+    fn voters_before_removal(&self) -> Option<&Voters> {
+        let is_own_pair = self.proposer == self.config.me && self.best.voters.len() == 2;
+        let earlier = is_own_pair.then(|| self.log.voters_before_last_change())?;
+        earlier.filter(|it| it.len() == 3)
+    }
+
     /// Returns the voters that the election is waiting for: the absent voters, or if all are present, the voters that have lost their logs.
     pub(crate) fn awaited(&self) -> BTreeSet<u32> {
         let mut nodes = self.nodes();
@@ -206,9 +226,7 @@ impl<'a> Election<'a> {
                 .then_some(Mandate::Forced)
                 .ok_or(UnavailabilityReason::NoMajority);
         }
-        let holders = voters.count(|node, disk| self.hello_of(node, disk).is_some());
-        let witnesses = voters.count(|node, disk| self.is_witness(node, disk));
-        let has_quorum = is_quorum(voters, holders, witnesses);
+        let has_quorum = self.has_quorum_of(voters);
         if self.founds() {
             return self.first_mandate(has_quorum);
         }
@@ -222,8 +240,18 @@ impl<'a> Election<'a> {
             ));
         }
         // Each of two voters has everything that was committed, provided that the change to these two voters was committed itself.
+        let witnesses = voters.count(|node, disk| self.is_witness(node, disk));
         if nodes.len() == 2 && witnesses > 0 && self.best.are_nodes_committed {
             return Ok(Mandate::All);
+        }
+        // A disk was lost before the other voter learnt that the change from three voters to two is committed. If the change wasn't, the
+        // lost disk may have committed more together with the removed voter. So the removed voter has to take part. Two of the three
+        // earlier voters always include one of the two later voters, so they have all that was committed under either set.
+        if self
+            .voters_before_removal()
+            .is_some_and(|it| self.has_quorum_of(it))
+        {
+            return Ok(Mandate::EarlierMajority);
         }
         // If all disks are copies or empty, an operator has moved or restored the whole cluster on purpose.
         let is_moved = self.present_hellos(&nodes).all(|(_, hello)| {
@@ -317,7 +345,12 @@ impl<'a> Election<'a> {
             },
             Some(_) => self.best.history,
         };
-        let (mut voters, needs_all) = (self.voters().clone(), mandate != Mandate::Majority);
+        let mut voters = match mandate {
+            Mandate::EarlierMajority => self.voters_before_removal().expect("the mandate has them"),
+            _ => self.voters(),
+        }
+        .clone();
+        let needs_all = matches!(mandate, Mandate::All | Mandate::Forced);
         if needs_all {
             let nodes = self.nodes();
             let disks = self

@@ -20,11 +20,8 @@ use crate::shared::Shared;
 
 /// How long a proposer waits for the hellos of all members. After that, the hellos of a majority suffice.
 const GRACE: Duration = Duration::from_millis(100);
-/// Time without progress after which the members begin again, besides the time for four round trips and four syncs. It doubles with
-/// each failed attempt, at most [`DOUBLINGS_MAX`] times.
+/// Time without progress after which the members begin again, besides the time for four round trips and four syncs.
 const TIMEOUT: Duration = Duration::from_millis(50);
-/// [`TIMEOUT`] doubles at most this many times.
-const DOUBLINGS_MAX: u32 = 10;
 /// After this many failed elections in a row, which take over a second, the replica no longer reports an ordinary election.
 const FAILURES_TOLERATED: u32 = 5;
 /// No estimate of a round trip or a sync counts for more than this.
@@ -69,6 +66,10 @@ pub(super) struct Elector {
     phase: Phase,
     /// When to start another election, unless a term is established by then.
     retry_at: Duration,
+    /// The length of the timeout that ends at `retry_at`.
+    timeout: Duration,
+    /// The length of the last timeout that has expired since a term was last established; zero if none has.
+    expired_timeout: Duration,
     /// The number of consecutive elections that have failed.
     failed_attempts: u32,
 }
@@ -105,7 +106,7 @@ impl Elector {
 
     /// The first entry of a term is committed.
     pub(super) fn on_established(&mut self) {
-        self.failed_attempts = 0;
+        (self.failed_attempts, self.expired_timeout) = (0, Duration::ZERO);
     }
 
     /// Returns true if the search for a term has to begin again, now that the ring has reported its members.
@@ -200,9 +201,11 @@ impl Elector {
             .get(round_trips.len() / 2)
             .copied()
             .unwrap_or_default();
-        let first = TIMEOUT + 4 * (round_trip + shared.saves.sync_time).min(STEP_MAX);
-        let timeout = first * (1 << self.failed_attempts.min(DOUBLINGS_MAX));
-        self.retry_at = shared.now + timeout.min(TIMEOUT_MAX);
+        let measured = TIMEOUT + 4 * (round_trip + shared.saves.sync_time).min(STEP_MAX);
+        // Doubling makes up for delays that aren't measured yet, such as the first sync after a start. Once such a delay is known, the
+        // failures that it has caused are no reason to wait longer still. So the two times aren't multiplied.
+        self.timeout = measured.max(2 * self.expired_timeout).min(TIMEOUT_MAX);
+        self.retry_at = shared.now + self.timeout;
     }
 
     pub(super) fn election<'a>(&'a self, shared: &'a Shared) -> Option<Election<'a>> {
@@ -213,7 +216,7 @@ impl Elector {
             (&shared.hellos, &discovery.heard),
             shared.history_id(),
             discovery.forced.as_ref(),
-            &shared.config,
+            (&shared.config, &shared.log),
         )
     }
 
@@ -517,6 +520,7 @@ impl Elector {
             return None;
         }
         self.failed_attempts += 1;
+        self.expired_timeout = self.timeout;
         // A member that hangs sends no new hello, so it isn't chosen again.
         Some(Transition::Retry)
     }

@@ -191,3 +191,97 @@ fn no_term_begins_before_a_majority_has_stored_its_promise() {
         world.assert_answered();
     }
 }
+
+/// Returns three hosts, of which host 2 is being removed. Host 1 has stored that change, and has crashed before it learnt of the commit.
+fn crashed_while_shrinking(seed: u64) -> World {
+    let mut world = running(seed);
+    let now = world.clock(0);
+    let replica = world.hosts[0].replica.as_mut().unwrap();
+    replica.change_voter(now, 2, false);
+    world.handle_outputs(0);
+    let has_change = |disk: &Disk| format!("{:?}", disk.records).contains("kind: Voters(");
+    for at in (0..3).cycle() {
+        if has_change(&world.hosts[1].disk) {
+            break;
+        }
+        world.now += u32::from(at == 0);
+        world.step(at);
+    }
+    world.crash(1);
+    world
+}
+
+/// Without host 2, host 1 can't know whether the other two hosts have gone on as a majority of three.
+#[test]
+fn a_removed_voter_helps_if_a_disk_is_lost_during_its_removal() {
+    let mut helped = 0;
+    for seed in 0..200 {
+        let mut world = crashed_while_shrinking(seed);
+        if seed % 2 == 1 {
+            // If these hosts don't have the change, they commit a command that host 1 lacks.
+            world.connect([0, 2]);
+            world.commits(0);
+        }
+        world.crash(0);
+        world.hosts[0].disk = Disk::default();
+        world.connect([0, 1]);
+        helped += u32::from(unavailability(&world, 1) == Some(UnavailabilityReason::TooDamaged));
+        world.connect(0..3);
+        assert!(
+            (0..3).all(|at| world.commits(at)),
+            "{seed}: {}",
+            world.describe()
+        );
+        assert_eq!(world.list_of(0), Some(&world.list), "{seed}");
+    }
+    assert!(helped > 100, "{helped}");
+}
+
+/// The replaced disk and the removed voter are a majority of the three earlier voters. They must not begin a second term.
+#[test]
+fn a_disk_that_was_replaced_during_a_removal_stays_out() {
+    for seed in 0..200 {
+        let mut world = crashed_while_shrinking(seed);
+        world.crash(0);
+        let old = std::mem::take(&mut world.hosts[0].disk);
+        world.form_ring(&(0..3).collect());
+        (0..2).for_each(|at| world.start(at));
+        world.command(1, None);
+        // Host 2 is cut off at some point of the election, or soon afterwards.
+        for _ in 0..seed {
+            world.work_for_a_millisecond();
+        }
+        world.connect([0, 1]);
+        world.crash(0);
+        world.hosts[0].disk = old;
+        world.connect([0, 2]);
+        // The world compares all lists and positions.
+        world.commits(2);
+    }
+}
+
+/// After a restart, elections fail until the first sync shows how slow the disk is. The next timeout then allows for that disk, but must
+/// not also be doubled for each of those failures. Otherwise a voter that restarts during the vote is awaited for a minute.
+#[test]
+fn failed_elections_do_not_multiply_the_time_of_a_slow_sync() {
+    for seed in 0..30 {
+        let mut world = running(seed);
+        (0..3).for_each(|at| world.crash(at));
+        for at in [0, 1] {
+            world.start(at);
+            world.hosts[at].is_full = true;
+        }
+        world.form_ring(&[0, 1].into());
+        for elapsed in 0..5000 {
+            world.hosts[0].is_full = elapsed < 1500;
+            world.work_for_a_millisecond();
+        }
+        world.crash(1);
+        world.start(1);
+        world.form_ring(&[0, 1].into());
+        let restarted = world.now;
+        world.run(|world| world.hosts[0].replica.as_ref().unwrap().serves());
+        let took = world.now - restarted;
+        assert!(took < 10_000, "seed {seed}: {took} ms");
+    }
+}
