@@ -88,6 +88,7 @@ PARTS = [
            environment="RINGWRIGHT_ENVIRONMENT_FAULTS=FenceDevice"),
     search("patient", "patient rings beside the model of corosync", "no_fault_costs", 1000, 1),
     search("lasting", "failovers while another fault lasts", "a_lasting_fault", 200, 1),
+    search("downlinks", "rings that form while some nodes hear only each other", "hear_only_each_other", 2000, 4),
     search("senders", "the sender lease", "in_any_rhythm", 1000, 1),
     Part("scenarios", "the long scenarios", f"{SIMULATE} {LONG} && {TEST} {SHARED} -p ringwright-step --lib {LONG}", SIMULATIONS),
     Part("exhaustive", "every sequence of 4 faults, and of 2 faults with an interruption",

@@ -8,7 +8,7 @@ use ringwright_sims::{Rng, ScriptedCluster};
 use ringwright_stack::{Event, NodeId, ring};
 use ringwright_totem::wire::Kind;
 
-use crate::large::{assert_together, idle, without};
+use crate::large::{assert_together, find_split, idle, without};
 use crate::patience::{conf, settings};
 
 const FAST: &str = "transport: udpu";
@@ -77,8 +77,9 @@ fn a_member_that_restarts_and_misses_another_goes_itself() {
     }
 }
 
-/// While a ring forms, two to four nodes stop hearing all but each other. They are still heard.
-fn downlink_fails(seed: u64) {
+/// While a ring forms, two to four nodes stop hearing all but each other. They are still heard. Returns a description if healthy
+/// members were separated meanwhile.
+fn downlink_fails(seed: u64) -> Option<String> {
     let (mut rng, millis) = (Rng::new(seed), Duration::from_millis);
     let nodes = *rng.pick(&[6, 8, 8, 12, 20]);
     let short = "token: 1000\ntoken_coefficient: 50";
@@ -138,18 +139,18 @@ fn downlink_fails(seed: u64) {
     c.link(&all, &all, link)
         .pass(millis(20_000))
         .until_one_ring();
-    assert_together(&c, nodes, &sick, seed);
+    let ring = find_split(&c, nodes, &sick)?;
+    Some(format!(
+        "RINGWRIGHT_SEED={seed}: {sick:?} of {nodes} nodes are sick, and there is {ring}"
+    ))
 }
 
 #[test]
 fn members_that_hear_only_each_other_exclude_nobody() {
-    (0..8).for_each(downlink_fails);
-}
-
-#[test]
-#[ignore = "takes minutes"]
-fn long_no_failing_downlink_separates_healthy_members() {
-    (0..2000).for_each(downlink_fails);
+    let splits: Vec<_> = crate::seeds::selected(8)
+        .filter_map(downlink_fails)
+        .collect();
+    assert!(splits.is_empty(), "healthy_stay:\n{}", splits.join("\n"));
 }
 
 #[test]
