@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringwright::replica::{ApplyError, UnavailabilityReason};
-use ringwright::{ClusterError, Ended};
+use ringwright::{ClusterError, Ended, Refusal};
 use tokio::time::timeout;
 
 use super::{Lab, List, builder};
@@ -69,6 +69,25 @@ fn a_peer_stays_while_a_replica_with_its_own_voters_needs_it() {
     lab.call(&second, async |it| it.add(2).await.and(it.remove(3).await))
         .unwrap();
     assert_eq!(remove(&mut lab), Ok(Ok(())));
+}
+
+/// For a while, the cluster still counts the failed node as running.
+#[test]
+fn a_peer_stays_if_another_voter_has_just_failed() {
+    for (caller, is_paused) in [(1, true), (1, false), (3, true), (3, false)] {
+        let mut lab = Lab::new(3, 1);
+        let lists = lab.lists::<3>();
+        lab.add(&lists[0], "a").unwrap();
+        lab.pass(SECOND);
+        if is_paused {
+            lab.hosts.pause("n2");
+        } else {
+            lab.sim.crash("n2");
+        }
+        let removed = lab.on(caller, async |node| node.remove_peer(3).await);
+        assert_eq!(removed, Err(ClusterError::Refused(Refusal::Needed(3))));
+        assert_eq!(lab.add(&lists[0], "b"), Ok(2));
+    }
 }
 
 #[test]

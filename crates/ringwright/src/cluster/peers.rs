@@ -3,13 +3,14 @@
 //!
 //! Changes of the peers are commands to the replicated registry.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ringwright_cluster::Command;
 use ringwright_replica::Voters;
 use ringwright_runtime::watch;
 use ringwright_stack::NodeId;
-use ringwright_stack::coordination::{ClusterInput, View};
+use ringwright_stack::coordination::{ClusterInput, Coordinator, ReplicaId, View};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -19,7 +20,7 @@ use super::view::Members;
 use crate::Node;
 use crate::address::Address;
 use crate::error::{Refusal, Waiting};
-use crate::replica::Forced;
+use crate::replica::{Forced, TIMEOUT};
 use crate::secret::Secret;
 
 /// How long a call waits for an agreed change of the peers to reach the voters of all replicas.
@@ -177,13 +178,47 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Refusal::Needed`] if no majority of the other voters is running. Otherwise as [`Node::add_peer`].
+    /// [`Refusal::Needed`] unless a majority of the other voters stores a command within 5 s. Otherwise as [`Node::add_peer`].
     pub async fn remove_peer(&self, id: u32) -> Result<(), ClusterError> {
+        self.confirm_majority_without(id).await?;
         self.cluster().await?.apply(Command::RemovePeer(id)).await?;
         self.await_change(id, false, |it| {
             it.has_majority && !it.peers.contains_key(&id)
         })
         .await
+    }
+
+    /// Fails unless a majority of the voters other than `id` works now.
+    ///
+    /// The registry counts a paused or killed node as running for up to some seconds. A removal that relied on such a node could neither be
+    /// committed nor be taken back, because a change of the voters is in force as soon as it is in a log.
+    async fn confirm_majority_without(&self, id: u32) -> Result<(), ClusterError> {
+        let cluster = self.cluster().await?;
+        // Releasing no token changes nothing. The command only gives the voters a new entry to store.
+        cluster.apply(Command::Release(BTreeSet::new())).await?;
+        let status = cluster.registry.status().await;
+        let index = status.map_err(ClusterError::of_registry)?.applied;
+        let is_confirmed = move |core: &Coordinator| {
+            let mut others = core.view()?.registry.staying_voters();
+            // A node without a vote isn't needed, and the registry itself refuses to remove the last voter.
+            if !others.remove(&id) || others.is_empty() {
+                return Some(true);
+            }
+            let status = core.status(ReplicaId::REGISTRY)?;
+            let has_stored = |node: &&u32| {
+                let lag = status.lag.get(node);
+                lag.is_some_and(|lag| status.committed >= index + lag)
+            };
+            Some(others.iter().filter(has_stored).count() > others.len() / 2)
+        };
+        // If the cluster has ended, the removal itself reports that.
+        let confirmed = self
+            .runtime
+            .until(move |core| core.coordinator().and_then(is_confirmed).unwrap_or(true));
+        timeout(TIMEOUT, confirmed)
+            .await
+            .map_err(|_| Refusal::Needed(id))?
+            .map_err(ClusterError::of_node)
     }
 
     /// Adds the peer `new`, waits until it has all data and votes, and then removes the peer `old`.
