@@ -180,11 +180,7 @@ fn long_only_long_pauses_split_the_ring() {
 #[test]
 #[ignore = "long: hundreds of seeds"]
 fn long_a_blocked_pair_never_shares_a_ring() {
-    for implementation in [
-        Implementation::Corosync2_3_3,
-        Implementation::Corosync3_1_7,
-        Implementation::Ringwright,
-    ] {
+    for implementation in [Implementation::Corosync2_3_3, Implementation::Corosync3_1_7] {
         let seen = groups("one-pair", implementation, 31_000_000);
         let sides = |groups: &str| seen.get(groups).copied().unwrap_or(0);
         assert!(
@@ -193,10 +189,14 @@ fn long_a_blocked_pair_never_shares_a_ring() {
         );
         assert_eq!(sides("{1,2,3}"), 0);
     }
+    // ringwright leaves nothing to chance: of two nodes whose ranks are otherwise equal, the node with the lower id stays.
+    let seen = groups("one-pair", Implementation::Ringwright, 31_000_000);
+    assert_eq!(seen, [("{1,3}{2}".to_owned(), SEEDS)].into());
 }
 
 /// Each of two machines picks one of two owners at the start; in a quarter of the seeds, both are right. The others show every
-/// split seen on real rings, including three separate nodes. Once the duplicate is gone, nearly all rings merge within 2 s.
+/// split seen on real rings, including three separate nodes. Once the duplicate is gone, the rings merge within 2 s. Three separate nodes
+/// may be in the middle of a failing attempt to merge, and then first wait for its timeout; the scenario itself bounds that time.
 #[test]
 #[ignore = "long: hundreds of seeds"]
 fn long_a_duplicate_address_causes_every_kind_of_split() {
@@ -229,10 +229,12 @@ fn long_a_duplicate_address_causes_every_kind_of_split() {
             apart > 20,
             "{implementation}: {apart} of {SEEDS} had three apart"
         );
-        assert!(
-            soon >= SEEDS * 93 / 100,
-            "{implementation}: {soon} of {SEEDS}"
-        );
+        for (seed, (_, (before, after, _))) in runs.iter().enumerate() {
+            assert!(
+                after == "{1,2,3}" || before == "{1}{2}{3}",
+                "{implementation}, seed {seed}: {before} has become {after}"
+            );
+        }
     }
 }
 
