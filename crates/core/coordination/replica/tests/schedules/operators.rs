@@ -192,23 +192,32 @@ fn no_term_begins_before_a_majority_has_stored_its_promise() {
     }
 }
 
-/// Returns three hosts, of which host 2 is being removed. Host 1 has stored that change, and has crashed before it learnt of the commit.
-fn crashed_while_shrinking(seed: u64) -> World {
-    let mut world = running(seed);
-    let now = world.clock(0);
-    let replica = world.hosts[0].replica.as_mut().unwrap();
-    replica.change_voter(now, 2, false);
-    world.handle_outputs(0);
-    let has_change = |disk: &Disk| format!("{:?}", disk.records).contains("kind: Voters(");
-    for at in (0..3).cycle() {
-        if has_change(&world.hosts[1].disk) {
-            break;
-        }
-        world.now += u32::from(at == 0);
+/// Lets these hosts take so many steps in turn.
+fn step_in_turn(world: &mut World, hosts: &[usize], steps: u64) {
+    for (_, &at) in (0..steps).zip(hosts.iter().cycle()) {
+        world.now += u32::from(at == hosts[0]);
         world.step(at);
     }
-    world.crash(1);
-    world
+}
+
+/// Returns three hosts, of which host 2 is being removed. The host `survivor` has stored that change, and has crashed before it learnt of
+/// the commit. Host 0 is the sequencer, and only the `active` hosts have run since the change was requested.
+fn crashed_while_shrinking(seed: u64, survivor: usize, active: &[usize]) -> Option<World> {
+    let mut world = running(seed);
+    let now = world.clock(0);
+    let replica = world.hosts[0].replica.as_mut();
+    replica
+        .filter(|it| it.is_sequencer())?
+        .change_voter(now, 2, false);
+    (0..3)
+        .filter(|at| !active.contains(at))
+        .for_each(|at| world.partition(&[at].into()));
+    world.handle_outputs(0);
+    while !format!("{:?}", world.hosts[survivor].disk.records).contains("kind: Voters(") {
+        step_in_turn(&mut world, active, 3);
+    }
+    world.crash(survivor);
+    Some(world)
 }
 
 /// Without host 2, host 1 can't know whether the other two hosts have gone on as a majority of three.
@@ -216,7 +225,9 @@ fn crashed_while_shrinking(seed: u64) -> World {
 fn a_removed_voter_helps_if_a_disk_is_lost_during_its_removal() {
     let mut helped = 0;
     for seed in 0..200 {
-        let mut world = crashed_while_shrinking(seed);
+        let Some(mut world) = crashed_while_shrinking(seed, 1, &[0, 1, 2]) else {
+            continue;
+        };
         if seed % 2 == 1 {
             // If these hosts don't have the change, they commit a command that host 1 lacks.
             world.connect([0, 2]);
@@ -237,24 +248,25 @@ fn a_removed_voter_helps_if_a_disk_is_lost_during_its_removal() {
     assert!(helped > 100, "{helped}");
 }
 
-/// The replaced disk and the removed voter are a majority of the three earlier voters. They must not begin a second term.
+/// Only host 0 has the removal in its log. So the replaced disk of host 1 and the removed voter are still a majority of three voters, and
+/// must find every command that host 0 commits with the new disk.
 #[test]
-fn a_disk_that_was_replaced_during_a_removal_stays_out() {
+fn a_disk_that_was_replaced_during_a_removal_misses_no_command() {
     for seed in 0..200 {
-        let mut world = crashed_while_shrinking(seed);
-        world.crash(0);
-        let old = std::mem::take(&mut world.hosts[0].disk);
+        let Some(mut world) = crashed_while_shrinking(seed, 0, &[0]) else {
+            continue;
+        };
+        (1..3).for_each(|at| world.crash(at));
+        let old = std::mem::take(&mut world.hosts[1].disk);
+        (0..3).for_each(|at| world.start(at));
         world.form_ring(&(0..3).collect());
-        (0..2).for_each(|at| world.start(at));
-        world.command(1, None);
         // Host 2 is cut off at some point of the election, or soon afterwards.
-        for _ in 0..seed {
-            world.work_for_a_millisecond();
-        }
-        world.connect([0, 1]);
-        world.crash(0);
-        world.hosts[0].disk = old;
-        world.connect([0, 2]);
+        step_in_turn(&mut world, &[0, 1, 2], seed);
+        world.partition(&[2].into());
+        world.commits(0);
+        world.crash(1);
+        world.hosts[1].disk = old;
+        world.connect([1, 2]);
         // The world compares all lists and positions.
         world.commits(2);
     }
