@@ -262,7 +262,7 @@ fn a_disk_that_was_replaced_during_a_removal_misses_no_command() {
         world.form_ring(&(0..3).collect());
         // Host 2 is cut off at some point of the election, or soon afterwards.
         step_in_turn(&mut world, &[0, 1, 2], seed);
-        world.partition(&[2].into());
+        world.connect([0, 1]);
         world.commits(0);
         world.crash(1);
         world.hosts[1].disk = old;
