@@ -578,6 +578,7 @@ impl Socket for Flooded {
     }
 
     fn link_hint(&mut self) -> Option<LinkHint> {
+        #[expect(clippy::disallowed_methods, reason = "the cost is real processor time")]
         let begun = Instant::now();
         while begun.elapsed() < self.cost {
             std::hint::spin_loop();
