@@ -211,7 +211,7 @@ impl Node {
             };
             Some(others.iter().filter(has_stored).count() > others.len() / 2)
         };
-        // If the cluster has ended, the removal itself reports that.
+        // Waiting also stops if the cluster has ended. The command that removes the peer then returns the error.
         let confirmed = self
             .runtime
             .until(move |core| core.coordinator().and_then(is_confirmed).unwrap_or(true));
