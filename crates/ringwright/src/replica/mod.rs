@@ -477,6 +477,9 @@ impl<S: Machine> Replica<S> {
 
     /// Removes a voter, for example because its machine is gone permanently.
     ///
+    /// Unlike [`Node::remove_peer`], this call doesn't check that a majority of the remaining voters is running. Without that majority, the
+    /// replica accepts no command until enough of them return. So remove a dead voter before a running voter.
+    ///
     /// If the future is dropped, the change may still be made. The call may be repeated.
     ///
     /// # Errors
