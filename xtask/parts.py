@@ -121,7 +121,9 @@ PARTS = [
     script("predictions", "the benchmark's answers against real corosync"),
     script("patience", "patient rings beside real corosync"),
     script("large", "the loss of one of 48 real daemons", lane=IDLE),
+    # Only the programs have to be optimised. The test merely starts them.
     Part("steady", "real rings beside busy processes, and at full load",
-         f"cargo build --workspace --release --locked && {TEST} --release -p ringwright-testbed --test lab -- --ignored --test-threads=1 steady::long_",
+         'cargo build --workspace --release --locked && RINGWRIGHT="$CARGO_TARGET_DIR/release/ringwright" '
+         f"{TEST} -p ringwright-testbed --test lab -- --ignored --test-threads=1 --nocapture steady::long_",
          PROGRAMS, lane=IDLE),
 ]
