@@ -40,6 +40,20 @@ def scheduled_pods(cluster):
     return cluster.kubectl("get pods --field-selector=spec.nodeName=worker -o name", check=False).count("pod/web-")
 
 
+def leading_host(cluster, name):
+    """Returns the host on which this program of Kubernetes leads. All hosts have the same name, so only the logs tell."""
+    # A leader may exit by itself, and is then restarted. So each log is divided into the program's runs, and only the last run counts.
+    runs = lambda host: (cluster.dir(host) / f"{name}.log").read_text().lower().split("attempting to acquire leader")
+    was_elected = lambda run: "successfully acquired lease" in run
+    leading = lambda: [it for it in SERVERS if was_elected(runs(it)[-1])]
+    until(f"exactly one {name} leads", lambda: len(leading()) == 1)
+    for host in SERVERS:
+        for run in filter(was_elected, runs(host)[:-1]):
+            errors = [it for it in run.splitlines() if it.startswith(("e", "f"))]
+            print(f"note: {name} on host {host} has led before, and exited:", *errors[-3:], sep="\n  ", flush=True)
+    return leading()[0]
+
+
 def use_kubectl(cluster):
     cluster.kubectl("create -f -", MANIFESTS)
     step("a Deployment gets its ReplicaSet", lambda: "replicaset.apps/web-" in cluster.kubectl("get replicasets -o name"))
@@ -58,9 +72,7 @@ def use_kubectl(cluster):
 
     holder = lambda name: cluster.kubectl(f"-n kube-system get lease {name} -o jsonpath={{.spec.holderIdentity}}", check=False)
     for name in "kube-controller-manager", "kube-scheduler":
-        first = holder(name)
-        # All hosts have the same name, so the leader is found by its log.
-        [host] = [it for it in SERVERS if "successfully acquired lease" in (cluster.dir(it) / f"{name}.log").read_text().lower()]
+        host, first = leading_host(cluster, name), holder(name)
         cluster.result("exec", host, "pkill", "-KILL", "-f", f"^{name} ")
         step(f"{name} is killed, and another is elected", lambda: holder(name) not in ("", first))
     cluster.kubectl("scale deployment web --replicas=5")
