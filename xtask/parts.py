@@ -124,6 +124,6 @@ PARTS = [
     # Only the programs have to be optimised. The test merely starts them.
     Part("steady", "real rings beside busy processes, and at full load",
          'cargo build --workspace --release --locked && RINGWRIGHT="$CARGO_TARGET_DIR/release/ringwright" '
-         f"{TEST} -p ringwright-testbed --test lab -- --ignored --test-threads=1 --nocapture steady::long_",
-         PROGRAMS, lane=IDLE),
+         f"{TEST} -p ringwright-testbed --test lab -- --ignored --nocapture steady::long_{{}}",
+         PROGRAMS, ("idle_rings", "corosync_delivers"), IDLE),
 ]
