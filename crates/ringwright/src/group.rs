@@ -18,7 +18,7 @@ pub enum GroupError {
     /// The session has left the group.
     #[error("{}", SessionEnded::Left)]
     Left,
-    /// More than 8192 events or 16 MiB were unread, so the session was removed from the group.
+    /// More than 32,768 events or 16 MiB were unread, so the session was removed from the group.
     #[error("{}", SessionEnded::TooSlow)]
     TooSlow,
     /// The node has ended.
@@ -54,6 +54,9 @@ impl Sender {
     /// Once [`Session::recv`] returns the message, every member that stays in a ring with this node delivers it at the same position
     /// in the order. That isn't a guarantee for all nodes: if the network is partitioned at that moment, only one side may ever receive
     /// it. Before relying on it, wait for the next membership or for answers from a quorum.
+    ///
+    /// Keep receiving while you send. The session's own messages count towards the limits of [`GroupError::TooSlow`], and the node accepts
+    /// more than 16 MiB of long messages before this call waits.
     ///
     /// # Errors
     /// [`GroupError::TooLong`], or the reason why the session has ended.

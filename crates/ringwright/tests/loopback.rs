@@ -258,6 +258,26 @@ async fn a_session_that_does_not_read_is_removed() {
     .await;
 }
 
+/// A node accepts thousands of short messages while it waits for the token, and may deliver them all before their sender's thread runs again.
+#[tokio::test]
+async fn a_session_has_room_for_all_short_messages_that_wait_for_the_token() {
+    with_time_limit(async {
+        let cluster = LoopbackCluster::of_test(19);
+        let node = cluster.start(1);
+        let mut session = node.join(group()).await.unwrap();
+        members(&mut session, 1).await;
+        // Each queued message has a field for the name of its group, of more than 128 bytes.
+        let count = group::QUEUE_BYTES_MAX / 150;
+        for _ in 0..count {
+            session.send(Bytes::new()).await.unwrap();
+        }
+        // This join is delivered after all the messages.
+        members(&mut node.join(group()).await.unwrap(), 2).await;
+        assert_eq!(messages(&mut session, count).await.len(), count);
+    })
+    .await;
+}
+
 /// tokio gives each task a budget of operations per poll. A task that sends without a pause spends all of it on sending. It must still be
 /// able to receive, or its events pile up until it is removed from the group.
 #[tokio::test]

@@ -15,8 +15,9 @@ use tracing::warn;
 
 use crate::Ended;
 
-/// Maximum number of unread events in a session.
-pub const SESSION_EVENTS_MAX: usize = 8192;
+/// Maximum number of unread events in a session. This is more than the number of short messages that can wait for the token, which the
+/// node's thread delivers within milliseconds. Otherwise a sender's own burst would remove it from its group whenever its thread is late.
+pub const SESSION_EVENTS_MAX: usize = 1 << 15;
 
 /// Maximum number of unread payload bytes in a session.
 pub const SESSION_BYTES_MAX: usize = 16 << 20;
