@@ -39,6 +39,15 @@ pub fn decode(data: &[u8]) {
         // A request ends with a serial and a holder. Its serial has no meaning: senders write 0, and receivers ignore it.
         expected[encoded.len() - 8..][..4].fill(0);
     }
+    if let Frame::Join(join) = &frame
+        && let Some(observations) = &join.observations
+    {
+        // Two flags precede the number of broken paths and the counted list. Senders write true as 1, and receivers accept all but 0.
+        let flags = encoded.len() - 4 * observations.unheard.len() - 8;
+        for flag in &mut expected[flags..][..2] {
+            *flag = u8::from(*flag != 0);
+        }
+    }
     assert_eq!(
         encoded, expected,
         "a frame is encoded differently than received"
