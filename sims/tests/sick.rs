@@ -139,9 +139,9 @@ fn downlink_fails(seed: u64) -> Option<String> {
     c.link(&all, &all, link)
         .pass(millis(20_000))
         .until_one_ring();
-    let ring = find_split(&c, nodes, &sick)?;
+    let split = find_split(&c, nodes, &sick)?;
     Some(format!(
-        "RINGWRIGHT_SEED={seed}: {sick:?} of {nodes} nodes are sick, and there is {ring}"
+        "RINGWRIGHT_SEED={seed}: {sick:?} of {nodes} nodes are sick, and there is {split}"
     ))
 }
 
