@@ -63,6 +63,19 @@ fn terms_increase_even_if_ring_sequences_restart() {
     assert!(c.manager(1).shared().config.term() > before);
 }
 
+/// A node that stops leaves the managers' group first, and then the ring. The other manager reports its quorum in between, but that report
+/// may only be delivered on the next ring.
+#[test]
+fn a_ring_without_quorum_begins_no_term() {
+    for (leaving, staying) in [(1, 2), (2, 1)] {
+        let mut c = settled(2);
+        let before = c.manager(staying).shared().config.term();
+        c.leave(leaving).pass(Duration::from_secs(5));
+        assert!(c.manager(staying).is_settled() && !c.manager(staying).is_quorate());
+        assert_eq!(c.manager(staying).shared().config.term(), before);
+    }
+}
+
 #[test]
 fn without_quorum_nothing_is_changed() {
     let mut c = settled(3);

@@ -472,8 +472,7 @@ impl Manager {
         self.cx.view = Some(view);
         self.planning.needs_plan = true;
         if self.cx.is_quorate() {
-            self.cx.ring.last_quorate = self.cx.ring.id.seq;
-            self.shared.config = self.shared.config.agreed_on_ring(self.cx.ring.id.seq);
+            self.begin_term();
         } else {
             self.callers.fail_lost_changes(&mut self.out);
         }
@@ -494,6 +493,17 @@ impl Manager {
         }
         self.callers
             .resend_changes(&self.cx, &self.shared, &mut self.out);
+    }
+
+    /// Records that a quorate ring has agreed on the configuration, once all members have reported quorum.
+    pub(super) fn begin_term(&mut self) {
+        // A report can wait for the token while the ring changes and loses quorum. That ring's number must not become the term, or this
+        // configuration could outrank one that a majority has changed since. This node's correction is already queued behind its report,
+        // and the term begins when this node next reports quorum.
+        if self.cx.ring.quorate {
+            self.cx.ring.last_quorate = self.cx.ring.id.seq;
+            self.shared.config = self.shared.config.agreed_on_ring(self.cx.ring.id.seq);
+        }
     }
 
     /// Tells fencing which members were restarted. Returns the members that kept running although a device reported them fenced.

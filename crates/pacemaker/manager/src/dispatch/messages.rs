@@ -29,8 +29,7 @@ impl Manager {
                 if !self.cx.is_quorate() {
                     return;
                 }
-                self.cx.ring.last_quorate = self.cx.ring.id.seq;
-                self.shared.config = self.shared.config.agreed_on_ring(self.cx.ring.id.seq);
+                self.begin_term();
                 self.storage
                     .store_config(&self.cx, &self.shared, &mut self.out);
                 self.callers
