@@ -497,9 +497,9 @@ impl Manager {
 
     /// Records that a quorate ring has agreed on the configuration, once all members have reported quorum.
     pub(super) fn begin_term(&mut self) {
-        // A report can wait for the token while the ring changes and loses quorum. That ring's number must not become the term, or this
-        // configuration could outrank one that a majority has changed since. This node's correction is already queued behind its report,
-        // and the term begins when this node next reports quorum.
+        // A member's report of quorum can wait for the token until after a new ring has lost quorum. The number of a ring without quorum
+        // must not become the term, or this node's configuration could outrank a configuration that a majority has changed since. In
+        // that case this node has already queued `Message::Quorate(false)`, and the term begins when all members report quorum again.
         if self.cx.ring.quorate {
             self.cx.ring.last_quorate = self.cx.ring.id.seq;
             self.shared.config = self.shared.config.agreed_on_ring(self.cx.ring.id.seq);
