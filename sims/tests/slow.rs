@@ -58,6 +58,26 @@ fn a_ring_forms_and_stays_however_long_a_rotation_takes() {
     }
 }
 
+/// The ring has only measured its own short rotations, so it gives the newcomer far less than a round trip for an answer.
+#[test]
+fn a_distant_node_joins_a_ring_of_nearby_nodes() {
+    for totem in [
+        "transport: udpu",
+        "transport: knet",
+        "transport: udpu\ntoken: 3000",
+    ] {
+        for (seed, one_way) in (0..).zip([200, 300, 400, 500, 600, 700, 800]) {
+            let (all, far) = ([1, 2, 3], seed % 3 + 1);
+            let mut c = idle(settings(&conf(3, totem), &[], seed.into()));
+            let link = distant(ms(one_way));
+            c.leave(far).pass(ms(5000));
+            c.link(&all, &[far], link.clone()).link(&[far], &all, link);
+            let took = c.start(far, Store::Kept).until_one_ring();
+            assert!(took < ms(20_000), "{took:?} at {one_way} ms, {totem:?}");
+        }
+    }
+}
+
 #[test]
 fn no_ring_waits_for_slow_disks() {
     let sync_time = Duration::from_secs(2);

@@ -197,14 +197,15 @@ impl Peers {
         &self,
         now: Instant,
         wait: Duration,
-        quiet_since: impl Fn(&Candidate) -> Option<Instant>,
+        quiet_since: impl Fn(NodeId, &Candidate) -> Option<Instant>,
     ) -> Vec<NodeId> {
-        let is_quiet =
-            |candidate| quiet_since(candidate).is_some_and(|since| now.since(since) >= wait);
+        let is_quiet = |node, candidate| {
+            quiet_since(node, candidate).is_some_and(|since| now.since(since) >= wait)
+        };
         let quiet = self
             .candidates
             .iter()
-            .filter(|(_, it)| it.since.is_some() && is_quiet(*it));
+            .filter(|(node, it)| it.since.is_some() && is_quiet(**node, *it));
         quiet.map(|(node, _)| *node).collect()
     }
 }

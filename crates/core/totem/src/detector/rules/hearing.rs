@@ -20,25 +20,41 @@ pub(in crate::detector) fn observations(peers: &Peers, view: &View<'_>) -> Obser
     } else {
         Duration::MAX
     };
-    let unheard: Vec<_> = peers.quiet_for(view.now, wait, |candidate| {
-        let heard = candidate
-            .proposal
-            .as_ref()
-            .map(|it| it.received)
-            .filter(|at| Some(*at) >= candidate.since);
-        // A node that was excluded without having been heard should learn that as soon as possible.
-        if candidate.is_rejected || candidate.is_overdue && heard.is_none() {
-            return Some(Instant::ZERO);
-        }
-        heard.or(candidate.since)
+    let unheard = peers.quiet_for(view.now, wait, |node, candidate| {
+        unheard_since(peers, view, node, candidate)
     });
-    let unanswered = peers.quiet_for(view.now, wait, Candidate::unanswered_since);
+    let unanswered = peers.quiet_for(view.now, wait, |_, it| it.unanswered_since());
     Observations {
         has_majority: view.has_majority(),
         was_away: outage_end(peers, view)
             .is_some_and(|at| view.now < at + view.timing.consensus * 2),
         broken_paths: u16::try_from(unanswered.len()).unwrap_or(u16::MAX),
         unheard,
+    }
+}
+
+/// Returns since when this node hasn't heard a candidate. [`Instant::ZERO`] has the candidate reported at once.
+fn unheard_since(
+    peers: &Peers,
+    view: &View<'_>,
+    node: NodeId,
+    candidate: &Candidate,
+) -> Option<Instant> {
+    let last_join = candidate.proposal.as_ref().map(|it| it.received);
+    let last_frame = peers.all.get(&node).and_then(|it| it.last_heard);
+    if candidate.is_rejected {
+        Some(Instant::ZERO)
+    } else if last_join >= candidate.since {
+        last_join
+    } else if last_frame >= candidate.since && !view.is_member(node) {
+        // The path from this candidate works, but its ring isn't gathering yet: our JOINs have a long way to go, or fall into a quarantine.
+        // Until it gathers, that ring only has to send one frame in each `merge` interval, from any of its members.
+        Some(peers.last_received + view.timing.merge)
+    } else if candidate.is_overdue {
+        // A node that was excluded without having been heard should learn that as soon as possible.
+        Some(Instant::ZERO)
+    } else {
+        candidate.since
     }
 }
 
