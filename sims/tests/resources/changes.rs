@@ -63,8 +63,7 @@ fn terms_increase_even_if_ring_sequences_restart() {
     assert!(c.manager(1).shared().config.term() > before);
 }
 
-/// A node that stops leaves the managers' group first, and then the ring. The other manager reports its quorum in between, but that report
-/// may only be delivered on the next ring.
+/// A node that stops leaves the managers' group first, and then the ring. The quorum in between must not count for the next ring.
 #[test]
 fn a_ring_without_quorum_begins_no_term() {
     for (leaving, staying) in [(1, 2), (2, 1)] {
@@ -427,4 +426,29 @@ fn a_managed_member_of_an_unmanaged_group_stays_stopped() {
         c.pass(Duration::from_secs(10));
         assert_eq!(c.holders("web").len(), holders);
     }
+}
+
+/// A node that stops leaves the managers' group before it leaves the ring. In between, it still has a vote, but stores nothing.
+#[test]
+fn a_change_beside_a_stopping_node_is_stored_by_a_majority_or_refused() {
+    let mut unsafe_answers = Vec::new();
+    for (leaving, staying) in [(1, 2), (2, 1)] {
+        for delay in (0..40).map(|it| Duration::from_micros(it * 50)) {
+            let mut c = settled(3);
+            c.crash(3);
+            c.until("two", |c| {
+                c.manager(1).members().len() == 2 && c.is_settled()
+            });
+            c.pass(Duration::from_secs(1)).leave(leaving).pass(delay);
+            let id = c.request(staying, configuration(&[], ""));
+            c.pass(Duration::from_secs(5));
+            if let Some(Ok(version)) = c.world().answer(staying, id) {
+                let stored = c.world().executor(leaving).base.as_ref();
+                if stored.is_none_or(|it| it.version().epoch < version.epoch) {
+                    unsafe_answers.push((leaving, delay));
+                }
+            }
+        }
+    }
+    assert_eq!(unsafe_answers, []);
 }

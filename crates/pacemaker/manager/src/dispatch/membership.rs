@@ -271,6 +271,11 @@ impl Manager {
         for (node, reason) in left {
             self.parts.forget(*node);
             self.on_departed(*node, *reason == Reason::Leave);
+            // A manager only leaves the group when its node is about to leave the ring. Until then the node's vote counts, but it stores
+            // nothing, so a minority could acknowledge a change. Therefore the members settle only once the next ring has counted its votes.
+            if *reason == Reason::Leave && self.cx.ring.members.contains(node) {
+                self.cx.ring.synchronised = false;
+            }
         }
         self.planning.transition = None;
         self.planning.unfinished.clear();

@@ -17,7 +17,7 @@ pub(crate) struct RingState {
     pub(crate) since: Instant,
     /// All nodes on the ring.
     pub(crate) members: Vec<NodeId>,
-    /// True once the ring's services have been synchronised.
+    /// True once the ring's services have been synchronised. False again once a manager has left, as its node is about to end this ring.
     pub(crate) synchronised: bool,
     /// True if the ring is quorate, and the wait for newcomers is over.
     pub(crate) quorate: bool,
