@@ -95,12 +95,18 @@ class Trial:
                 if at + self.spread < self.at_worst.get(kind, float("inf")) and not self.is_known_exception(kind, at)}
 
     def is_known_exception(self, kind, at):
-        """Returns true if a host that has received nothing for `token` plus `consensus` is lost then, and corosync loses it too.
+        """Returns true for the losses that "Never earlier than corosync" in docs/internals/invariants.md allows.
 
-        corosync may first lose a commit token to that host: see "Never earlier than corosync" in docs/internals/invariants.md.
+        Both exceptions need a fault that has lasted for `token` plus `consensus`.
         """
-        is_deaf = self.fault.kind == "send-only" and min(self.fault.length, at + self.spread) >= self.fault.shape.limit
-        return is_deaf and kind == OTHERS and OTHERS in self.corosync
+        fault = self.fault
+        if min(fault.length, at + self.spread) < fault.shape.limit:
+            return False
+        # No token can go round in time. corosync then loses no node, but has no ring at all until the delay ends.
+        if fault.kind == "delay":
+            return kind in (OTHERS, VICTIM) and 2 * fault.delay > fault.shape.token
+        # corosync loses a host that receives nothing too, but may first lose a commit token to that host.
+        return fault.kind == "send-only" and kind == OTHERS and OTHERS in self.corosync
 
     def cases(self):
         """Returns at most one case for each of our rings."""
