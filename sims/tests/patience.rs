@@ -83,6 +83,10 @@ struct Case {
     length: Duration,
     /// The nodes that run corosync in the mixed ring.
     mixed: Vec<u32>,
+    /// A node that has two harmless pauses before the fault, which lengthen the adaptive timeouts on that node alone.
+    paused: Option<u32>,
+    /// The time before these pauses. It decides whether libknet takes a link down for them, and so lengthens that link's timeout.
+    pause_phase: Duration,
 }
 
 impl Case {
@@ -127,6 +131,8 @@ impl Case {
             phase: fault.time.start,
             length,
             mixed,
+            paused: rng.chance(500).then(|| *rng.pick(&all)),
+            pause_phase: rng.duration(timing.token()),
         }
     }
 
@@ -138,6 +144,15 @@ impl Case {
         let mut standstill = None;
         let earliest = outage.saturating_sub(settings.timing.hold());
         let mut c = idle(settings);
+        if let Some(node) = self.paused {
+            // A node only expects to be late again after two separate pauses.
+            let token = c.settings().timing.token();
+            let pauses = [self.pause_phase, self.pause_phase + token]
+                .map(|start| Fault::new(FaultKind::Pause, node, start..start + token / 3));
+            c.play(script_of(&pauses, c.settings(), &Link::default()));
+            // If libknet has taken a link down for a pause, the ring has to be whole again before the fault.
+            c.pass(pauses[1].time.end + outage);
+        }
         let others: Vec<u32> = (1..=self.nodes).filter(|&it| it != self.victim).collect();
         let began = c.pass(self.phase).now();
         let records = c.world().history().records.len();
@@ -202,16 +217,19 @@ impl Case {
     /// lengths within the spread.
     fn corosync(&self) -> impl Iterator<Item = Loss> {
         let all: Vec<u32> = (1..=self.nodes).collect();
-        let hold = settings(&self.conf, &[], 0).timing.hold();
+        let timing = settings(&self.conf, &[], 0).timing;
         let (mut rng, mut case) = (Rng::new(!self.seed), self.clone());
         let longest = self.length + self.spread();
         let mut length = longest;
         (0..COROSYNC_RUNS).filter_map(move |_| {
             let loss = case.loss(&all, length);
             (case.phase, length) = (
-                rng.duration(hold),
+                rng.duration(timing.hold()),
                 longest.saturating_sub(rng.duration(self.spread() * 2)),
             );
+            if case.paused.is_some() {
+                case.pause_phase = rng.duration(timing.token());
+            }
             loss
         })
     }
@@ -264,6 +282,28 @@ fn no_fault_costs_a_patient_ring_more_than_corosync() {
     assert!(worse.is_empty(), "{}", worse.join("\n"));
 }
 
+/// A node that has been paused has a long answer timeout. It must not assume that the deaf node has waited as long before its report.
+/// corosync 3.1.7 keeps the deaf node for at least 3.3 s with this file.
+#[test]
+fn earlier_pauses_of_a_member_do_not_shorten_its_wait_for_a_deaf_node() {
+    for (victim, paused) in [(1, 2), (2, 3), (3, 1)] {
+        let case = Case {
+            seed: 1,
+            nodes: 3,
+            conf: conf(3, "transport: udpu\ntoken: 1000"),
+            fault: FaultKind::SendOnly,
+            victim,
+            phase: Duration::ZERO,
+            length: Duration::from_millis(3200),
+            mixed: Vec::new(),
+            paused: Some(paused),
+            pause_phase: Duration::ZERO,
+        };
+        let loss = case.loss(&[], case.length);
+        assert!(loss.is_none(), "{loss:?} in {case:?}");
+    }
+}
+
 /// Asserts that no healthy nodes lose each other for these lengths of a fault, unless they may among corosync nodes alone.
 fn assert_no_split(
     nodes: u32,
@@ -286,6 +326,8 @@ fn assert_no_split(
             phase,
             length,
             mixed: corosync.to_vec(),
+            paused: None,
+            pause_phase: Duration::ZERO,
         };
         let splits = |loss: Loss| loss.splits_others;
         assert!(

@@ -100,7 +100,8 @@ class Trial:
         Both exceptions need a fault that has lasted for `token` plus `consensus`.
         """
         fault = self.fault
-        if min(fault.length, at + self.spread) < fault.shape.limit:
+        # The timeouts run from the token's last visit, which may have been up to a spread before the fault.
+        if min(fault.length, at) + self.spread < fault.shape.limit:
             return False
         # No token can go round in time. corosync then loses no node, but has no ring at all until the delay ends.
         if fault.kind == "delay":

@@ -152,6 +152,12 @@ impl Deadlines<'_> {
             .min(self.timing.consensus / 2)
     }
 
+    /// Returns the answer timeout of a node that has measured no delay. No node with the same timers has a shorter answer timeout.
+    pub(super) fn shortest_answer_timeout(self) -> Duration {
+        let latency = &LatencyEstimate::default();
+        Deadlines { latency, ..self }.answer_timeout()
+    }
+
     /// Returns the time without a token after which the token is declared lost, not counting the time for which it may be held.
     pub(crate) fn token_timeout(self) -> Duration {
         let timeout = self

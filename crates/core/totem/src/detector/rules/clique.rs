@@ -25,8 +25,7 @@ pub(in crate::detector) fn losers(peers: &Peers, view: &View<'_>) -> Vec<NodeId>
     let answer = view.deadlines().answer_timeout();
     // Old JOINs are sorted last. The last JOIN of a node that has died since would still claim that all its paths work.
     proposals.sort_unstable_by_key(|it| (view.now >= it.received + answer, it.rank));
-    // A node only reports a peer as unheard after the answer timeout, so that part of the wait has already passed.
-    let timeout = path_timeout(view).saturating_sub(answer);
+    let timeout = path_timeout(view);
     // A node that the last ring was formed without gets no grace period.
     let grace = |node| timeout * u32::from(!peers.was_excluded(node));
     // corosync only lists a node after its own timeout, so the only further wait is for the other nodes' JOINs to arrive.

@@ -24,14 +24,18 @@ pub(in crate::detector) fn review(peers: &mut Peers, view: &View<'_>) -> Option<
     next
 }
 
-/// Returns how long the path between two members may be broken before one of the two is excluded.
+/// Returns how long the path between two members has to be reported as broken before one of the two is excluded. A node only reports a
+/// path after its answer timeout, so that part of the wait has already passed.
 pub(super) fn path_timeout(view: &View<'_>) -> Duration {
     let (deadlines, consensus) = (view.deadlines(), view.timing.consensus);
-    let fast = view
-        .timing
-        .suspect_timeout()
-        .map(|wait| deadlines.token_timeout() + deadlines.suspect_timeout(wait));
-    fast.map_or(consensus, |fast| fast.min(consensus))
+    match view.timing.suspect_timeout() {
+        Some(wait) => (deadlines.token_timeout() + deadlines.suspect_timeout(wait))
+            .min(consensus)
+            .saturating_sub(deadlines.answer_timeout()),
+        // A patient ring has to wait for all of `consensus`. The reporter's answer timeout may be much shorter than this node's, which
+        // grows with this node's own pauses.
+        None => consensus.saturating_sub(deadlines.shortest_answer_timeout()),
+    }
 }
 
 /// The parts of the formula that are the same for all candidates.
