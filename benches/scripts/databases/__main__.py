@@ -4,6 +4,9 @@ Each host has a fence device that kills all processes there; a client on a fourt
 As root; needs Debian's resource-agents, fence-agents and the service (`pgsqlms` is in resource-agents-paf), and for --system pacemaker
 also corosync, pacemaker and pcs. RINGWRIGHT names a program that is already built. Exit status 1 if the service doesn't come back, has
 too many primaries, or loses a write although its replication is synchronous.
+
+A host that was cut off or lost its power stays away, and `pgsql` doesn't restart a former primary. So three hosts only survive a few faults
+in one run.
 """
 
 import argparse
@@ -173,8 +176,10 @@ def main():
         recover("the start")
         for name in options.faults:
             until("all primaries", lambda: lab.count_primaries() == lab.service.primaries, 120)
+            holder = lab.holders(NODES, VIP)[0]
+            until("a standby that can take over", lambda: lab.service.ready in lab.run(holder, f"{lab.tool} status --full"), 120)
             since = time.time()
-            FAULTS[name](lab, lab.holders(NODES, VIP)[0])
+            FAULTS[name](lab, holder)
             recover(name)
             lost = lab.lost()
             print(f"{options.system} {options.agent} {name}: no writes for {lab.gap(since):.1f} s; {len(lab.acked)} commits, {lost} lost; "

@@ -17,6 +17,8 @@ class Service:
     primaries = 1
     constraints = ("colocation add vip with Promoted db-clone", "order promote db-clone then start vip symmetrical=false",
                    "order demote db-clone then stop vip symmetrical=false")
+    # What the cluster's status has to show before a fault.
+    ready = ""
 
     def __init__(self, lab):
         self.lab = lab
@@ -39,6 +41,8 @@ class Pgsql(Service):
     write = f"PGCONNECT_TIMEOUT=1 timeout 4 {BIN}/psql -h {VIP} -U postgres -qAtc 'insert into t values({{number}})'"
     rows = f"timeout 9 {BIN}/psql -h {VIP} -U postgres -qAtc 'select i from t'"
     is_primary = f"timeout 3 {BIN}/psql -h /run/db -U postgres -qAtc 'select pg_is_in_recovery()' | grep -x f"
+    # The agent only promotes a standby that it has recorded as synchronous, which takes two of the primary's monitors.
+    ready = "HS:sync"
 
     def settings(self, _):
         return self.SETTINGS
@@ -66,6 +70,7 @@ class Pgsql(Service):
 
 class Pgsqlms(Pgsql):
     resource = f"ocf:heartbeat:pgsqlms bindir={Pgsql.BIN} pgdata={DATA} pghost=/run/db {MONITORS} promotable notify=true"
+    ready = ""
 
     def settings(self, host):
         return (f"{self.SETTINGS}synchronous_standby_names = 'ANY 1 (n1,n2,n3)'\nrecovery_target_timeline = 'latest'\n"
