@@ -9,7 +9,7 @@ use ringwright_totem::{Instant, NodeId, RingId};
 fn member_of(nodes: u32) -> Votequorum {
     let members: Vec<_> = (1..=nodes).map(NodeId).collect();
     let options = Options::new(1..=nodes);
-    let (mut quorum, _) = Votequorum::new(members[0], &options, None).expect("valid options");
+    let (mut quorum, _) = Votequorum::new(members[0], &options).expect("valid options");
     quorum.sync_init(Instant::ZERO, &members, RingId::new(members[0], 5));
     for &node in &members {
         quorum.on_message(node, &own_info(node, nodes));

@@ -130,6 +130,11 @@ fn unsupported_options_are_found_before_resolving_names() {
         found(several, ykd),
         [ConfError::Sctp(0), ConfError::Ykd, ConfError::NetMtu(100)]
     );
+    for key in ["quorum.allow_downscale", "quorum.expected_votes_tracking"] {
+        let section = |value| format!("{}: {value}\n}}\n", key.replace('.', " {\n"));
+        assert_eq!(found("", &section(0)), []);
+        assert_eq!(found("", &section(2)), [ConfError::QuorumOption(key)]);
+    }
     let nodes = NODES
         .replace("192.168.56", "fe80:")
         .replace(".3", ":3%eth0")

@@ -96,6 +96,14 @@ impl Subject {
             nodes: given.nodes,
             command: String::new(),
         };
+        let read = &|path: &str| {
+            let text = read(path)?;
+            let config = ringwright_config::parse(path, text.as_str()).config;
+            for notice in config.simulation_notices() {
+                anstream::eprintln!("{notice}");
+            }
+            Ok::<_, Failure>(text)
+        };
         subject.read_confs(&given.confs, read)?;
         for file in &given.files {
             let (name, path) = file

@@ -5,6 +5,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use ringwright_config::{Config, Knet, Transport};
+use ringwright_settings::ConfError;
 use ringwright_stack::NodeId;
 
 use crate::host::{Bound, Encryption, Exit, Interface, Socket};
@@ -186,8 +187,12 @@ fn without_knet(config: &Config, me: NodeId) -> Option<(ringwright_stack::Config
     let mut heard = config.clone();
     // corosync 2.x ignores the entries that it can't resolve.
     heard.nodes.retain(|node| node.address.is_some());
+    // corosync starts with the quorum options that ringwright refuses. They aren't simulated.
+    let is_fatal = |error: &ConfError| !matches!(error, ConfError::QuorumOption(_));
     if heard.totem.transport == Transport::Knet
-        || !ringwright_settings::unsupported(&heard).is_empty()
+        || ringwright_settings::unsupported(&heard)
+            .iter()
+            .any(is_fatal)
     {
         return None;
     }

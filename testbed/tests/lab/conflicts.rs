@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use ringwright_testbed::{Kind, Lab, View};
 
 /// Options, and the votes of each node.
-const COMBINATIONS: [(&str, &[u32]); 29] = [
+const COMBINATIONS: [(&str, &[u32]); 27] = [
     ("", &[1, 1, 1]),
     ("two_node: 1", &[1]),
     ("two_node: 1", &[1, 1]),
@@ -40,8 +40,6 @@ const COMBINATIONS: [(&str, &[u32]); 29] = [
     ("device {\nmodel: net\n}", &[1, 2]),
     ("device {\nmodel: net\n}", &[1, 1, 1]),
     ("device {\nmodel: net\nvotes: 1\n}", &[1, 1, 1]),
-    ("expected_votes_tracking: 1\nexpected_votes: 5", &[1, 1, 1]),
-    ("allow_downscale: 1\nwait_for_all: 1", &[0, 0]),
 ];
 
 fn conf(options: &str, votes: &[u32]) -> String {

@@ -99,7 +99,6 @@ impl Node {
         let (ring, supervisor) = supervising::prepare(config, ring, &state, since_1970)?;
         let stable = Stable {
             ring_seq: state.ring_seq,
-            expected_votes: None,
         };
         let mut stack = stack::Node::new(ring, stable, xxh3_64(&seed), Instant::ZERO)
             .map_err(StartError::invalid)?;

@@ -111,10 +111,6 @@ impl Node {
             ),
             ("atb_type", runtime.tie_breaker.map(Value::U32)),
             (
-                "ev_tracking_barrier",
-                runtime.ev_tracking_barrier.map(Value::U32),
-            ),
-            (
                 "qdevice_can_operate",
                 runtime.device_can_operate.map(|on| Value::U8(on.into())),
             ),

@@ -58,7 +58,6 @@ impl RingNodes {
         let config = Config::new(id(node), &ids).with_timing(timing);
         let stable = Stable {
             ring_seq: self.stored[node],
-            ..Stable::default()
         };
         self.nodes[node] = Some(Engine::new(config, stable, 7, self.now).unwrap());
         self.carry_out(node);

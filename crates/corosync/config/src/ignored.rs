@@ -115,7 +115,9 @@ mod tests {
     ];
 
     /// Keys that the daemon reads from the map itself, and those that are only checked.
-    const ELSEWHERE: [&str; 5] = [
+    const ELSEWHERE: [&str; 7] = [
+        "quorum.allow_downscale",
+        "quorum.expected_votes_tracking",
         "totem.interface.member.memberaddr",
         "system.qb_ipc_type",
         "uidgid.uid",

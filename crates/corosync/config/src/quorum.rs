@@ -7,6 +7,9 @@ use ringwright_totem::quorum::{DeviceOptions, Options, TwoNode};
 
 use crate::{Cmap, Config};
 
+/// The key of an option of corosync with which a node's clean exit lowers the expected votes.
+pub(crate) const ALLOW_DOWNSCALE: &str = "quorum.allow_downscale";
+
 /// The quorum provider: `quorum.provider`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Provider {
@@ -57,8 +60,6 @@ impl Quorum {
             auto_tie_breaker_node: cmap.text("quorum.auto_tie_breaker_node").map(Into::into),
             last_man_standing: u8("last_man_standing").unwrap_or(0),
             last_man_standing_window: u32("last_man_standing_window"),
-            allow_downscale: u8("allow_downscale").unwrap_or(0),
-            expected_votes_tracking: u8("expected_votes_tracking").unwrap_or(0),
             device,
         };
         Self { provider, options }
@@ -66,6 +67,23 @@ impl Quorum {
 }
 
 impl Config {
+    /// Returns the keys of the votequorum options that the file switches on and ringwright lacks.
+    /// Both options can make two sides of a split quorate, so a node refuses to start with them.
+    pub fn unsupported_quorum_keys(&self) -> impl Iterator<Item = &'static str> {
+        let keys = [ALLOW_DOWNSCALE, "quorum.expected_votes_tracking"].into_iter();
+        keys.filter(|key| self.cmap.u8(key).is_some_and(|value| value != 0))
+    }
+
+    /// Returns a line for each of these keys that tells a user what a simulation does with the key.
+    pub fn simulation_notices(&self) -> impl Iterator<Item = String> {
+        self.unsupported_quorum_keys().map(|key| {
+            format!(
+                "{}: {key} is ignored by the simulated corosync, and refused by ringwright",
+                self.file
+            )
+        })
+    }
+
     /// Returns the reason why this file forces patient failure detection (corosync's timeouts), whichever clients run on the node. Returns
     /// `None` if the file allows fast failure detection.
     #[must_use]

@@ -41,6 +41,11 @@ pub enum ConfError {
     /// `provider: corosync_ykd` is not supported.
     #[error("quorum.provider: corosync_ykd is not supported: use corosync_votequorum")]
     Ykd,
+    /// This key, `quorum.allow_downscale` or `quorum.expected_votes_tracking`, is not 0.
+    #[error(
+        "{0} is not supported, because it can make both sides of a split quorate: remove it on every node, and add or remove nodes by changing the nodelist and reloading"
+    )]
+    QuorumOption(&'static str),
     /// This nodelist entry has a link-local IPv6 address, which is valid on one interface only: not supported.
     #[error(
         "nodelist: {0} has a link-local address (fe80::…), which is not supported: use one that is valid on every interface"
@@ -87,7 +92,10 @@ pub fn unsupported(config: &Config) -> Vec<ConfError> {
         link_local.map(|node| ConfError::LinkLocal(node.label())),
         net_mtu(config).err(),
     ];
-    errors.into_iter().flatten().collect()
+    let options = config
+        .unsupported_quorum_keys()
+        .map(ConfError::QuorumOption);
+    errors.into_iter().flatten().chain(options).collect()
 }
 
 /// Refuses a compression model that this node can't decompress.

@@ -29,7 +29,7 @@ fn recorded_histories_agree() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../../core/totem/tests/data/vqsim/scenarios.jsonl");
     let output = run(&file, &[]);
-    assert_eq!(lines(&output), ["300 scenarios, 6442 views: 6442 agree"]);
+    assert_eq!(lines(&output), ["263 scenarios, 5612 views: 5612 agree"]);
     assert_eq!(output.status.code(), Some(0));
 }
 

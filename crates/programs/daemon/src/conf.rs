@@ -230,7 +230,7 @@ fn notices(config: &Config, me: NodeId) -> Vec<String> {
         return Vec::new();
     }
     // Errors are reported when the node starts.
-    let Ok((_, notices)) = Votequorum::new(me, &config.quorum_options(), None) else {
+    let Ok((_, notices)) = Votequorum::new(me, &config.quorum_options()) else {
         return Vec::new();
     };
     let placed = notices.iter().map(|notice| match notice.keys().first() {

@@ -219,6 +219,12 @@ fn reload_applies_valid_files_only() {
         &text.replace("ring0_addr: 127", "ring0_addr: 126"),
         "cannot move from",
     );
+    for key in ["allow_downscale", "expected_votes_tracking"] {
+        refused(
+            &format!("{text}totem {{\n token_warning: 60\n}}\nquorum {{\n {key}: 1\n}}\n"),
+            &format!("quorum.{key} is not supported"),
+        );
+    }
 
     let changed = text.replace("udpu\n", "udpu\n  token_warning: 60\n  netmtu: 1400\n");
     write(&changed);

@@ -104,6 +104,26 @@ fn what_a_median_would_hide_is_said() {
 }
 
 #[test]
+fn quorum_options_that_are_not_simulated_are_named() {
+    let conf = REPORT.replace("two_node: 1", "allow_downscale: 1");
+    let args = "--conf my.conf --token none --faults kill --seeds 1";
+    let (status, out, err, dir) = convergence(&conf, args);
+    assert_eq!(status, 0, "{out}{err}");
+    let said = "my.conf: quorum.allow_downscale is ignored by the simulated corosync";
+    assert!(err.contains(said), "{err}");
+    for (command, args) in [
+        (
+            "sim",
+            &["run", "together", "--as", "3.1.7", "--conf", "my.conf"][..],
+        ),
+        ("explain", &["my.conf", "--seeds", "1"]),
+    ] {
+        let (_, out, err) = run(PROGRAM, command, dir.path(), args, b"");
+        assert!(err.contains(said) && !out.is_empty(), "{command}: {err}");
+    }
+}
+
+#[test]
 fn the_same_options_give_the_same_figures() {
     let args = "--nodes 4 --faults heal --loss 5 --token none --jobs 2";
     let [one, other] = [(); 2].map(|()| convergence("", args).1);

@@ -22,7 +22,6 @@ impl Digest {
                     11
                 });
                 self.number(stable.ring_seq);
-                self.number(stable.expected_votes.map_or(u64::MAX, u64::from));
             }
             Output::Transmit { to, bytes } => {
                 self.number(2);

@@ -20,7 +20,6 @@ use crate::{files, host};
 /// | file | content |
 /// |---|---|
 /// | `ringid_N`, where N is the node id | the highest ring sequence that may be in use: 8 bytes, little endian |
-/// | `ev_tracking` | the highest expected votes: 4 bytes, little endian |
 /// | `cib.xml` | the resource configuration; corosync has no such file |
 /// | `cib.previous.xml` | the previous resource configuration |
 /// | `….damaged-N…` | renamed unreadable files |
@@ -33,16 +32,10 @@ pub struct FileStore {
     /// The directory with the files.
     directory: PathBuf,
     /// The file `ringid_N`.
-    ring_id: NumberFile<8>,
-    /// The file `ev_tracking`.
-    tracking: NumberFile<4>,
+    ring_id: NumberFile,
     /// The state that the files have, so that only changed values are written.
     saved: Stable,
 }
-
-/// The highest plausible number of expected votes. A higher number means that the file is damaged, because real clusters have at most a few
-/// hundred votes.
-const VOTES_MAX: u32 = 1 << 16;
 
 impl FileStore {
     /// Opens the store of node `me` in a directory, which is created if it does not exist.
@@ -58,7 +51,6 @@ impl FileStore {
         }
         Ok(Self {
             ring_id: NumberFile::new(directory.join(format!("ringid_{me}"))),
-            tracking: NumberFile::new(directory.join("ev_tracking")),
             directory,
             saved: Stable::default(),
         })
@@ -75,12 +67,7 @@ impl FileStore {
 
         let directory = directory.into();
         open_directory(&directory)?;
-        for name in [
-            &format!("ringid_{me}"),
-            "ev_tracking",
-            config::CURRENT,
-            config::PREVIOUS,
-        ] {
+        for name in [&format!("ringid_{me}"), config::CURRENT, config::PREVIOUS] {
             check_owner(&directory.join(name))?;
         }
         Self::open(directory, me)
@@ -91,11 +78,6 @@ impl FileStore {
         if stable.ring_seq != self.saved.ring_seq {
             let ring_seq = stable.ring_seq.to_le_bytes();
             self.ring_id.save(directory, ring_seq)?;
-        }
-        if let Some(votes) = stable.expected_votes
-            && stable.expected_votes != self.saved.expected_votes
-        {
-            self.tracking.save(directory, votes.to_le_bytes())?;
         }
         self.saved = stable;
         Ok(())
@@ -109,10 +91,8 @@ impl Store for FileStore {
 
     fn load(&mut self) -> io::Result<Stable> {
         let is_ring = |bytes| u64::from_le_bytes(bytes) <= RING_SEQ_MAX;
-        let are_votes = |bytes| u32::from_le_bytes(bytes) <= VOTES_MAX;
         self.saved = Stable {
             ring_seq: self.ring_id.load(is_ring)?.map_or(0, u64::from_le_bytes),
-            expected_votes: self.tracking.load(are_votes)?.map(u32::from_le_bytes),
         };
         Ok(self.saved)
     }
@@ -146,14 +126,8 @@ mod tests {
 
     use super::*;
 
-    const BEFORE: Stable = Stable {
-        ring_seq: 5,
-        expected_votes: Some(3),
-    };
-    const AFTER: Stable = Stable {
-        ring_seq: 9,
-        expected_votes: Some(4),
-    };
+    const BEFORE: Stable = Stable { ring_seq: 5 };
+    const AFTER: Stable = Stable { ring_seq: 9 };
 
     fn open(directory: &Path) -> FileStore {
         FileStore::open(directory, NodeId(1)).unwrap()
@@ -175,19 +149,21 @@ mod tests {
     #[test]
     fn the_file_format_matches_corosync() {
         let directory = tempfile::tempdir().unwrap();
-        saved(
-            directory.path(),
-            Stable {
-                ring_seq: 0x0d,
-                expected_votes: Some(3),
-            },
-        );
+        saved(directory.path(), Stable { ring_seq: 0x0d });
         let ring_id = fs::read(directory.path().join("ringid_1")).unwrap();
-        let tracking = fs::read(directory.path().join("ev_tracking")).unwrap();
-        assert_eq!(
-            (ring_id, tracking),
-            (vec![13, 0, 0, 0, 0, 0, 0, 0], vec![3, 0, 0, 0])
-        );
+        assert_eq!(ring_id, [13, 0, 0, 0, 0, 0, 0, 0]);
+    }
+
+    #[test]
+    fn the_expected_votes_that_corosync_has_stored_are_left_alone() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("ev_tracking");
+        saved(directory.path(), BEFORE);
+        for content in [&[3, 0, 0, 0][..], &[]] {
+            fs::write(&path, content).unwrap();
+            assert_eq!(open(directory.path()).load().unwrap(), BEFORE);
+            assert_eq!(fs::read(&path).unwrap(), content);
+        }
     }
 
     #[test]
@@ -198,11 +174,6 @@ mod tests {
         for length in 0..=8 {
             let torn = &AFTER.ring_seq.to_le_bytes()[..length];
             fs::write(directory.path().join("ringid_1.new"), torn).unwrap();
-            fs::write(
-                directory.path().join("ev_tracking.new"),
-                &torn[..length.min(4)],
-            )
-            .unwrap();
             assert_eq!(
                 open(directory.path()).load().unwrap(),
                 BEFORE,
@@ -214,22 +185,6 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_between_files_keeps_each_intact() {
-        let directory = tempfile::tempdir().unwrap();
-        let mut store = saved(directory.path(), BEFORE);
-        let ring_seq = AFTER.ring_seq.to_le_bytes();
-        store.ring_id.save(directory.path(), ring_seq).unwrap();
-        let found = open(directory.path()).load().unwrap();
-        assert_eq!(
-            found,
-            Stable {
-                ring_seq: AFTER.ring_seq,
-                ..BEFORE
-            }
-        );
-    }
-
-    #[test]
     fn a_damaged_file_is_renamed_and_replaced_by_the_default() {
         let directory = tempfile::tempdir().unwrap();
         saved(directory.path(), BEFORE);
@@ -238,16 +193,10 @@ mod tests {
         for (number, content) in (1..).zip(damaged) {
             fs::write(&ring_id, &content).unwrap();
             let found = open(directory.path()).load().unwrap();
-            let afresh = Stable {
-                ring_seq: 0,
-                ..BEFORE
-            };
-            assert_eq!(found, afresh, "{content:?}");
+            assert_eq!(found, Stable::default(), "{content:?}");
             let aside = directory.path().join(format!("ringid_1.damaged-{number}"));
             assert_eq!(fs::read(aside).unwrap(), content);
         }
-        fs::write(directory.path().join("ev_tracking"), [0xff; 4]).unwrap();
-        assert_eq!(open(directory.path()).load().unwrap(), Stable::default());
     }
 
     /// Simulates a full disk, or a process that is out of descriptors.
@@ -256,9 +205,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let mut store = saved(directory.path(), BEFORE);
         // Prevent writing new files.
-        for number in ["ringid_1.new", "ev_tracking.new"] {
-            fs::create_dir(directory.path().join(number)).unwrap();
-        }
+        fs::create_dir(directory.path().join("ringid_1.new")).unwrap();
         store.write(AFTER).unwrap();
         assert_eq!(open(directory.path()).load().unwrap(), AFTER);
         let mut next = open(directory.path());

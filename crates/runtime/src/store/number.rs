@@ -1,5 +1,4 @@
-//! A file that holds one number, in corosync's format. [`FileStore`](super::FileStore) uses it for the ring sequence number and the
-//! expected votes.
+//! A file that holds one number, in corosync's format. [`FileStore`](super::FileStore) uses it for the ring sequence number.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,16 +8,16 @@ use tracing::{info, warn};
 
 use crate::files::{self, File, replace, set_aside};
 
-/// A file of `N` bytes.
+/// A file of eight bytes.
 #[derive(Clone, Debug)]
-pub(super) struct NumberFile<const N: usize> {
+pub(super) struct NumberFile {
     /// The file's path.
     path: PathBuf,
     /// The open file. It stays open, so that it can still be written in place when there is no space or descriptor for a new file.
     file: Option<Arc<File>>,
 }
 
-impl<const N: usize> NumberFile<N> {
+impl NumberFile {
     pub(super) fn new(path: PathBuf) -> Self {
         Self { path, file: None }
     }
@@ -27,8 +26,8 @@ impl<const N: usize> NumberFile<N> {
     /// crash may leave a different length.
     pub(super) fn load(
         &mut self,
-        is_plausible: impl Fn([u8; N]) -> bool,
-    ) -> io::Result<Option<[u8; N]>> {
+        is_plausible: impl Fn([u8; 8]) -> bool,
+    ) -> io::Result<Option<[u8; 8]>> {
         let Some(content) = files::read(&self.path)? else {
             return Ok(None);
         };
@@ -47,7 +46,7 @@ impl<const N: usize> NumberFile<N> {
     }
 
     /// Makes the number durable, in a new file if possible.
-    pub(super) fn save(&mut self, directory: &Path, content: [u8; N]) -> io::Result<()> {
+    pub(super) fn save(&mut self, directory: &Path, content: [u8; 8]) -> io::Result<()> {
         match replace(directory, &self.path, &content) {
             Ok(file) => {
                 self.file = Some(Arc::new(file));

@@ -24,8 +24,6 @@ pub(super) const ATOMIC_MAX: usize = PAYLOAD_MAX - 1024;
 pub struct Stable {
     /// The sequence number of the last ring, or a higher number that was preallocated; 0 on the first start.
     pub ring_seq: u64,
-    /// The highest expected votes, with `expected_votes_tracking`.
-    pub expected_votes: Option<u32>,
 }
 
 /// An event for the engine to process.

@@ -103,7 +103,6 @@ impl Engine {
         config.check()?;
         let stable = Stable {
             ring_seq: ring::sequence_after_restart(stable.ring_seq),
-            ..stable
         };
         let Config {
             me,
@@ -119,8 +118,7 @@ impl Engine {
         let mut services = alloc::vec![CMAP, CPG, QUORUM];
         let needs_no_majority = quorum.as_ref().is_some_and(|it| !it.is_plain_majority());
         if let Some(options) = quorum {
-            let (service, notices) = Votequorum::new(me, &options, stable.expected_votes)
-                .map_err(ConfigError::Quorum)?;
+            let (service, notices) = Votequorum::new(me, &options).map_err(ConfigError::Quorum)?;
             outputs.extend(
                 notices
                     .into_iter()
@@ -328,15 +326,12 @@ impl Engine {
         }
     }
 
-    /// Sends queued messages and votequorum's last message, then leaves, at the latest after `token_retransmit`.
+    /// Sends queued messages, then leaves, at the latest after `token_retransmit`.
     fn leave(&mut self) {
         if self.leaving.is_some() {
             return;
         }
         self.leaving = Some(self.now + self.ring.timing().token_retransmit());
-        if let Some(quorum) = &mut self.quorum {
-            quorum.leave();
-        }
         let asked: Vec<_> = self
             .groups
             .requested()

@@ -1,7 +1,7 @@
 //! Connects votequorum to the engine: passes it the calls of operators and quorum devices, and turns its outputs into messages and events.
 
 use super::Engine;
-use super::io::{DeviceCall, Event, Output, QuorumCall, Rejected};
+use super::io::{DeviceCall, Event, QuorumCall, Rejected};
 use crate::quorum::{self, CallError, Votequorum};
 use crate::wire::service::Message;
 
@@ -63,10 +63,6 @@ impl Engine {
                         members,
                         ring_id: ring,
                     });
-                }
-                quorum::Output::StoreTracking(votes) => {
-                    self.stable.expected_votes = Some(votes);
-                    self.outputs.push_back(Output::Store(self.stable));
                 }
                 quorum::Output::Notice(notice) => self.event(Event::QuorumNotice(notice)),
                 quorum::Output::ExpectedVotes(votes) => self.event(Event::ExpectedVotes(votes)),

@@ -31,9 +31,6 @@ pub enum Refusal {
     /// Rule 8: `auto_tie_breaker` with a quorum device.
     #[error("auto_tie_breaker cannot be combined with a quorum device")]
     TieBreakerWithDevice,
-    /// Rule 9: `allow_downscale` with a quorum device.
-    #[error("allow_downscale cannot be combined with a quorum device")]
-    DownscaleWithDevice,
     /// Rule 10: `expected_votes` is set and the device's votes are not.
     #[error("with expected_votes, quorum.device.votes must be set")]
     DeviceVotesMissing,
@@ -67,7 +64,6 @@ impl Refusal {
             Self::OddTieBreakerWithLastManStanding { .. } => 6,
             Self::LastManStandingWithDevice => 7,
             Self::TieBreakerWithDevice => 8,
-            Self::DownscaleWithDevice => 9,
             Self::DeviceVotesMissing => 10,
             Self::DeviceVotesUnclear { .. } => 11,
             Self::DeviceVotesTooMany { .. } => 12,
@@ -89,7 +85,6 @@ impl Refusal {
             ],
             Self::LastManStandingWithDevice => &["quorum.last_man_standing", MODEL],
             Self::TieBreakerWithDevice => &["quorum.auto_tie_breaker", MODEL],
-            Self::DownscaleWithDevice => &["quorum.allow_downscale", MODEL],
             Self::DeviceVotesMissing => &[MODEL, DEVICE_VOTES, "quorum.expected_votes"],
             Self::DeviceVotesUnclear { .. } => &[MODEL, DEVICE_VOTES, "nodelist.node.quorum_votes"],
             Self::DeviceVotesTooMany { .. } => &[DEVICE_VOTES, "quorum.expected_votes"],
@@ -132,14 +127,6 @@ pub enum Notice {
     TieBreakerOverridden {
         /// The sum of the nodelist's votes.
         sum: u32,
-    },
-    /// `expected_votes` was replaced by the value stored by expected votes tracking; 0 stands for the sum of the nodelist. Rule
-    /// 14.
-    ExpectedVotesTracked {
-        /// The configured value.
-        configured: u32,
-        /// The stored value.
-        tracked: u32,
     },
     /// The quorum threshold has eight bits, as in corosync, and wrapped around for this many votes, so a minority may be quorate.
     /// Keep the sum of all votes below 510.
@@ -190,7 +177,6 @@ impl Notice {
             Self::TieBreakerNodeUnused | Self::TieBreakerNodeUnreadable => Some(3),
             Self::TwoNodeOverridden => Some(5),
             Self::TieBreakerOverridden { .. } => Some(6),
-            Self::ExpectedVotesTracked { .. } => Some(14),
             Self::Contradiction(refusal) => Some(refusal.rule()),
             _ => None,
         }
@@ -208,9 +194,6 @@ impl Notice {
             Self::TwoNodeOverridden => &["quorum.two_node", "quorum.auto_tie_breaker"],
             Self::TieBreakerOverridden { .. } => {
                 &["quorum.auto_tie_breaker", "quorum.wait_for_all"]
-            }
-            Self::ExpectedVotesTracked { .. } => {
-                &["quorum.expected_votes", "quorum.expected_votes_tracking"]
             }
             Self::ThresholdWraps { .. } => &["nodelist.node.quorum_votes", "quorum.expected_votes"],
             Self::Contradiction(refusal) => refusal.keys(),
@@ -244,10 +227,6 @@ impl fmt::Display for Notice {
             Self::TieBreakerOverridden { sum } => write!(
                 f,
                 "auto_tie_breaker is switched off: with an odd sum of votes ({sum}) it needs wait_for_all"
-            ),
-            Self::ExpectedVotesTracked { configured, tracked } => write!(
-                f,
-                "expected_votes {configured} is ignored: expected_votes_tracking has stored {tracked}"
             ),
             Self::ThresholdWraps { expected, threshold } => write!(
                 f,

@@ -276,7 +276,7 @@ mod tests {
     #[test]
     fn unconfigured_device_uses_default_timeout() {
         let me = NodeId(1);
-        let (mut votes, _) = Votequorum::new(me, &Options::new(1..=3), None).unwrap();
+        let (mut votes, _) = Votequorum::new(me, &Options::new(1..=3)).unwrap();
         let name = DeviceName::new(b"device").unwrap();
         votes.register_device(&name).unwrap();
         let echo = |votes: &mut Votequorum| {

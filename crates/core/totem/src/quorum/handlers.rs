@@ -44,6 +44,7 @@ impl Votequorum {
             return;
         }
         let sends = |flags| info.flags & flags != 0;
+        // Only corosync with `allow_downscale` sends this flag, and every receiver lowers its votes.
         let leaving = sends(flag::LEAVING);
         // An inquorate node adopts the expected votes of a quorate one.
         let believe = !self.quorate && sends(flag::QUORATE);
@@ -57,7 +58,7 @@ impl Votequorum {
                 NodeState::Member
             },
             votes: info.votes,
-            expected: if sends(flag::QUORATE) || self.settings.tracking {
+            expected: if sends(flag::QUORATE) {
                 info.expected
             } else {
                 self.own_record().expected
@@ -115,11 +116,6 @@ impl Votequorum {
                 }
                 self.output(Output::ExpectedVotes(value));
                 self.barrier = value;
-                if self.settings.tracking {
-                    let tracked = self.tracking_barrier;
-                    let us = self.us_mut();
-                    us.expected = us.expected.max(tracked);
-                }
                 self.recalculate(true, false);
             }
             PARAM_VOTES => {

@@ -9,7 +9,7 @@ use crate::wire::service::votequorum::DeviceName;
 /// Flags of [`Info`], as returned by `votequorum_getinfo`.
 #[doc(hidden)]
 pub mod info_flag {
-    /// `two_node` is on. This and the flags up to [`ALLOW_DOWNSCALE`] describe the node that answers.
+    /// `two_node` is on. This and the flags up to [`AUTO_TIE_BREAKER`] describe the node that answers.
     pub const TWO_NODE: u32 = 1;
     /// The partition is quorate.
     pub const QUORATE: u32 = 2;
@@ -19,8 +19,6 @@ pub mod info_flag {
     pub const LAST_MAN_STANDING: u32 = 8;
     /// `auto_tie_breaker` is on.
     pub const AUTO_TIE_BREAKER: u32 = 16;
-    /// `allow_downscale` is on.
-    pub const ALLOW_DOWNSCALE: u32 = 32;
     /// A quorum device is registered. This and the following flags describe the node asked about.
     pub const DEVICE_REGISTERED: u32 = 64;
     /// The quorum device polls in time.
@@ -61,7 +59,7 @@ pub struct Info {
 pub struct Runtime {
     /// `two_node`: the effective value of the option.
     pub two_node: u8,
-    /// `ev_barrier`: the lower limit for `allow_downscale`.
+    /// `ev_barrier`: the expected votes that were last configured or set.
     pub ev_barrier: u32,
     /// `wait_for_all_status`: true while waiting for all nodes. Absent if this node has never waited.
     pub wait_for_all_status: Option<bool>,
@@ -69,8 +67,6 @@ pub struct Runtime {
     pub lowest_and_highest: Option<(NodeId, NodeId)>,
     /// `atb_type`, if a tie breaker is on.
     pub tie_breaker: Option<u32>,
-    /// `ev_tracking_barrier`, with expected votes tracking.
-    pub ev_tracking_barrier: Option<u32>,
     /// `qdevice_can_operate`, with a quorum device configured.
     pub device_can_operate: Option<bool>,
     /// `qdevice_master_wins`, after a master-wins call.
@@ -109,7 +105,7 @@ impl Votequorum {
         let is_listed = |(id, votes): &(NodeId, u32)| {
             self.nodes.get(id).is_none_or(|node| node.votes <= *votes)
         };
-        let may_sink = self.settings.last_man_standing || self.settings.allow_downscale;
+        let may_sink = self.settings.last_man_standing;
         u64::from(u32::from(self.quorum)) * 2 > all && !may_sink && votes.iter().all(is_listed)
     }
 
@@ -121,7 +117,6 @@ impl Votequorum {
             (settings.wait_for_all != 0, info_flag::WAIT_FOR_ALL),
             (settings.last_man_standing, info_flag::LAST_MAN_STANDING),
             (settings.tie_breaker.is_on(), info_flag::AUTO_TIE_BREAKER),
-            (settings.allow_downscale, info_flag::ALLOW_DOWNSCALE),
         ]
         .iter()
         .fold(
@@ -142,7 +137,6 @@ impl Votequorum {
                 .tie_breaker
                 .is_on()
                 .then(|| settings.tie_breaker.code()),
-            ev_tracking_barrier: settings.tracking.then_some(self.tracking_barrier),
             device_can_operate: self.device.configured.then_some(self.device.can_operate),
             device_master_wins: self.device.master_wins,
         }

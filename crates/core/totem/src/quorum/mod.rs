@@ -1,4 +1,5 @@
-//! votequorum: counts votes and decides which partition is quorate. All options and results match corosync 3.1.7.
+//! votequorum: counts votes and decides which partition is quorate. Its options and results match corosync 3.1.7, but it
+//! has neither `allow_downscale` nor `expected_votes_tracking`.
 //!
 //! [`Votequorum`] is one node's service and does no I/O. The sync engine drives it through [`Votequorum::sync_init`],
 //! [`Votequorum::sync_process`] and [`Votequorum::sync_activate`]. Messages go to [`Votequorum::on_message`] and timeouts to
@@ -69,8 +70,6 @@ pub enum Output {
     },
     /// The expected votes changed: notify programs that track votequorum.
     ExpectedVotes(u32),
-    /// Store these expected votes across restarts and pass them to [`Votequorum::new`].
-    StoreTracking(u32),
     /// The answer to [`Votequorum::register_device`].
     DeviceRegistered(Result<(), CallError>),
     /// Show a notice to the operator.
@@ -98,10 +97,8 @@ pub struct Votequorum {
     waiting: Option<bool>,
     /// The lowest and highest id of the last membership with enough votes. `auto_tie_breaker` uses them.
     extremes: Option<(NodeId, NodeId)>,
-    /// The lowest value to which `allow_downscale` may reduce the expected votes (corosync's `ev_barrier`).
+    /// The expected votes that were last configured or set. Only shown in cmap, as `ev_barrier`.
     barrier: u32,
-    /// The highest expected votes ever seen, if `expected_votes_tracking` is on.
-    tracking_barrier: u32,
     /// All known nodes, always including `me`.
     nodes: VecMap<NodeId, Node>,
     /// Known nodes that the last reload's nodelist lacks, and that haven't joined since. Their records stay, as in corosync.
@@ -140,28 +137,21 @@ struct Reload {
 impl Votequorum {
     /// Starts the service of node `me`. Its first output announces the node to the ring.
     ///
-    /// `tracking` is the value stored by the last [`Output::StoreTracking`]. The notices list the options that other options have
-    /// overridden.
+    /// The notices list the options that other options have overridden.
     ///
     /// # Errors
     ///
     /// Returns a [`Refusal`] for options that conflict, with which corosync doesn't start either.
-    pub fn new(
-        me: NodeId,
-        options: &Options,
-        tracking: Option<u32>,
-    ) -> Result<(Self, Vec<Notice>), Refusal> {
+    pub fn new(me: NodeId, options: &Options) -> Result<(Self, Vec<Notice>), Refusal> {
         let mut notices = Vec::new();
         let mut settings = Settings::at_start(options, &mut notices);
         let mut device = Device::new();
-        let tracking_barrier = tracking.filter(|_| settings.tracking).unwrap_or(0);
         let own = Evaluation {
             me,
             options,
             settings: &mut settings,
             device: &mut device,
             registered: false,
-            tracked: tracking_barrier,
             notices: &mut notices,
         }
         .at_start()?;
@@ -179,7 +169,6 @@ impl Votequorum {
             waiting: None,
             extremes: None,
             barrier: 0,
-            tracking_barrier,
             nodes: VecMap::from_iter([(me, us)]),
             removed: BTreeSet::new(),
             device,
@@ -219,7 +208,6 @@ impl Votequorum {
             registered: before.has(flag::DEVICE_REGISTERED),
             settings: &mut self.settings,
             device: &mut self.device,
-            tracked: self.tracking_barrier,
             notices: &mut self.notices,
         }
         .at_runtime();
@@ -290,15 +278,6 @@ impl Votequorum {
         }
         if expired(&mut self.device.deadline) {
             self.device_timed_out();
-        }
-    }
-
-    /// Announces a clean exit if `allow_downscale` is on, so that other nodes can lower the expected votes.
-    pub fn leave(&mut self) {
-        if self.settings.allow_downscale {
-            let info = self.node_info();
-            let flags = info.flags | flag::LEAVING;
-            self.send(Message::NodeInfo(NodeInfo { flags, ..info }));
         }
     }
 

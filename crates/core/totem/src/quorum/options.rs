@@ -32,10 +32,6 @@ pub struct Options {
     pub last_man_standing: u8,
     /// `quorum.last_man_standing_window`, milliseconds, default 10000.
     pub last_man_standing_window: Option<u32>,
-    /// `quorum.allow_downscale`: a clean exit lowers the expected votes.
-    pub allow_downscale: u8,
-    /// `quorum.expected_votes_tracking`: the highest expected votes ever seen are kept across restarts.
-    pub expected_votes_tracking: u8,
     /// `quorum.device`, if its `model` is a non-empty string.
     pub device: Option<DeviceOptions>,
 }
@@ -49,7 +45,6 @@ impl Options {
             && (self.two_node_semantics != TwoNode::default() || self.nodes.len() < 3);
         !one_is_enough
             && self.last_man_standing == 0
-            && self.allow_downscale == 0
             && self.device.is_none()
             && (self.expected_votes == 0 || u64::from(self.expected_votes) >= listed)
     }
@@ -101,7 +96,7 @@ pub enum TwoNode {
     /// `expected_votes: 2`, and no third node seen that a reload hasn't removed since. Otherwise `two_node` is disabled.
     ///
     /// The `wait_for_all` that `two_node` implies is then dropped too, if three or more nodes are listed and only a majority of their
-    /// votes can be quorate. It stays on with `last_man_standing`, `allow_downscale`, `auto_tie_breaker` or lowered `expected_votes`.
+    /// votes can be quorate. It stays on with `last_man_standing`, `auto_tie_breaker` or lowered `expected_votes`.
     #[default]
     Strict,
     /// As implemented in corosync 3.1.7: in any partition of at most two nodes. A cluster of three can split into two or three

@@ -1,7 +1,7 @@
 //! Evaluates the options in order: conflicts, overridden options, and the resulting votes and expected votes.
 //!
 //! Source: the configuration checks of corosync 3.1.7's votequorum, rules 1 to 18. Numbers in comments are those of
-//! [`Refusal::rule`].
+//! [`Refusal::rule`]. Rules 9 and 14 are about `allow_downscale` and `expected_votes_tracking`.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -15,10 +15,6 @@ use crate::NodeId;
 
 /// The effective options.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "each is an option of corosync.conf"
-)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Settings {
     /// The value of `two_node`, or 0 if another option has switched it off.
@@ -33,10 +29,6 @@ pub(super) struct Settings {
     pub(super) last_man_standing: bool,
     /// How long the membership has to stay unchanged before `last_man_standing` acts.
     pub(super) last_man_standing_window: Duration,
-    /// True if a node's clean exit lowers the expected votes.
-    pub(super) allow_downscale: bool,
-    /// True if the highest expected votes are stored across restarts.
-    pub(super) tracking: bool,
     /// The node that decides an even split, if any.
     pub(super) tie_breaker: TieBreaker,
     /// The value of `tie_breaker` at startup, which is restored before a reload is evaluated.
@@ -58,7 +50,6 @@ impl Settings {
                 TieBreaker::Off
             }),
         };
-        let allow_downscale = options.allow_downscale != 0;
         Self {
             two_node: 0,
             two_node_semantics: options.two_node_semantics,
@@ -66,8 +57,6 @@ impl Settings {
             wait_for_all_auto: options.wait_for_all.is_none(),
             last_man_standing: options.last_man_standing != 0,
             last_man_standing_window: millis(options.last_man_standing_window.unwrap_or(10_000)),
-            allow_downscale,
-            tracking: allow_downscale || options.expected_votes_tracking != 0,
             tie_breaker_initial: tie_breaker.clone(),
             tie_breaker,
         }
@@ -121,8 +110,6 @@ pub(super) struct Evaluation<'a> {
     pub(super) device: &'a mut Device,
     /// True if our device is registered.
     pub(super) registered: bool,
-    /// The highest expected votes stored by tracking.
-    pub(super) tracked: u32,
     /// Collects the notices for the operator.
     pub(super) notices: &'a mut Vec<Notice>,
 }
@@ -211,7 +198,6 @@ impl Evaluation<'_> {
             let is_wait_needless = self.settings.wait_for_all_auto
                 && self.options.is_plain_majority()
                 && !self.settings.last_man_standing
-                && !self.settings.allow_downscale
                 && !self.settings.tie_breaker.is_on();
             if is_wait_needless {
                 self.settings.wait_for_all = 0;
@@ -240,9 +226,6 @@ impl Evaluation<'_> {
         }
         if self.settings.tie_breaker.is_on() {
             refuse(Refusal::TieBreakerWithDevice); // 8
-        }
-        if self.settings.allow_downscale {
-            refuse(Refusal::DownscaleWithDevice); // 9
         }
         if expected != 0 && automatic {
             refuse(Refusal::DeviceVotesMissing); // 10
@@ -278,25 +261,13 @@ impl Evaluation<'_> {
                 }
                 (votes, _) => votes,
             });
-        let expected = if self.settings.tracking {
-            if configured != 0 && configured != self.tracked {
-                let tracked = self.tracked;
-                self.notices.push(Notice::ExpectedVotesTracked {
-                    configured,
-                    tracked,
-                });
-            }
-            self.tracked // 14
-        } else {
-            configured
-        };
         self.device.configure(self.options.device.as_ref());
         match device {
             None => self.device.votes = 0,
             Some(Some(votes)) => self.device.votes = votes, // 17
             Some(None) => {}
         }
-        let expected = match expected {
+        let expected = match configured {
             0 => nodelist.is_some().then_some(sum),
             expected => Some(expected), // 16
         };

@@ -100,17 +100,8 @@ impl Votequorum {
             self.us_mut().expected = votes;
             self.output(Output::ExpectedVotes(votes));
         }
-        if self.settings.tracking && self.own_record().expected > self.tracking_barrier {
-            self.tracking_barrier = self.own_record().expected;
-            self.output(Output::StoreTracking(self.tracking_barrier));
-        }
-        let floor = if self.settings.allow_downscale && allow_decrease && count != 0 {
-            self.barrier
-        } else {
-            0
-        };
         let tally = self.tally();
-        self.quorum = truncate_threshold(self.threshold(&tally, allow_decrease, count.max(floor)));
+        self.quorum = truncate_threshold(self.threshold(&tally, allow_decrease, count));
         if count != 0 {
             self.set_members_expected(count);
         }

@@ -107,15 +107,10 @@ fn a_majority_never_has_two_quorate_sides() {
         wait_for_all: Some(1),
         ..votes(&[1, 1, 1])
     };
-    let tracking = Options {
-        expected_votes_tracking: 1,
-        ..waiting.clone()
-    };
     let table = [
         (votes(&[1, 1, 1]), 1067),
         (votes(&[1, 2, 2]), 1067),
         (waiting, 2814),
-        (tracking, 2814),
     ];
     for (options, states) in table {
         assert_eq!(search(&options), Found::Safe(states), "{options:?}");

@@ -5,7 +5,8 @@
 use std::time::Duration;
 
 use ringwright_totem::quorum::scenario::{Op, Order, QuorumCluster};
-use ringwright_totem::quorum::{Notice, Options, Votequorum};
+use ringwright_totem::quorum::{Notice, Options, Votequorum, flag};
+use ringwright_totem::wire::service::votequorum::{Message, NodeInfo};
 
 use super::{cut, heal, n, rows, up, up_together, votes};
 
@@ -38,14 +39,14 @@ fn corosyncs_two_node_splits_three_nodes_into_quorate_parts() {
         ),
         (heal(2), vec!["[n1, n2] yes 3 2 1", "[n3] yes 3 1 1"]),
         (heal(3), vec![all]),
-        (Op::Leave(n(3)), vec!["[n1, n2] yes 3 2 1"]),
-        (Op::Leave(n(2)), vec!["[n1] yes 3 1 1"]),
+        (Op::Down(n(3)), vec!["[n1, n2] yes 3 2 1"]),
+        (Op::Down(n(2)), vec!["[n1] yes 3 1 1"]),
         (Op::Down(n(1)), vec![]),
         (up(1), vec!["[n1] no 3 1 1"]),
         (up(2), vec!["[n1, n2] no 3 2 1"]),
         (up(3), vec![all]),
-        (Op::Leave(n(1)), vec!["[n2, n3] yes 3 2 1"]),
-        (Op::Leave(n(2)), vec!["[n3] yes 3 1 1"]),
+        (Op::Down(n(1)), vec!["[n2, n3] yes 3 2 1"]),
+        (Op::Down(n(2)), vec!["[n3] yes 3 1 1"]),
         (up(1), vec!["[n1, n3] yes 3 2 1"]),
         (cut(3), vec!["[n1] yes 3 1 1", "[n3] yes 3 1 1"]),
     ]);
@@ -62,7 +63,7 @@ fn strict_two_node_is_off_with_three_nodes() {
         two_node: 1,
         ..Options::new([1, 2, 3])
     };
-    let (_, notices) = Votequorum::new(n(1), &options, None).unwrap();
+    let (_, notices) = Votequorum::new(n(1), &options).unwrap();
     assert_eq!(
         notices,
         [Notice::TwoNodeOff {
@@ -102,10 +103,6 @@ fn strict_two_node_keeps_wait_for_all_if_it_is_set_or_a_minority_can_be_quorate(
             ..five()
         },
         Options {
-            allow_downscale: 1,
-            ..five()
-        },
-        Options {
             auto_tie_breaker: 1,
             ..five()
         },
@@ -114,7 +111,7 @@ fn strict_two_node_keeps_wait_for_all_if_it_is_set_or_a_minority_can_be_quorate(
             ..five()
         },
     ] {
-        let (_, notices) = Votequorum::new(n(1), &options, None).unwrap();
+        let (_, notices) = Votequorum::new(n(1), &options).unwrap();
         assert_eq!(
             notices,
             [Notice::TwoNodeOff {
@@ -198,4 +195,19 @@ fn last_man_standing_shrinks_to_two_nodes() {
         cluster.apply(&op);
         assert_eq!(rows(&cluster), [row], "{op:?}");
     }
+}
+
+#[test]
+fn a_corosync_node_that_leaves_with_allow_downscale_lowers_the_expected_votes() {
+    let cluster = up_together(Options::new(1..=4), 4);
+    let mut service = cluster.service(n(1)).unwrap().clone();
+    let leaving = NodeInfo {
+        node: n(4),
+        votes: 1,
+        expected: 4,
+        flags: flag::QUORATE | flag::LEAVING,
+    };
+    service.on_message(n(4), &Message::NodeInfo(leaving));
+    let info = service.info(n(1)).unwrap();
+    assert_eq!((info.expected, info.total, info.quorum), (3, 3, 2));
 }

@@ -25,7 +25,6 @@ enum Input {
     Poll(bool),
     MasterWins(bool),
     Unregister,
-    Leave,
 }
 
 fn number() -> impl Strategy<Value = u32> {
@@ -63,7 +62,7 @@ fn any_options() -> impl Strategy<Value = Options> {
             switch(),
             named,
         ),
-        (switch(), prop::option::of(number()), switch(), switch()),
+        (switch(), prop::option::of(number())),
         prop::option::of(prop::option::of(number())),
     )
         .prop_map(|(votes, first, second, device)| Options {
@@ -81,8 +80,6 @@ fn any_options() -> impl Strategy<Value = Options> {
             auto_tie_breaker_node: first.4.map(Into::into),
             last_man_standing: second.0,
             last_man_standing_window: second.1,
-            allow_downscale: second.2,
-            expected_votes_tracking: second.3,
             device: device.map(|votes| DeviceOptions {
                 votes,
                 ..DeviceOptions::default()
@@ -128,7 +125,6 @@ fn any_input() -> impl Strategy<Value = Input> {
         2 => any::<bool>().prop_map(Input::Poll),
         1 => any::<bool>().prop_map(Input::MasterWins),
         1 => Just(Input::Unregister),
-        1 => Just(Input::Leave),
     ]
 }
 
@@ -148,7 +144,7 @@ struct Harness {
 
 impl Harness {
     fn new(options: &Options, origin: Instant) -> Result<Self, Refusal> {
-        let (service, _) = Votequorum::new(ME, options, Some(7))?;
+        let (service, _) = Votequorum::new(ME, options)?;
         Ok(Self {
             service,
             now: origin,
@@ -179,7 +175,6 @@ impl Harness {
             Input::Poll(cast) => drop(service.poll_device(now, &disk, *cast, self.ring)),
             Input::MasterWins(allow) => drop(service.device_master_wins(&disk, *allow)),
             Input::Unregister => drop(service.unregister_device(&disk)),
-            Input::Leave => service.leave(),
         }
         let before = self.outputs.len();
         self.outputs

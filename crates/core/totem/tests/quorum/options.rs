@@ -25,7 +25,6 @@ nodes 1 1, auto_tie_breaker 1, auto_tie_breaker_node Lowest | 2 2 0 [3]
 nodes 1 1, auto_tie_breaker 1, auto_tie_breaker_node 2 | 2 2 0 [] AutoTieBreaker
 nodes 1 1, device auto, last_man_standing 1            | refused by rule 7
 nodes 1 1, device auto, auto_tie_breaker 1             | refused by rule 8
-nodes 1 1, device auto, allow_downscale 1              | refused by rule 9
 nodes 1 1, device auto, expected_votes 3               | refused by rule 10
 nodes 1 2, device auto                                 | refused by rule 11
 nodes 1 1, device 2, expected_votes 3                  | refused by rule 12
@@ -37,8 +36,6 @@ nodes 1, two_node 1                                    | 1 1 0 [] 2Node Quorate 
 nodes 1 1 1, two_node 1                                | 3 1 0 [] 2Node WaitForAll
 nodes 1 1 1, two_node 1, wait_for_all 0                | 3 1 0 [] 2Node Quorate
 nodes 0 0                                              | 0 1 0 []
-nodes 1 1 1, expected_votes 5, expected_votes_tracking 1 | 3 2 0 [14]
-nodes 1 1 1, allow_downscale 1                         | 3 2 0 [] AllowDownscale
 ";
 
 #[test]
@@ -52,14 +49,14 @@ fn option_conflicts_match_corosync() {
 #[test]
 fn first_conflict_is_reported_with_its_keys() {
     let options = options("nodes 1 1, two_node 1, last_man_standing 1, device auto");
-    let refusal = Votequorum::new(n(1), &options, None).unwrap_err();
+    let refusal = Votequorum::new(n(1), &options).unwrap_err();
     assert_eq!(refusal, Refusal::TwoNodeWithDevice);
     assert_eq!(refusal.keys(), ["quorum.two_node", "quorum.device.model"]);
 }
 
 #[test]
 fn wrapping_threshold_is_reported() {
-    let notices = |list: &[u32]| Votequorum::new(n(1), &votes(list), None).unwrap().1;
+    let notices = |list: &[u32]| Votequorum::new(n(1), &votes(list)).unwrap().1;
     assert_eq!(notices(&[255, 254]), []);
     let wraps = Notice::ThresholdWraps {
         expected: 510,
@@ -92,8 +89,6 @@ pub(super) fn options(written: &str) -> Options {
             "auto_tie_breaker" => options.auto_tie_breaker = switch(),
             "auto_tie_breaker_node" => options.auto_tie_breaker_node = Some(value.into()),
             "last_man_standing" => options.last_man_standing = switch(),
-            "allow_downscale" => options.allow_downscale = switch(),
-            "expected_votes_tracking" => options.expected_votes_tracking = switch(),
             "device" => {
                 let votes = (value != "auto").then(number);
                 options.device = Some(DeviceOptions {
@@ -108,7 +103,7 @@ pub(super) fn options(written: &str) -> Options {
 }
 
 fn start(options: &Options) -> String {
-    let notices = match Votequorum::new(n(1), options, None) {
+    let notices = match Votequorum::new(n(1), options) {
         Ok((_, notices)) => notices,
         Err(refusal) => return format!("refused by rule {}", refusal.rule()),
     };
@@ -130,7 +125,6 @@ pub(super) fn flags(bits: u32) -> String {
         (info_flag::WAIT_FOR_ALL, " WaitForAll"),
         (info_flag::LAST_MAN_STANDING, " LastManStanding"),
         (info_flag::AUTO_TIE_BREAKER, " AutoTieBreaker"),
-        (info_flag::ALLOW_DOWNSCALE, " AllowDownscale"),
         (info_flag::DEVICE_REGISTERED, " Qdevice"),
     ]
     .iter()

@@ -25,7 +25,6 @@ fn accident() -> impl Strategy<Value = Op> {
     prop_oneof![
         4 => (node(), partition()).prop_map(|(node, partition)| Op::Up { node, partition }),
         2 => node().prop_map(Op::Down),
-        1 => node().prop_map(Op::Leave),
         4 => (some_nodes(), partition()).prop_map(|(nodes, partition)| Op::Split { nodes, partition }),
         3 => (partition(), partition()).prop_map(|(into, from)| Op::Merge { into, from }),
         1 => (0..30_u64).prop_map(|seconds| Op::Wait(Duration::from_secs(seconds))),
@@ -37,14 +36,12 @@ fn safe_options() -> impl Strategy<Value = Options> {
     (
         vec(0..=3_u32, 1..=NODES as usize),
         0..=2_u8,
-        0..=1_u8,
         prop::option::of(0..=1_u8),
     )
-        .prop_map(|(votes, two_node, tracking, wait)| Options {
+        .prop_map(|(votes, two_node, wait)| Options {
             nodes: (1..).map(NodeId).zip(votes).collect(),
             two_node,
             wait_for_all: wait.filter(|wait| *wait != 0 || two_node == 0).or(Some(1)),
-            expected_votes_tracking: tracking,
             ..Options::default()
         })
         .prop_filter(
@@ -135,7 +132,7 @@ impl Interrupted {
 
     fn restart(&mut self, id: NodeId) {
         self.published.remove(&id);
-        if let Ok((service, _)) = Votequorum::new(id, &self.options, None) {
+        if let Ok((service, _)) = Votequorum::new(id, &self.options) {
             self.nodes.insert(id, service);
         }
     }

@@ -49,8 +49,7 @@ impl Replay {
                 Vec::new()
             }
             "up" => numbers().map(up).collect(),
-            "down" => numbers().map(n).map(Op::Down).collect(),
-            "leave" => numbers().map(n).map(Op::Leave).collect(),
+            "down" | "leave" => numbers().map(n).map(Op::Down).collect(),
             "cut" => vec![Op::Split {
                 nodes: nodes(),
                 partition: 1,

@@ -6,6 +6,7 @@ use ringwright_totem::NodeId;
 use ringwright_totem::quorum::{Notice, Options, Refusal, TwoNode, Votequorum};
 
 use crate::diagnostic::Report;
+use crate::quorum::ALLOW_DOWNSCALE;
 use crate::{Config, Provider, Span};
 
 /// Code of errors that corosync only reports when votequorum starts (exit status 20 instead of 8).
@@ -17,7 +18,14 @@ pub(super) fn check_options(config: &Config, report: &mut Report) {
         return;
     }
     let options = numbered_options(config);
-    match Votequorum::new(NodeId(1), &options, None) {
+    // Our votequorum lacks this option, so the trial below can't find corosync's conflict.
+    let mut unsupported = config.unsupported_quorum_keys();
+    if options.device.is_some() && unsupported.any(|key| key == ALLOW_DOWNSCALE) {
+        let message = "allow_downscale cannot be combined with a quorum device";
+        let found = report.error(QUORUM_CONFLICT, config.span_of(ALLOW_DOWNSCALE), message);
+        found.help("remove `allow_downscale`");
+    }
+    match Votequorum::new(NodeId(1), &options) {
         Err(refusal) => {
             let place = first_span(config, refusal.keys());
             let found = report.error(QUORUM_CONFLICT, place, refusal.to_string());
@@ -53,7 +61,7 @@ pub(crate) fn is_two_node_disabled(config: &Config) -> bool {
         two_node_semantics: TwoNode::Corosync,
         ..numbered_options(config)
     };
-    Votequorum::new(NodeId(1), &options, None)
+    Votequorum::new(NodeId(1), &options)
         .is_ok_and(|(_, notices)| notices.contains(&Notice::TwoNodeOverridden))
 }
 
@@ -83,7 +91,6 @@ fn conflict_help(refusal: Refusal) -> &'static str {
         Refusal::OddTieBreakerWithLastManStanding { .. } => "write `wait_for_all: 1` beside them",
         Refusal::LastManStandingWithDevice => "remove `last_man_standing`",
         Refusal::TieBreakerWithDevice => "remove `auto_tie_breaker`",
-        Refusal::DownscaleWithDevice => "remove `allow_downscale`",
         Refusal::DeviceVotesUnclear { .. } => "remove `quorum_votes` from every node",
         Refusal::DeviceVotesMissing | Refusal::DeviceVotesTooMany { .. } => {
             "remove `expected_votes`: the votes follow from the nodelist and the device"
@@ -100,7 +107,6 @@ fn notice_help(notice: &Notice) -> Option<&'static str> {
         }
         Notice::TwoNodeOverridden => "remove `two_node`",
         Notice::TieBreakerOverridden { .. } => "write `wait_for_all: 1` beside it",
-        Notice::ExpectedVotesTracked { .. } => "remove `expected_votes`",
         _ => return None,
     })
 }

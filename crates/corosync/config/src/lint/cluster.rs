@@ -239,11 +239,10 @@ impl Config {
         self.nodes.iter().map(|node| u64::from(node.votes)).sum()
     }
 
-    /// Returns true if votequorum uses the `expected_votes` of the file. With `expected_votes_tracking` or `allow_downscale`, a value
+    /// Returns true if corosync uses the `expected_votes` of the file. With `expected_votes_tracking` or `allow_downscale`, a value
     /// stored on disk overrides it.
     pub(super) fn reads_expected_votes(&self) -> bool {
-        let options = self.quorum_options();
-        options.expected_votes_tracking == 0 && options.allow_downscale == 0
+        self.unsupported_quorum_keys().next().is_none()
     }
 
     /// Returns the votes of the quorum device.

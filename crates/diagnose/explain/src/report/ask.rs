@@ -51,6 +51,9 @@ pub(super) fn parse_files(
             let why = format!("{name} is rejected: see the errors above");
             return Err(Failure::with_status(CONFIG_REFUSED, why));
         }
+        for notice in file.config.simulation_notices() {
+            anstream::eprintln!("{notice}");
+        }
         let key = cluster.key_file(index).and_then(|key| key.hash);
         files.push(File { name, text, key });
     }

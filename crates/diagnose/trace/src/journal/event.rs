@@ -34,7 +34,6 @@ pub(super) fn output(output: &Output) -> Option<EntryBody> {
             EntryBody::new("store", format!("stores ring sequence {}", stable.ring_seq))
                 .with_detail(Detail::Inputs)
                 .with("ring_seq", stable.ring_seq)
-                .with("expected_votes", stable.expected_votes)
         }
         Output::Resource(output) => resource::output(output),
         Output::Ping(node) => EntryBody::new("ping", format!("pings the host of node {node}"))

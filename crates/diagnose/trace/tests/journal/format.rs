@@ -115,9 +115,9 @@ fn any_record() -> impl Strategy<Value = Record> {
         1 => Just(Record::Host(HostEvent::AddressGone)),
         1 => ".*".prop_map(Record::End),
         1 => prop::collection::vec(any::<u8>(), 0..99).prop_map(Record::Snapshot),
-        1 => (any::<u64>(), any::<u64>(), any::<Option<u32>>(), 1_u32..9).prop_map(|(seed, ring_seq, expected_votes, nodes)| {
+        1 => (any::<u64>(), any::<u64>(), 1_u32..9).prop_map(|(seed, ring_seq, nodes)| {
             let config = Config::new(1, 1..=nodes);
-            let stable = Stable { ring_seq, expected_votes };
+            let stable = Stable { ring_seq };
             Record::Start(Box::new(Start { config, stable, seed }))
         }),
     ]

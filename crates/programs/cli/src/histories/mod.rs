@@ -158,8 +158,7 @@ fn describe_step(number: usize, step: &Step, cluster: &QuorumCluster) -> Vec<Str
 fn describe_op(op: &Op) -> String {
     match op {
         Op::Up { node, partition } => format!("node {node} boots into partition {partition}"),
-        Op::Down(node) => format!("node {node} crashes"),
-        Op::Leave(node) => format!("node {node} leaves"),
+        Op::Down(node) => format!("node {node} stops"),
         Op::Split { nodes, partition } => format!("nodes {nodes:?} become partition {partition}"),
         Op::Merge { into, from } => format!("partition {from} merges into {into}"),
         Op::Wait(time) => format!("{} ms pass", time.as_millis()),

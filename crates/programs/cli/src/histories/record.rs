@@ -59,12 +59,6 @@ struct RawConfig {
     last_man_standing: u8,
     /// `last_man_standing_window`, in milliseconds.
     last_man_standing_window: Option<u32>,
-    /// `allow_downscale`; 0 for off.
-    #[serde(default)]
-    allow_downscale: u8,
-    /// `expected_votes_tracking`; 0 for off.
-    #[serde(default)]
-    expected_votes_tracking: u8,
     /// The section `device`, if there is a quorum device.
     device: Option<RawDevice>,
 }
@@ -110,13 +104,9 @@ enum RawOp {
         /// The number of the network partition in which it starts.
         partition: u32,
     },
-    /// A node crashes.
+    /// A node crashes or leaves cleanly; votequorum counts both alike.
+    #[serde(alias = "leave")]
     Down {
-        /// The node's id.
-        node: u32,
-    },
-    /// A node leaves cleanly.
-    Leave {
         /// The node's id.
         node: u32,
     },
@@ -206,7 +196,7 @@ struct RawView {
     partition: u32,
     /// Not 0 while the node waits for all nodes because of `wait_for_all`.
     wfa_status: Option<u32>,
-    /// corosync's `ev_barrier`: the expected votes below which `allow_downscale` doesn't go.
+    /// corosync's `ev_barrier`: the expected votes that were last configured or set.
     ev_barrier: Option<u32>,
     /// The quorum notifications that a client got during the step: whether quorate, and the members.
     callbacks: Vec<(BoolOrNumber, Vec<u32>)>,
@@ -290,8 +280,6 @@ impl From<RawConfig> for Options {
             auto_tie_breaker_node: raw.auto_tie_breaker_node,
             last_man_standing: raw.last_man_standing,
             last_man_standing_window: raw.last_man_standing_window,
-            allow_downscale: raw.allow_downscale,
-            expected_votes_tracking: raw.expected_votes_tracking,
             device: raw.device.map(|device| DeviceOptions {
                 votes: device.votes,
                 timeout: device.timeout,
@@ -309,7 +297,6 @@ impl From<RawOp> for Op {
                 partition,
             },
             RawOp::Down { node } => Self::Down(NodeId(node)),
-            RawOp::Leave { node } => Self::Leave(NodeId(node)),
             RawOp::Split { nodes, partition } => Self::Split {
                 nodes: ids(nodes),
                 partition,

@@ -73,7 +73,6 @@ fn votes(info: &Info) -> Votes {
         (info_flag::WAIT_FOR_ALL, "WaitForAll"),
         (info_flag::LAST_MAN_STANDING, "LastManStanding"),
         (info_flag::AUTO_TIE_BREAKER, "AutoTieBreaker"),
-        (info_flag::ALLOW_DOWNSCALE, "AllowDownscale"),
         (info_flag::DEVICE_REGISTERED, "Qdevice"),
     ];
     let has = |flag| info.flags & flag != 0;

@@ -87,6 +87,9 @@ impl ConfFile {
     ) -> Result<Self, Failure> {
         let shown = name.clone().unwrap_or_default();
         let parsed = ringwright_config::parse(&shown, text.as_str());
+        for notice in parsed.config.simulation_notices() {
+            anstream::eprintln!("{notice}");
+        }
         let mut file = Self {
             name,
             config: parsed.config.clone(),

@@ -22,7 +22,7 @@ pub enum Order {
     Descending,
 }
 
-/// Running nodes in their partitions. As in corosync 3.1.7, expected votes tracking is lost on restart.
+/// Running nodes in their partitions.
 #[derive(Clone, Debug)]
 pub struct QuorumCluster {
     /// The quorum options of all nodes.
@@ -81,11 +81,6 @@ impl QuorumCluster {
         match op {
             Op::Up { node, partition } => self.up(*node, *partition),
             Op::Down(node) => self.down(*node),
-            Op::Leave(node) => {
-                self.on_each(&[*node], |host| host.service.leave());
-                self.settle();
-                self.down(*node);
-            }
             Op::Split { nodes, partition } => self.move_nodes(nodes, *partition),
             Op::Merge { into, from } => {
                 let nodes = self.in_partition(Some(*from));
@@ -150,7 +145,7 @@ impl QuorumCluster {
     }
 
     fn up(&mut self, node: NodeId, partition: u32) {
-        let Ok((service, _)) = Votequorum::new(node, &self.options, None) else {
+        let Ok((service, _)) = Votequorum::new(node, &self.options) else {
             return;
         };
         let host = QuorumNode {
@@ -372,10 +367,7 @@ impl QuorumNode {
                     self.callbacks.push((quorate, members.clone()));
                     self.members = members;
                 }
-                Output::ExpectedVotes(_)
-                | Output::StoreTracking(_)
-                | Output::DeviceRegistered(_)
-                | Output::Notice(_) => {}
+                Output::ExpectedVotes(_) | Output::DeviceRegistered(_) | Output::Notice(_) => {}
             }
         }
         messages

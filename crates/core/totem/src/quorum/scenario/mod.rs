@@ -53,10 +53,8 @@ pub enum Op {
         /// The partition that it boots into.
         partition: u32,
     },
-    /// A node crashes.
+    /// A node crashes or exits cleanly; votequorum counts both alike.
     Down(NodeId),
-    /// A node exits cleanly.
-    Leave(NodeId),
     /// These nodes split off into another partition.
     Split {
         /// The nodes.
@@ -169,7 +167,7 @@ impl Scenario {
 
     fn start_mismatch(&self) -> Option<Mismatch> {
         let (me, _) = self.options.nodes.first()?;
-        let got = Votequorum::new(*me, &self.options, None).err();
+        let got = Votequorum::new(*me, &self.options).err();
         let rule = got.map(|refusal| refusal.rule());
         (rule != self.startup_error_rule).then(|| Mismatch {
             step: 0,

@@ -32,7 +32,7 @@ pub struct View {
     pub partition: u32,
     /// True while waiting for all nodes; `None` if it never has.
     pub wfa_status: Option<bool>,
-    /// The lower limit for `allow_downscale`.
+    /// The expected votes that were last configured or set.
     pub ev_barrier: Option<u32>,
     /// Each quorum state and ring reported to the quorum service in this step.
     pub callbacks: Vec<(bool, Vec<NodeId>)>,
