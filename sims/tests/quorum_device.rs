@@ -1,4 +1,4 @@
-//! Clusters with a quorum device: which side of a cut has quorum.
+//! Clusters with a quorum device: which side of a cut has quorum, and for how long two sides have it when the vote moves.
 //!
 //! Expected results were observed with corosync 3.1.7, corosync-qdevice and corosync-qnetd 3.0.3, in network namespaces with the same
 //! cuts.
@@ -6,10 +6,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ringwright_sims::check::one_side;
+use ringwright_sims::script::{QdeviceChange, ScriptCommand, Store};
 use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, World as _};
 use ringwright_stack::NodeId;
 
-fn start(nodes: u32, algorithm: &str) -> ScriptedCluster {
+/// Returns the settings of a cluster with these further lines in the sections `device` and `net`.
+fn settings(nodes: u32, algorithm: &str, [device, net]: [&str; 2], seed: u64) -> Settings {
     let node = |n| format!("  node {{\n    ring0_addr: 10.0.0.{n}\n    nodeid: {n}\n  }}\n");
     let listed: String = (1..=nodes).map(node).collect();
     let votes = if algorithm == "ffsplit" {
@@ -19,10 +22,18 @@ fn start(nodes: u32, algorithm: &str) -> ScriptedCluster {
     };
     let conf = format!(
         "totem {{\n  version: 2\n  transport: udpu\n}}\nnodelist {{\n{listed}}}\nquorum {{\n  provider: corosync_votequorum\n  \
-         device {{\n    model: net\n    {votes}\n    net {{\n      host: 10.9.9.9\n      algorithm: {algorithm}\n    }}\n  }}\n}}\n"
+         device {{\n    model: net\n    {votes}\n{device}    net {{\n{net}      host: 10.9.9.9\n      algorithm: {algorithm}\n    }}\n  }}\n}}\n"
     );
     let setup = Setup::from_conf(&conf, Implementation::Corosync3_1_7, &BTreeMap::new());
-    let mut c = ScriptedCluster::started(Settings::from_setup(setup.expect("a cluster"), 7));
+    Settings::from_setup(setup.expect("a cluster"), seed)
+}
+
+fn start(nodes: u32, algorithm: &str) -> ScriptedCluster {
+    run(settings(nodes, algorithm, ["", ""], 7))
+}
+
+fn run(settings: Settings) -> ScriptedCluster {
+    let mut c = ScriptedCluster::started(settings);
     c.pass(Duration::from_secs(15));
     c
 }
@@ -82,5 +93,142 @@ fn only_lms_keeps_the_last_node_quorate() {
             };
             assert_eq!(quorate(&c, 4), expected, "{algorithm} without {node}");
         }
+    }
+}
+
+const SECOND: Duration = Duration::from_secs(1);
+/// Device timeouts with a heartbeat of 1.6 s.
+const SHORT: &str = "timeout: 2000\nsync_timeout: 6000\n";
+
+/// Returns two nodes that have been split for a while. Node 1 has the vote.
+fn split(algorithm: &str, device: &str) -> ScriptedCluster {
+    let mut c = run(settings(2, algorithm, [device, ""], 7));
+    c.isolate(&[1]).pass(20 * SECOND);
+    assert_eq!(quorate(&c, 2), [1]);
+    c
+}
+
+/// Runs for 30 s, and returns the seconds in which exactly these of two nodes have quorum.
+fn seconds_with(c: &mut ScriptedCluster, nodes: &[u32]) -> f64 {
+    let looks = (0..600).filter(|_| quorate(c.pass(SECOND / 20), 2) == nodes);
+    f64::from(u32::try_from(looks.count()).unwrap()) / 20.0
+}
+
+#[test]
+fn a_silent_link_leaves_both_sides_quorate_for_half_a_heartbeat() {
+    for (device, expected) in [("", 4.0), (SHORT, 0.8), ("timeout: 500\n", 0.5)] {
+        let mut c = split("ffsplit", device);
+        let both = seconds_with(c.qdevice(1, QdeviceChange::Cut), &[1, 2]);
+        assert!((both - expected).abs() < 0.11, "{device}: {both}");
+        assert_eq!(quorate(&c, 2), [2]);
+        // The tie breaker doesn't take the vote back.
+        c.qdevice(1, QdeviceChange::Mend).pass(20 * SECOND);
+        assert_eq!(quorate(&c, 2), [2]);
+    }
+}
+
+#[test]
+fn the_vote_of_a_killed_device_counts_until_its_timeout() {
+    for (device, timeout) in [("", 10.0), (SHORT, 2.0)] {
+        let mut c = split("ffsplit", device);
+        let both = seconds_with(c.qdevice(1, QdeviceChange::Kill), &[1, 2]);
+        assert!((timeout / 2.0..=timeout).contains(&both), "{both}");
+        c.qdevice(1, QdeviceChange::Start).pass(SECOND).crash(2);
+        assert!(c.pass(SECOND / 10).is_quorate(1));
+    }
+}
+
+#[test]
+fn a_resumed_device_casts_its_old_vote_for_a_heartbeat() {
+    let mut c = split("ffsplit", SHORT);
+    c.qdevice(1, QdeviceChange::Pause)
+        .qdevice(1, QdeviceChange::Cut);
+    assert_eq!(quorate(c.pass(10 * SECOND), 2), [2]);
+    let both = seconds_with(c.qdevice(1, QdeviceChange::Resume), &[1, 2]);
+    assert!((1.5..1.7).contains(&both), "{both}");
+}
+
+#[test]
+fn a_restarted_server_votes_for_the_first_client() {
+    let mut c = split("ffsplit", "");
+    let none = seconds_with(c.qnetd(false).qnetd(true), &[]);
+    assert!(none > 0.0 && none <= 4.5, "{none}");
+    // Node 1 doesn't learn of this restart, and keeps its vote for up to two heartbeats.
+    let mut c = split("ffsplit", "");
+    c.qdevice(1, QdeviceChange::Cut).qnetd(false).qnetd(true);
+    let both = seconds_with(&mut c, &[1, 2]);
+    assert!(both > 4.0 && both <= 16.0, "{both}");
+    let mut c = start(2, "ffsplit");
+    assert!(seconds_with(c.qnetd(false).qnetd(true), &[1, 2]) >= 30.0);
+}
+
+#[test]
+fn a_survivor_and_a_rebooted_node_wait_until_the_server_drops_the_silent_client() {
+    // The last heartbeat was soon after 8.2 s, and the server drops node 1 12 s later. The ring of
+    // node 2 has formed by then.
+    for reboots in [false, true] {
+        let mut c = ScriptedCluster::started(settings(2, "ffsplit", ["", ""], 7));
+        c.pass(9 * SECOND).isolate(&[1]);
+        c.apply(&ScriptCommand::Stall(NodeId(1))).crash(1);
+        if reboots {
+            c.start(1, Store::Kept);
+        }
+        let took = c.until_ring_of(&[2]).as_secs_f64();
+        assert!((11.2..12.0).contains(&took), "{took}");
+        assert_eq!(quorate(c.pass(10 * SECOND), 2), [2]);
+        assert_eq!(c.crash(2).pass(SECOND).is_quorate(1), reboots);
+    }
+}
+
+#[test]
+fn the_tie_breaker_chooses_among_equal_sides() {
+    for algorithm in ["ffsplit", "lms"] {
+        for net in ["tie_breaker: highest\n", "tie_breaker: 2\n"] {
+            let mut c = run(settings(2, algorithm, ["", net], 7));
+            c.isolate(&[1]).pass(20 * SECOND);
+            assert_eq!(quorate(&c, 2), [2], "{algorithm} {net}");
+        }
+    }
+}
+
+#[test]
+fn lms_does_not_move_the_vote_of_a_lost_client() {
+    let mut c = split("lms", "");
+    c.qdevice(1, QdeviceChange::Cut).pass(60 * SECOND);
+    assert_eq!(quorate(&c, 2), [0; 0]);
+    c.qdevice(2, QdeviceChange::Kill)
+        .qdevice(2, QdeviceChange::Start);
+    assert_eq!(quorate(c.pass(SECOND), 2), [2]);
+}
+
+/// Source: `findings/qnetd-lms-two-quorate-sides.sh`.
+#[test]
+fn lms_leaves_two_sides_quorate_for_good() {
+    let mut three = start(3, "lms");
+    three.isolate(&[1]).isolate(&[2]).pass(20 * SECOND);
+    three.heal().isolate(&[1]);
+    let mut two = run(settings(2, "lms", [SHORT, ""], 7));
+    two.isolate(&[1]).pause(1, 20 * SECOND);
+    for (mut c, all) in [(three, &[1, 2, 3][..]), (two, &[1, 2])] {
+        assert_eq!(quorate(c.pass(60 * SECOND), 3), all);
+        assert_eq!(c.verdict().unwrap_err().property, "one_side");
+    }
+}
+
+#[test]
+fn the_checker_allows_two_sides_no_longer_than_the_timeout_explains() {
+    let slow = "timeout: 60000\n";
+    for change in [QdeviceChange::Kill, QdeviceChange::Cut] {
+        let mut c = run(settings(2, "ffsplit", [slow, ""], 7));
+        c.isolate(&[1]).pass(20 * SECOND);
+        c.qdevice(1, change).pass(120 * SECOND);
+        let check = |seconds: u32| {
+            let device = format!("timeout: {}\n", seconds * 1000);
+            one_side::check(
+                c.world().history(),
+                &settings(2, "ffsplit", [&device, ""], 7),
+            )
+        };
+        assert!(check(60).is_ok() && check(20).is_err(), "{change:?}");
     }
 }

@@ -287,6 +287,8 @@ impl World for Turmoil {
             ScriptCommand::Link { .. }
             | ScriptCommand::DropNext { .. }
             | ScriptCommand::Twin { .. }
+            | ScriptCommand::Qdevice { .. }
+            | ScriptCommand::Qnetd { .. }
             | ScriptCommand::Forget(_) => {}
         }
     }

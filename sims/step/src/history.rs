@@ -151,6 +151,8 @@ pub struct History {
     pub applied: Vec<AppliedCommand>,
     /// The hash of all records, of every datagram, and of every stored ring sequence.
     pub digest: Digest,
+    /// The time up to which the engine `Step` has run.
+    pub(crate) until: Instant,
     /// The idle time that the engine has skipped instead of simulating it. It is added to the time of each new record.
     pub(crate) skipped: Duration,
     /// For each node, the times at which it restarted after losing its stored ring sequence.

@@ -12,6 +12,7 @@ pub mod check;
 mod cluster;
 pub mod convergence;
 pub mod coordination;
+mod device;
 mod digest;
 pub mod fuzz;
 pub mod history;

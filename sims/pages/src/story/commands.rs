@@ -4,7 +4,7 @@
 
 use ringwright_stack::NodeId;
 use ringwright_step::Timeline;
-use ringwright_step::script::{Link, ScriptCommand, Store, text};
+use ringwright_step::script::{Link, QdeviceChange, ScriptCommand, Store, text};
 use ringwright_step::timeline::Fault;
 
 use super::period::{list, name};
@@ -105,6 +105,11 @@ fn describe_command(timeline: &Timeline, command: &ScriptCommand) -> String {
         ScriptCommand::Reload(node) => {
             format!("all members of {}'s ring reload their files", one(node))
         }
+        ScriptCommand::Qdevice { node, change } => {
+            format!("{}'s corosync-qdevice {}", one(node), qdevice(*change))
+        }
+        ScriptCommand::Qnetd { runs: true } => "corosync-qnetd is started".into(),
+        ScriptCommand::Qnetd { runs: false } => "corosync-qnetd is killed".into(),
         ScriptCommand::Inject { to, bytes } => {
             format!("{} foreign bytes reach {}", bytes.len(), one(to))
         }
@@ -123,6 +128,18 @@ fn describe_command(timeline: &Timeline, command: &ScriptCommand) -> String {
             "process {pid} of {} sends {len} bytes to {group}",
             one(node)
         ),
+    }
+}
+
+/// Describes what happens to a `corosync-qdevice`.
+fn qdevice(change: QdeviceChange) -> &'static str {
+    match change {
+        QdeviceChange::Cut => "is cut off from its server",
+        QdeviceChange::Mend => "reaches its server again",
+        QdeviceChange::Kill => "is killed",
+        QdeviceChange::Start => "is started",
+        QdeviceChange::Pause => "is paused",
+        QdeviceChange::Resume => "resumes",
     }
 }
 

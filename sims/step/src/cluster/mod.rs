@@ -16,7 +16,7 @@ use ringwright_totem::wire::Kind;
 use crate::check::{self, Violation};
 use crate::history::{Incarnation, MessageId, RecordKind};
 use crate::narrate::{Detail, story};
-use crate::script::{Link, Script, ScriptCommand, Store};
+use crate::script::{Link, QdeviceChange, Script, ScriptCommand, Store};
 use crate::settings::Settings;
 use crate::step::Step;
 use crate::world::World;
@@ -205,6 +205,17 @@ impl<W: World> ScriptedCluster<W> {
     /// Makes the network perfect again.
     pub fn heal(&mut self) -> &mut Self {
         self.apply(&ScriptCommand::Heal)
+    }
+
+    /// Changes a machine's `corosync-qdevice`, or its link to the server.
+    pub fn qdevice(&mut self, node: u32, change: QdeviceChange) -> &mut Self {
+        let node = NodeId(node);
+        self.apply(&ScriptCommand::Qdevice { node, change })
+    }
+
+    /// Starts the quorum device's server if `runs`, and otherwise kills it.
+    pub fn qnetd(&mut self, runs: bool) -> &mut Self {
+        self.apply(&ScriptCommand::Qnetd { runs })
     }
 
     /// Drops the next `count` datagrams of a kind sent to a node.

@@ -246,6 +246,11 @@ impl Network {
         self.endpoint(node).waiting.get_or_insert_default();
     }
 
+    /// Returns true while a machine is [stalled](Self::stall).
+    pub(crate) fn is_stalled(&self, node: NodeId) -> bool {
+        self.endpoints[&node].waiting.is_some()
+    }
+
     /// Ends a [stall](Self::stall), and returns the packets that have waited.
     pub fn resume(&mut self, node: NodeId) -> Vec<PacketInFlight> {
         self.endpoint(node).waiting.take().unwrap_or_default()

@@ -38,7 +38,7 @@ const fn command(
 }
 
 /// All commands. NODE is a number, NODES are numbers separated by commas, TIME is a duration such as `10s`, `250ms` or `50us`.
-pub const COMMANDS: [CommandSyntax; 28] = [
+pub const COMMANDS: [CommandSyntax; 30] = [
     command(
         "start NODE [kept|lost]",
         "the daemon starts, with its stored ring sequence or without",
@@ -153,6 +153,16 @@ pub const COMMANDS: [CommandSyntax; 28] = [
         "reload NODE",
         "all members of the node's ring reload their corosync.conf",
         "10s reload 1",
+    ),
+    command(
+        "qdevice NODE cut|mend|kill|start|pause|resume",
+        "the machine's link to the quorum device's server is cut or mended, or its corosync-qdevice is killed, started, paused or resumed",
+        "10s qdevice 1 cut",
+    ),
+    command(
+        "qnetd kill|start",
+        "the quorum device's server is killed, or started",
+        "10s qnetd kill",
     ),
     command(
         "inject NODE HEX",

@@ -28,6 +28,35 @@ pub enum Store {
     Lost,
 }
 
+/// A change to a machine's `corosync-qdevice`, or to its link to `corosync-qnetd`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum QdeviceChange {
+    /// Nothing passes between the machine and the server any more, and neither is told. The ring's links aren't affected.
+    Cut,
+    /// Ends the cut.
+    Mend,
+    /// Kills the process, which closes its connection but stays registered.
+    Kill,
+    /// Starts the process, unless it runs or its daemon doesn't. It also starts with its daemon.
+    Start,
+    /// Pauses the process, as SIGSTOP does.
+    Pause,
+    /// Resumes the process.
+    Resume,
+}
+
+impl QdeviceChange {
+    /// All changes, each with its word in a script.
+    pub const WORDS: [(&str, Self); 6] = [
+        ("cut", Self::Cut),
+        ("mend", Self::Mend),
+        ("kill", Self::Kill),
+        ("start", Self::Start),
+        ("pause", Self::Pause),
+        ("resume", Self::Resume),
+    ];
+}
+
 /// An action applied to the cluster at some time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ScriptCommand {
@@ -75,7 +104,7 @@ pub enum ScriptCommand {
         /// The new link properties.
         link: Link,
     },
-    /// Makes all links perfect again, and cancels pending `When`, `DropNext` and `CrashAtStore` commands.
+    /// Makes all links perfect again, also those to the quorum device's server, and cancels pending `When`, `DropNext` and `CrashAtStore` commands.
     Heal,
     /// Drops the next `count` datagrams of this kind sent to a node.
     DropNext {
@@ -132,6 +161,18 @@ pub enum ScriptCommand {
     },
     /// Makes all members of a node's ring reload their files, as after `corosync-cfgtool -R` there.
     Reload(NodeId),
+    /// Changes a machine's part of the quorum device, if the cluster has one.
+    Qdevice {
+        /// The machine.
+        node: NodeId,
+        /// The change.
+        change: QdeviceChange,
+    },
+    /// Kills or starts the quorum device's server, which remembers nothing.
+    Qnetd {
+        /// True to start the server, false to kill it.
+        runs: bool,
+    },
     /// Delivers a datagram that no node sent.
     Inject {
         /// The receiver.
@@ -190,6 +231,7 @@ impl ScriptCommand {
             | Self::Install { node, .. }
             | Self::Key { node, .. }
             | Self::File { node, .. }
+            | Self::Qdevice { node, .. }
             | Self::Join { node, .. }
             | Self::Quit { node, .. }
             | Self::Send { node, .. }
@@ -205,7 +247,7 @@ impl ScriptCommand {
             | Self::Up(node) => Some(node),
             Self::DropNext { to, .. } | Self::Inject { to, .. } => Some(to),
             Self::Twin { of, .. } => Some(of),
-            Self::Link { .. } | Self::Heal | Self::Forget(_) => None,
+            Self::Link { .. } | Self::Heal | Self::Forget(_) | Self::Qnetd { .. } => None,
         }
     }
 

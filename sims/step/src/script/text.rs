@@ -24,7 +24,7 @@ use ringwright_stack::ring::PhaseName;
 use ringwright_totem::wire::Kind;
 
 use super::words::{Expected, Nodes, Time, Words, hex, instant, permille, time, unhex};
-use super::{COMMANDS, CommandSyntax, End, Link, Script, ScriptCommand, Store};
+use super::{COMMANDS, CommandSyntax, End, Link, QdeviceChange, Script, ScriptCommand, Store};
 
 /// A syntax error in a script.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -190,7 +190,7 @@ fn arguments(name: &str, words: &mut Words<'_>) -> Result<Vec<ScriptCommand>, Un
     Ok(vec![one])
 }
 
-/// Parses the commands that change a machine's disk, software or files. Any other name is passed on to [`parse_process_command`].
+/// Parses the commands that change a machine's disk, software, files or quorum device. Any other name is passed on to [`parse_process_command`].
 fn parse_machine_command(name: &str, words: &mut Words<'_>) -> Result<ScriptCommand, Expected> {
     Ok(match name {
         "disk" => ScriptCommand::Disk {
@@ -209,6 +209,17 @@ fn parse_machine_command(name: &str, words: &mut Words<'_>) -> Result<ScriptComm
         "file" => ScriptCommand::File {
             node: words.node()?,
             name: name_of("a file's name", words)?,
+        },
+        "qdevice" => ScriptCommand::Qdevice {
+            node: words.node()?,
+            change: words.read("cut, mend, kill, start, pause or resume", |word| {
+                one_of(word, QdeviceChange::WORDS)
+            })?,
+        },
+        "qnetd" => ScriptCommand::Qnetd {
+            runs: words.read("kill or start", |word| {
+                one_of(word, [("kill", false), ("start", true)])
+            })?,
         },
         "inject" => ScriptCommand::Inject {
             to: words.node()?,
@@ -428,6 +439,10 @@ impl fmt::Display for ScriptCommand {
             } => write!(f, "install {node} {}", implementation.name()),
             Self::Key { node, key } => write!(f, "key {node} {key}"),
             Self::File { node, name } => write!(f, "file {node} {name}"),
+            Self::Qdevice { node, change } => {
+                write!(f, "qdevice {node} {}", format!("{change:?}").to_lowercase())
+            }
+            Self::Qnetd { runs } => write!(f, "qnetd {}", if *runs { "start" } else { "kill" }),
             Self::Inject { to, bytes } => write!(f, "inject {to} {}", hex(bytes)),
             Self::Join { node, pid, group } => write!(f, "join {node}:{pid} {group}"),
             Self::Quit { node, pid, group } => write!(f, "quit {node}:{pid} {group}"),
@@ -453,7 +468,8 @@ mod tests {
             4s link 1,2 > 3 cut loss=1 duplicate=2 reorder=3 delay=4us jitter=5ms late=6ms len=600 only=1\n4s heal\n5s lose 2 mcast to 1\n\
             6s down 1\n6s flush 1\n6s up 1\n7s twin 1 on\n7s twin 1 off\n7s forget 2,3\n8s key 1 2\n8s file 1 other.conf\n8s reload 1\n\
             9s inject 1 00ff\n9s join 1:1 red\n9s send 1:1 red 200\n9s quit 1:1 red\n\
-            10s link 1 > 2 rate=2000 ping-loss=900 queue=20ms late-len=400 shared=sender\n10s stall 1\n10s disk 1 2s\n10s install 1 corosync-3.1.7\n";
+            10s link 1 > 2 rate=2000 ping-loss=900 queue=20ms late-len=400 shared=sender\n10s stall 1\n10s disk 1 2s\n10s install 1 corosync-3.1.7\n\
+            11s qdevice 1 cut\n11s qdevice 2 pause\n11s qnetd kill\n12s qnetd start\n";
         let script = parse(text).expect("a script");
         assert_eq!(print(&script), text);
         assert_eq!(parse(&one_line(&script)).as_ref(), Ok(&script));

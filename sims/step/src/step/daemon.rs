@@ -13,7 +13,7 @@ use super::links::Links;
 use crate::history::RecordKind;
 use crate::host::{Bound, Exit};
 use crate::implementation::{Implementation, InterfacePoll, PollOutcome};
-use crate::script::Store;
+use crate::script::{QdeviceChange, Store};
 use crate::settings;
 use crate::start::{Boot, Start};
 
@@ -107,6 +107,7 @@ impl Step {
             links,
         };
         self.host(id).daemon = Daemon::Runs(Box::new(running));
+        self.change_qdevice(id, QdeviceChange::Start);
         self.carry_out(id);
     }
 
@@ -123,6 +124,11 @@ impl Step {
         let is_orderly = matches!(how, RecordKind::Left);
         self.record_event(id, how);
         self.host(id).end();
+        // A machine that stands still can't close a connection.
+        if self.network.is_stalled(id) {
+            self.switch_off_qdevice(id);
+        }
+        self.change_qdevice(id, QdeviceChange::Kill);
         self.resources.executor(id).end(is_orderly);
         self.network.set_sockets(id, None);
         self.network.resume(id);

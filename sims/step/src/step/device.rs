@@ -1,226 +1,281 @@
-//! Quorum devices: `corosync-qdevice` on each host, and the `corosync-qnetd` that gives its vote to one side of a cut.
+//! Runs the [model of a quorum device](crate::device) on the `Step` engine: its processes, their links, and their calls to the nodes.
 //!
-//! The server is on a separate network: only a host without a usable interface can't reach it. Its decisions are those observed
-//! with corosync 3.1.7 and corosync-qdevice 3.0.3; see the tests.
+//! `corosync-qdevice` starts and ends with its daemon. It stands still while it is paused itself, while its machine is stalled, and while
+//! it waits for a paused daemon to answer a poll.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use ringwright_map::VecMap;
-use ringwright_stack::quorum::CallError;
-use ringwright_stack::ring::PhaseName;
-use ringwright_stack::{
-    DeviceCall, DeviceName, Input, Instant, NodeId, QuorumCall, Rejected, RingId,
-};
+use ringwright_stack::{DeviceCall, DeviceName, Event, Input, Instant, NodeId, QuorumCall};
 
 use super::Step;
-use crate::setup::Setup;
+use crate::device::{Client, Options, Reply, Request, Ring, Server, Wire};
+use crate::script::QdeviceChange;
+use crate::setup::{Machine, Setup};
 
-/// The interval of the device's polls: half of `quorum.device.timeout`, 10 s by default.
-const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// The time from a new ring to the server's answer, and between two attempts of a device.
-const ANSWER_DELAY: Duration = Duration::from_millis(50);
-/// The time after which the server disconnects a silent host.
-const CLIENT_TIMEOUT: Duration = Duration::from_secs(12);
+/// The time that a message or a notification takes.
+const LATENCY: Duration = Duration::from_micros(500);
+/// The time from the start of a daemon, or from a command, until `corosync-qdevice` registers. It is an assumption.
+const START_DELAY: Duration = Duration::from_millis(200);
 
-/// The model of `corosync-qnetd`, which serves all hosts.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Server {
-    /// How the server decides which side gets its vote.
-    algorithm: Algorithm,
-    /// Which side wins among equals.
-    tie_breaker: TieBreaker,
-    /// The latest report of each connected host.
-    clients: VecMap<NodeId, Client>,
+/// The server, and each machine's part of the quorum device.
+#[derive(Debug)]
+pub(super) struct Devices {
+    /// `corosync-qnetd`; `None` after it was killed.
+    server: Option<Server>,
+    /// Each machine's `corosync-qdevice` with its link.
+    hosts: VecMap<NodeId, Qdevice>,
+    /// The time at which something may be due.
+    pub(super) next: Option<Instant>,
 }
 
-/// `quorum.device.net.algorithm`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Algorithm {
-    /// `ffsplit`: the largest side wins, but only if it has at least half of all nodes.
-    HalfSplit,
-    /// Last man standing: the largest side wins, even if it is a single node.
-    LastMan,
+/// A machine's `corosync-qdevice`, and its link to the server.
+#[derive(Debug, Default)]
+struct Qdevice {
+    /// The state of the process.
+    process: Process,
+    /// True between SIGSTOP and SIGCONT.
+    is_paused: bool,
+    /// True while nothing passes between the machine and the server.
+    is_cut: bool,
+    /// The messages on their way.
+    wire: Wire,
+    /// The node's last ring.
+    ring: Option<Ring>,
+    /// The node's events that the process hasn't read yet.
+    events: VecDeque<Event>,
 }
 
-/// `quorum.device.net.tie_breaker`: the node whose side wins among equals.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum TieBreaker {
-    /// The connected node with the lowest id.
-    Lowest,
-    /// The connected node with the highest id.
-    Highest,
-    /// This node.
-    Node(NodeId),
+/// The state of a `corosync-qdevice`.
+#[derive(Debug, Default)]
+enum Process {
+    /// The process isn't running.
+    #[default]
+    Off,
+    /// The process registers with its node at this time.
+    Starts(Instant),
+    /// The process waits for the answer to its registration.
+    Registers,
+    /// The process is registered.
+    Runs(Box<Client>),
 }
 
-/// A host's last message to the server.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Client {
-    /// The id of the host's ring.
-    ring: RingId,
-    /// The members of that ring.
-    members: Vec<NodeId>,
-    /// The time at which the message arrived.
-    heard: Instant,
-}
-
-impl Server {
-    /// Returns the server named in the first file with a device.
+impl Devices {
+    /// Returns `None` if no machine's file has a device.
     pub(super) fn from_setup(setup: &Setup) -> Option<Self> {
-        let config = setup
-            .machines
-            .values()
-            .find(|it| it.has_quorum_device())?
-            .config();
-        let text = |key: &str| format!("quorum.device.{key}");
-        let algorithm = match config.cmap.text(&text("net.algorithm")) {
-            Some("lms" | "2nodelms") => Algorithm::LastMan,
-            _ => Algorithm::HalfSplit,
-        };
-        let tie_breaker = match config.cmap.text(&text("net.tie_breaker")) {
-            Some("highest") => TieBreaker::Highest,
-            Some(id) if id != "lowest" => TieBreaker::Node(NodeId(id.parse().ok()?)),
-            _ => TieBreaker::Lowest,
-        };
-        Some(Self {
-            algorithm,
-            tie_breaker,
-            clients: VecMap::new(),
+        let ids = setup.machines.keys();
+        let mut machines = setup.machines.values();
+        machines.any(Machine::has_quorum_device).then(|| Self {
+            server: Some(Server::default()),
+            hosts: ids.map(|id| (*id, Qdevice::default())).collect(),
+            next: None,
         })
     }
 
-    /// Records a host's ring. Returns true if it has changed.
-    fn on_client(&mut self, node: NodeId, client: Client) -> bool {
-        let ring = client.ring;
-        let before = self.clients.insert(node, client);
-        before.is_none_or(|before| before.ring != ring)
-    }
-
-    fn disconnect_silent(&mut self, now: Instant) {
-        let is_heard = |client: &Client| now.since(client.heard) < CLIENT_TIMEOUT;
-        self.clients.retain(|_, client| is_heard(client));
-    }
-
-    /// Returns whether a host's side has the vote; `None` while hosts on one side report different rings.
-    fn vote(&self, node: NodeId, nodes: usize) -> Option<bool> {
-        let own = self.clients.get(&node)?;
-        let is_settled = |client: &Client| {
-            let mut others = client.members.iter().filter_map(|id| self.clients.get(id));
-            others.all(|other| other.ring == client.ring)
-        };
-        if !self.clients.values().all(is_settled) {
-            return None;
-        }
-        let best = self
-            .clients
-            .values()
-            .max_by_key(|client| self.rank(client))?;
-        let is_enough = match self.algorithm {
-            Algorithm::HalfSplit => 2 * best.members.len() >= nodes,
-            Algorithm::LastMan => true,
-        };
-        Some(is_enough && best.ring == own.ring)
-    }
-
-    /// Ranks a side by its number of members, then by the number of them that are connected to the server, then by the tie breaker.
-    fn rank(&self, side: &Client) -> (usize, usize, bool) {
-        let heard = side
-            .members
-            .iter()
-            .filter(|id| self.clients.contains_key(id));
-        let breaker = match self.tie_breaker {
-            TieBreaker::Lowest => self.clients.keys().next().copied(),
-            TieBreaker::Highest => self.clients.keys().next_back().copied(),
-            TieBreaker::Node(node) => Some(node),
-        };
-        let breaks = breaker.is_some_and(|node| side.members.contains(&node));
-        (side.members.len(), heard.count(), breaks)
+    fn wake_at(&mut self, at: Instant) {
+        self.next = Some(self.next.map_or(at, |next| next.min(at)));
     }
 }
 
+impl Qdevice {
+    /// Ends the process. Its kernel closes the connection.
+    fn kill(&mut self) {
+        if matches!(std::mem::take(&mut self.process), Process::Runs(_)) {
+            self.wire.requests.push_back(Request::Close);
+        }
+        self.is_paused = false;
+        self.events.clear();
+    }
+}
+
+fn name() -> DeviceName {
+    DeviceName::try_from("Qdevice").expect("a short name")
+}
+
 impl Step {
-    /// Makes a host's device contact the server soon, as after a new ring.
-    pub(super) fn poll_device_soon(&mut self, id: NodeId) {
-        let at = self.now + ANSWER_DELAY;
-        if self.server.is_some() {
-            self.host(id).device = Some(at);
+    /// Makes the devices look at what has changed.
+    pub(super) fn wake_devices(&mut self) {
+        if let Some(devices) = &mut self.devices {
+            devices.wake_at(self.now + LATENCY);
         }
     }
 
-    /// Makes a host's device contact the server, and vote.
-    pub(super) fn ask_device(&mut self, id: NodeId) {
-        self.host(id).device = Some(self.now + POLL_INTERVAL);
-        let Some(node) = self.hosts[&id].node() else {
+    fn qdevice(&mut self, id: NodeId) -> Option<&mut Qdevice> {
+        self.devices.as_mut()?.hosts.get_mut(&id)
+    }
+
+    /// Changes a machine's `corosync-qdevice` or its link.
+    pub(super) fn change_qdevice(&mut self, id: NodeId, change: QdeviceChange) {
+        self.wake_devices();
+        let (now, has_node) = (self.now, self.node(id).is_some());
+        let Some(qdevice) = self.qdevice(id) else {
             return;
         };
-        let ring = node.ring_id();
-        let vote = if self.network.is_usable(id) {
-            self.ask_server(id)
-        } else {
-            Some(false)
-        };
-        match vote {
-            Some(cast) => self.poll_device(id, cast, ring),
-            None => self.poll_device_soon(id),
-        }
-    }
-
-    /// Reports a host's ring to the server, and returns its vote. If the ring is new, the other hosts get their votes too.
-    fn ask_server(&mut self, id: NodeId) -> Option<bool> {
-        let (server, node) = (self.server.as_mut()?, self.hosts[&id].node()?);
-        let ring = node.engine().ring();
-        let client = Client {
-            ring: node.ring_id(),
-            members: ring.members().to_vec(),
-            heard: self.now,
-        };
-        let is_new = ring.phase() == PhaseName::Operational && server.on_client(id, client);
-        // The server notices at once that a process ended, and later that a host is silent.
-        server.clients.retain(|node, _| !self.hosts[node].is_off());
-        server.disconnect_silent(self.now);
-        let vote = server.vote(id, self.hosts.len());
-        if is_new {
-            let others: Vec<NodeId> = server.clients.keys().copied().collect();
-            let others = others.into_iter().filter(|&node| node != id);
-            others.for_each(|node| self.poll_device_soon(node));
-        }
-        vote
-    }
-
-    /// Casts the device's vote; registers the device first if necessary.
-    fn poll_device(&mut self, id: NodeId, cast: bool, ring_id: RingId) {
-        let name = DeviceName::try_from("Qdevice").expect("a short name");
-        let poll = DeviceCall::Poll {
-            name: name.clone(),
-            cast,
-            ring_id,
-        };
-        match self.call_device(id, poll) {
-            Err(Rejected::Quorum(CallError::NotExist)) => {
-                // Errors are ignored, as the device tries again.
-                let _ = self.call_device(id, DeviceCall::Register(name));
-                self.poll_device_soon(id);
+        let is_off = matches!(qdevice.process, Process::Off);
+        match change {
+            QdeviceChange::Cut => qdevice.is_cut = true,
+            QdeviceChange::Mend => qdevice.is_cut = false,
+            QdeviceChange::Kill => qdevice.kill(),
+            QdeviceChange::Start if is_off && has_node => {
+                qdevice.process = Process::Starts(now + START_DELAY);
             }
-            Err(
-                Rejected::Quorum(CallError::MessageError | CallError::TryAgain)
-                | Rejected::Synchronising,
-            ) => {
-                self.poll_device_soon(id);
-            }
-            // The configuration doesn't allow the device.
-            Ok(()) | Err(_) => {}
+            QdeviceChange::Start => {}
+            QdeviceChange::Pause => qdevice.is_paused = !is_off,
+            QdeviceChange::Resume => qdevice.is_paused = false,
         }
     }
 
-    fn call_device(&mut self, id: NodeId, call: DeviceCall) -> Result<(), Rejected> {
-        let now = self.now;
-        let host = self.host(id);
-        let now = host.clock.local(now);
-        let Some(node) = host.responsive_node() else {
-            return Ok(());
+    /// Ends a machine's `corosync-qdevice` without a word to the server, as a power failure does.
+    pub(super) fn switch_off_qdevice(&mut self, id: NodeId) {
+        if let Some(qdevice) = self.qdevice(id) {
+            qdevice.kill();
+            qdevice.wire = Wire::default();
+        }
+    }
+
+    /// Starts or kills `corosync-qnetd`. A client whose link is cut only learns of the end once the link is mended.
+    pub(super) fn change_qnetd(&mut self, runs: bool) {
+        let Some(devices) = &mut self.devices else {
+            return;
         };
-        let answer = node.handle_input(now, Input::Quorum(QuorumCall::Device(call)));
-        self.carry_out(id);
-        answer
+        if runs {
+            devices.server.get_or_insert_default();
+        } else if devices.server.take().is_some() {
+            for qdevice in devices.hosts.values_mut() {
+                qdevice.wire.requests.clear();
+                qdevice.wire.replies.push_back(Reply::Close);
+            }
+        }
+    }
+
+    /// Passes a node's event on to its `corosync-qdevice`.
+    pub(super) fn notify_qdevice(&mut self, id: NodeId, event: &Event) {
+        let (Event::Regular(_) | Event::Quorum { .. } | Event::DeviceRegistered(_)) = event else {
+            return;
+        };
+        let Some(qdevice) = self.qdevice(id) else {
+            return;
+        };
+        if let Event::Regular(ring) = event {
+            let (id, members) = (ring.ring_id, ring.members.clone());
+            qdevice.ring = Some(Ring { id, members });
+        }
+        if matches!(qdevice.process, Process::Registers | Process::Runs(_)) {
+            qdevice.events.push_back(event.clone());
+            self.wake_devices();
+        }
+    }
+
+    /// Lets the server, and then each client, do what is due.
+    pub(super) fn run_devices(&mut self) {
+        let (now, Some(mut devices)) = (self.now, self.devices.take()) else {
+            return;
+        };
+        if let Some(server) = &mut devices.server {
+            for (&id, qdevice) in devices.hosts.iter_mut() {
+                while self.is_linked(id, qdevice)
+                    && let Some(request) = qdevice.wire.requests.pop_front()
+                {
+                    let was_client = server.clients().any(|client| client == id);
+                    let is_refused = was_client && matches!(request, Request::Connect(..));
+                    server.on_request(now, id, request);
+                    // The rest was meant for the refused connection, not for the old one.
+                    if is_refused {
+                        qdevice.wire.requests.clear();
+                    }
+                }
+            }
+            server.on_timer(now);
+            for (id, reply) in server.replies.drain(..) {
+                let qdevice = devices.hosts.get_mut(&id).expect("a machine");
+                qdevice.wire.replies.push_back(reply);
+            }
+        }
+        devices.next = devices.server.as_ref().and_then(Server::deadline);
+        self.devices = Some(devices);
+        for id in self.settings.ids() {
+            if let Some((at, devices)) = self.run_qdevice(id).zip(self.devices.as_mut()) {
+                devices.wake_at(at);
+            }
+        }
+    }
+
+    /// Returns true if messages pass between a machine and the server.
+    fn is_linked(&self, id: NodeId, qdevice: &Qdevice) -> bool {
+        let interface = self.network.interface(id);
+        let has_address = interface.is_up() && !interface.addresses().is_empty();
+        has_address && !qdevice.is_cut && !self.network.is_stalled(id)
+    }
+
+    /// Lets a machine's `corosync-qdevice` take one step. Returns the time of the next; `None` if it waits for something else.
+    fn run_qdevice(&mut self, id: NodeId) -> Option<Instant> {
+        let (now, host, devices) = (self.now, &self.hosts[&id], self.devices.as_ref()?);
+        let is_linked = self.is_linked(id, &devices.hosts[&id]);
+        let is_listening = is_linked.then_some(devices.server.is_some());
+        let qdevice = self.devices.as_mut()?.hosts.get_mut(&id)?;
+        if qdevice.is_paused || self.network.is_stalled(id) {
+            return None;
+        }
+        let client = match &mut qdevice.process {
+            Process::Off => return None,
+            Process::Starts(at) if now < *at => return Some(*at),
+            Process::Starts(_) if host.paused => return None,
+            Process::Starts(_) => {
+                qdevice.process = Process::Registers;
+                self.call_node(id, DeviceCall::Register(name()));
+                return None;
+            }
+            Process::Registers => {
+                let is_answer = |event: Event| event == Event::DeviceRegistered(Ok(()));
+                let ring = qdevice.ring.clone()?;
+                let machine = host.machine.as_ref().filter(|_| !host.paused)?;
+                qdevice.events.drain(..).any(is_answer).then_some(())?;
+                let client = Client::new(now, Options::read(&machine.config()), ring);
+                qdevice.process = Process::Runs(Box::new(client));
+                return Some(now + LATENCY);
+            }
+            Process::Runs(client) if host.paused && client.is_poll_due(now) => return None,
+            Process::Runs(client) => client,
+        };
+        // A poll comes first: a process that was paused casts its old vote before it reads what has happened meanwhile.
+        if let Some((cast, ring_id)) = client.take_poll(now) {
+            let name = name();
+            let poll = DeviceCall::Poll {
+                name,
+                cast,
+                ring_id,
+            };
+            self.call_node(id, poll);
+            return Some(now + LATENCY);
+        }
+        for event in qdevice.events.drain(..) {
+            match event {
+                Event::Regular(ring) => {
+                    let (id, members) = (ring.ring_id, ring.members);
+                    client.on_ring(now, Ring { id, members });
+                }
+                Event::Quorum { quorate, .. } => client.on_quorum(now, quorate),
+                _ => {}
+            }
+        }
+        while is_linked && let Some(reply) = qdevice.wire.replies.pop_front() {
+            client.on_reply(now, reply, &mut self.rng);
+        }
+        client.on_timer(now, is_listening, &mut self.rng);
+        // The client confirms a vote only after it has polled the node with it.
+        if client.is_poll_due(now) {
+            return Some(now + LATENCY);
+        }
+        if client.requests.is_empty() {
+            return Some(client.deadline());
+        }
+        qdevice.wire.requests.extend(client.requests.drain(..));
+        Some(now + LATENCY)
+    }
+
+    /// Makes a call to a node. The device ignores errors: a poll may be for an old ring, or the file may allow no device.
+    fn call_node(&mut self, id: NodeId, call: DeviceCall) {
+        self.input(id, Input::Quorum(QuorumCall::Device(call)));
     }
 }

@@ -67,6 +67,7 @@ impl Step {
     pub(super) fn switch_off(&mut self, id: NodeId, reboots: bool) {
         self.host(id).restarts = false;
         self.resources.executor(id).watchdog.on_reset();
+        self.switch_off_qdevice(id);
         self.end(id, RecordKind::Crashed);
         self.on_kernel(id, |kernel, _| *kernel = Kernel::default());
         let reboot = self.resources.environment.reboot.filter(|_| reboots);

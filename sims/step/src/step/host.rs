@@ -65,8 +65,6 @@ pub(super) enum HostAction {
     Timeout,
     /// A timer of knet expires.
     Links,
-    /// The quorum device contacts its server.
-    Device,
     /// A background write to the disk completes.
     Disk,
     /// The daemon gets a core, and does all that is due.
@@ -104,8 +102,6 @@ pub(super) struct StepHost {
     socket: VecDeque<ReceivedDatagram>,
     /// The bytes that those datagrams occupy in the socket buffer, including overhead.
     socket_bytes: usize,
-    /// The time of its quorum device's next vote.
-    pub(super) device: Option<Instant>,
     /// The link hints (ping replies, ICMP errors) that have arrived while the process was paused.
     pub(super) hints: BTreeSet<LinkHint>,
 }
@@ -146,7 +142,6 @@ impl StepHost {
             socket: VecDeque::new(),
             socket_bytes: 0,
             backlog: VecDeque::new(),
-            device: None,
             hints: BTreeSet::new(),
         }
     }
@@ -225,9 +220,8 @@ impl StepHost {
                 let links = running.links.as_ref();
                 let links = links.and_then(|links| links.poll_timeout(self.clock.local(now)));
                 let links = links.map(|at| (self.clock.global(at).max(now), HostAction::Links));
-                let device = self.device.map(|at| (at.max(now), HostAction::Device));
                 let disk = self.writing.map(|(at, _)| (at.max(now), HostAction::Disk));
-                let next_actions = [timeout, poll, links, device, disk];
+                let next_actions = [timeout, poll, links, disk];
                 next_actions.into_iter().flatten().min()
             }
         }
@@ -264,7 +258,6 @@ impl StepHost {
         self.writing = None;
         self.drain_socket();
         self.hints.clear();
-        self.device = None;
         self.incarnation.number += 1;
     }
 }

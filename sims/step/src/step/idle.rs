@@ -79,7 +79,7 @@ impl Step {
     /// Returns true if all running nodes are in a ring, and only its token is in flight.
     fn is_idle(&self) -> bool {
         self.settings.managers.is_empty()
-            && self.server.is_none()
+            && self.devices.is_none()
             && self.triggers.is_empty()
             && self.network.is_steady()
             && self.hosts.values().all(is_host_idle)

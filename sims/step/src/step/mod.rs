@@ -39,7 +39,7 @@ use crate::host::{
     Arrival, Clock, FlightKind, Losses, Network, PacketInFlight, PacketsInFlight, Processors,
     Traffic,
 };
-use crate::script::{Script, ScriptCommand, group_name, phase_entered};
+use crate::script::{QdeviceChange, Script, ScriptCommand, group_name, phase_entered};
 use crate::settings::Settings;
 use crate::world::{Status, Unsupported, World};
 pub use environment::{Call, Environment};
@@ -73,8 +73,8 @@ pub struct Step {
     history: History,
     /// The machines' resources, and the pending jobs of their agents.
     resources: Resources,
-    /// The server of the quorum devices, if the files have any.
-    server: Option<device::Server>,
+    /// The quorum devices and their server, if the files have any.
+    devices: Option<device::Devices>,
     /// The generator for all random choices outside the network.
     rng: Rng,
     /// Commands to apply when a node enters a phase.
@@ -125,7 +125,10 @@ impl World for Step {
             touched: Vec::new(),
             history: History::default(),
             resources: Resources::new(settings.ids()),
-            server: settings.setup.as_ref().and_then(device::Server::from_setup),
+            devices: settings
+                .setup
+                .as_ref()
+                .and_then(device::Devices::from_setup),
             rng,
             triggers: Vec::new(),
             steps_at_once: 0,
@@ -141,6 +144,7 @@ impl World for Step {
 
     fn apply(&mut self, command: &ScriptCommand) {
         self.record_command(command);
+        self.wake_devices();
         match command {
             ScriptCommand::Start { node, store } => self.start(*node, *store),
             ScriptCommand::Crash(node) => self.end(*node, RecordKind::Crashed),
@@ -178,8 +182,13 @@ impl World for Step {
                 group,
                 len,
             } => self.send(*node, *pid, group_name(group), *len),
+            ScriptCommand::Qdevice { node, change } => self.change_qdevice(*node, *change),
+            ScriptCommand::Qnetd { runs } => self.change_qnetd(*runs),
             ScriptCommand::Heal => {
                 self.network.heal();
+                for node in self.settings.ids() {
+                    self.change_qdevice(node, QdeviceChange::Mend);
+                }
                 self.triggers.clear();
                 self.hosts
                     .values_mut()
@@ -225,21 +234,26 @@ impl World for Step {
         let due = self.next_actions.first().copied();
         let job = self.resources.next();
         let core = self.network.processors.next_free_core().max(self.now);
-        let next = [arrival, job, due.map(|(at, _, _)| at.max(core))];
+        let device = self.devices.as_ref().and_then(|devices| devices.next);
+        let next = [arrival, job, device, due.map(|(at, _, _)| at.max(core))];
         let until = |skipped| Instant::ZERO + limit.since(Instant::ZERO + skipped);
         // Skipping idle time moves the limit closer in the engine's time, so it is converted twice.
         self.skip_idle(until(self.history.skipped));
         let limit = until(self.history.skipped);
         let Some(next) = next.into_iter().flatten().min().filter(|&at| at <= limit) else {
             self.now = self.now.max(limit);
+            self.history.until = self.now();
             return false;
         };
         self.count_step(next);
         self.now = next;
+        self.history.until = self.now();
         if let Some((_, flight)) = self.flights.pop(next) {
             self.arrive(flight);
         } else if job == Some(next) {
             self.finish_job();
+        } else if device == Some(next) {
+            self.run_devices();
         } else if let Some((_, node, due)) = due {
             self.handle_action(node, due);
         }
@@ -328,7 +342,6 @@ impl Step {
             HostAction::Turn => self.take_turn(node),
             HostAction::Poll => self.poll(node),
             HostAction::Timeout => self.time_out(node),
-            HostAction::Device => self.ask_device(node),
             HostAction::Disk => self.finish_write(node),
             HostAction::Links => {
                 self.link_input(node, ringwright_knet::Input::Timeout);
@@ -482,9 +495,7 @@ impl Step {
                     let incarnation = self.host(id).incarnation;
                     let phase = phase_entered(&event);
                     let reload = matches!(event, Event::Reload { .. });
-                    if matches!(event, Event::Regular(_)) {
-                        self.poll_device_soon(id);
-                    }
+                    self.notify_qdevice(id, &event);
                     if event == Event::Ring(ring::Event::Gather(GatherReason::TokenLost)) {
                         self.on_token_loss(id);
                     }
