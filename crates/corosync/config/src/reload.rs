@@ -3,6 +3,8 @@
 //! Some keys can't change while a node runs. [`Config::apply_reload`] keeps their old values and lists them, and
 //! [`Config::check_addresses`] rejects a file that moves a node to another address or id. The daemon calls both on a reload.
 
+use std::collections::BTreeSet;
+
 use crate::diagnostic::Report;
 use crate::{Cmap, Config, InvalidConfig, Parsed, QUORUM_CONFLICT, Span};
 
@@ -90,6 +92,21 @@ impl Config {
         needs_restart
             .extend(renamed.map(|node| ("nodelist.node.name", new.span_of(&node.path("name")))));
         (merged, needs_restart)
+    }
+
+    /// Returns the keys of `quorum.device` that the reloaded file `new` adds, changes or removes,
+    /// and for which `corosync-qdevice` has to be restarted. Version 3.0.3 reads only the section
+    /// `heuristics` again.
+    #[must_use]
+    pub fn device_keys_changed<'a>(&'a self, new: &'a Self) -> Vec<&'a str> {
+        let value = |config: &'a Self, key| config.cmap.get(key).map(|entry| &entry.value);
+        let keys = self.cmap.iter().chain(new.cmap.iter()).map(|(key, _)| key);
+        let changed: BTreeSet<&str> = keys
+            .filter(|key| key.starts_with("quorum.device."))
+            .filter(|key| !key.starts_with("quorum.device.heuristics."))
+            .filter(|key| value(self, key) != value(new, key))
+            .collect();
+        changed.into_iter().collect()
     }
 
     /// Checks that the reloaded configuration `new` changes neither the address nor the id of a listed node. Both configurations must be

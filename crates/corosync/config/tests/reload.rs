@@ -77,3 +77,17 @@ fn conflicting_quorum_options_are_accepted_on_reload() {
     );
     accepted(file("transport: udpu\n", device, &NODES));
 }
+
+#[test]
+fn changed_keys_of_the_device_are_listed_unless_it_reads_them_again() {
+    let config = |keys: &str| {
+        let device = format!("device {{\nmodel: net\n{keys}}}\n");
+        accepted(file("transport: udpu\n", &device, &NODES))
+    };
+    let old = config("timeout: 2000\nnet {\nhost: a\ntls: off\n}\n");
+    let new =
+        config("sync_timeout: 6000\nnet {\ntls: off\nhost: b\n}\nheuristics {\nmode: on\n}\n");
+    let keys = ["net.host", "sync_timeout", "timeout"].map(|key| format!("quorum.device.{key}"));
+    assert_eq!(old.device_keys_changed(&new), keys);
+    assert_eq!(new.device_keys_changed(&new), [""; 0]);
+}

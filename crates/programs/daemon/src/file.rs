@@ -269,7 +269,8 @@ impl ConfigFile {
         match settings(&config, self.me).await {
             Ok(settings) => {
                 check_floating(handle, &settings.node).await?;
-                let later = [warnings, needs_restart(&name, &later), conflicts];
+                let device = needs_device_restart(&name, &running.device_keys_changed(&config));
+                let later = [warnings, needs_restart(&name, &later), device, conflicts];
                 let later: Vec<_> = later.into_iter().flatten().collect();
                 let later = (!later.is_empty()).then(|| later.join("\n"));
                 Ok(CheckedFile::Usable(Box::new((config, settings)), later))
@@ -403,6 +404,16 @@ fn errors(refused: &InvalidConfig) -> String {
     let errors = refused.diagnostics.iter().filter(|found| found.is_error());
     let lines: Vec<_> = errors.map(Diagnostic::to_string).collect();
     lines.join("\n")
+}
+
+/// Lists the changed keys of the quorum device on one line.
+fn needs_device_restart(name: &str, keys: &[&str]) -> Option<String> {
+    (!keys.is_empty()).then(|| {
+        format!(
+            "{name}: warning: restart corosync-qdevice on every node, because it reads these keys only at its start: {}",
+            keys.join(", ")
+        )
+    })
 }
 
 /// Lists all keys that need a restart on one line.
