@@ -4,6 +4,7 @@
 mod backlog;
 mod changes;
 mod environment_faults;
+mod fence_races;
 mod fence_requests;
 mod fencing;
 mod lasting;

@@ -1,39 +1,18 @@
 //! Looks up primitives (resources with a single agent) in a configuration, with their agents and inherited meta-attributes.
 //!
 //! The resource manager and the command line use these helpers for simple questions that don't need the scheduler. Rules aren't evaluated
-//! here.
+//! here: the crate `ringwright-placement` has the effective meta-attributes.
 
-use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::ToString;
 use alloc::vec::Vec;
 
 use crate::agent::{Agent, AgentError};
-use crate::value::{parse_bool, parse_score};
+use crate::value::parse_bool;
 use crate::{Cib, NvSet, Primitive, Resource};
 
 /// A primitive with the meta-attribute sets that apply to it: first the primitive's own sets, then its group's sets, then its clone's sets.
 pub type WithMeta<'a> = (&'a Primitive, Vec<&'a [NvSet]>);
-
-/// A primitive's agent and settings, read once for each configuration.
-#[derive(Debug)]
-pub struct PrimitiveInfo {
-    /// `None` if the agent has no valid name.
-    pub agent: Option<Agent>,
-    /// The meta-attribute `priority`, or 0 if it isn't set.
-    pub priority: i64,
-    /// True if `target-role` is `Stopped`.
-    pub is_stopped: bool,
-    /// True if the cluster must neither start nor stop the primitive, because of `is-managed` or `maintenance`.
-    pub is_unmanaged: bool,
-    /// True if a lost node that ran the primitive must be fenced before it starts elsewhere. False if `requires` is `nothing` or `quorum`.
-    pub needs_fencing: bool,
-}
-
-/// Returns true if a lost node that ran a primitive must be fenced before it starts elsewhere. `sets` are the primitive's meta-attributes.
-pub fn needs_fencing(sets: &[&[NvSet]]) -> bool {
-    !matches!(meta(sets, "requires"), Some("nothing" | "quorum"))
-}
 
 /// Returns true if a primitive is marked as managed inside an unmanaged group or clone. Pacemaker never starts or stops such a member: its
 /// actions wait for the actions of the group or clone. Sets of meta-attributes that have a rule are not considered.
@@ -47,45 +26,6 @@ pub fn is_inside_unmanaged_parent(cib: &Cib, sets: &[&[NvSet]]) -> bool {
         flag("is-managed") == Some(false) || flag("maintenance") == Some(true)
     };
     (1..sets.len()).any(is_unmanaged) && !is_unmanaged(0)
-}
-
-impl PrimitiveInfo {
-    fn new(cib: &Cib, primitive: &Primitive, sets: &[&[NvSet]]) -> Self {
-        let text = |name| meta(sets, name).or_else(|| value(&cib.rsc_defaults, name));
-        let is = |name, value| text(name).and_then(parse_bool) == Some(value);
-        let priority = meta(sets, "priority").map(|text| parse_score(text).into());
-        let role = meta(sets, "target-role");
-        Self {
-            agent: agent(cib, primitive).ok(),
-            priority: priority.unwrap_or(0),
-            is_stopped: role.is_some_and(|role| role.eq_ignore_ascii_case("stopped")),
-            needs_fencing: needs_fencing(sets),
-            is_unmanaged: is("is-managed", false)
-                || is("maintenance", true)
-                || is_inside_unmanaged_parent(cib, sets),
-        }
-    }
-}
-
-/// The primitives of a configuration, by id.
-#[derive(Debug)]
-pub struct PrimitiveIndex(BTreeMap<String, PrimitiveInfo>);
-
-impl PrimitiveIndex {
-    pub fn new(cib: &Cib) -> Self {
-        let mut all = BTreeMap::new();
-        for (primitive, sets) in primitives(cib) {
-            let id = primitive.attrs.id().to_string();
-            all.entry(id)
-                .or_insert_with(|| PrimitiveInfo::new(cib, primitive, &sets));
-        }
-        Self(all)
-    }
-
-    /// Returns the primitive with this id. The id may have the instance number of a clone, as in `db:1`.
-    pub fn get(&self, id: &str) -> Option<&PrimitiveInfo> {
-        self.0.get(base_id(id))
-    }
 }
 
 /// Returns all primitives, in document order.
@@ -121,9 +61,10 @@ pub fn value<'a>(sets: &'a [NvSet], name: &str) -> Option<&'a str> {
     sets.iter().find_map(|set| set.get(name))
 }
 
-/// Returns the innermost value of a meta-attribute.
-pub fn meta<'a>(sets: &[&'a [NvSet]], name: &str) -> Option<&'a str> {
-    sets.iter().find_map(|sets| value(sets, name))
+/// Returns the innermost value of a meta-attribute, or else its resource default.
+pub(crate) fn meta<'a>(cib: &'a Cib, sets: &[&'a [NvSet]], name: &str) -> Option<&'a str> {
+    let own = sets.iter().find_map(|sets| value(sets, name));
+    own.or_else(|| value(&cib.rsc_defaults, name))
 }
 
 /// Returns a primitive's agent, taken from its template if it has one.

@@ -28,6 +28,7 @@ mod arena;
 mod assign;
 mod constraint;
 mod graph;
+mod meta;
 mod outcome;
 mod overview;
 mod placement;
@@ -48,6 +49,8 @@ struct Guide;
 pub use constraint::matches_pattern;
 pub use constraint::{IneffectiveConstraint, ineffective_constraints};
 pub use graph::{Graph, Instructions, Step};
+#[doc(hidden)]
+pub use meta::{Dates, MetaAttributes, node_priorities};
 pub use overview::{NodeOverview, Overview, ResourceKind, ResourceOverview, overview};
 pub use placement::{
     Active, Change, Options, Placement, ScoreEntry, UnsupportedFeatures, Verb, active, place,

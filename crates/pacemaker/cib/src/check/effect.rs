@@ -99,11 +99,7 @@ pub fn without_effect(cib: &Cib) -> Vec<String> {
 /// Describes the options of a resource's operations that don't apply to it, or are misspelt.
 fn in_operations(cib: &Cib, (primitive, sets): &WithMeta<'_>) -> Vec<String> {
     let of = primitive.attrs.id();
-    let is_set = |name| {
-        meta_value(sets, name)
-            .or_else(|| meta_value(&[&cib.rsc_defaults], name))
-            .is_some()
-    };
+    let is_set = |name| meta_value(cib, sets, name).is_some();
     let mut lines = Vec::new();
     for op in &primitive.operations {
         let lacks = match op.attrs.get("on-fail") {
@@ -130,9 +126,7 @@ fn in_operations(cib: &Cib, (primitive, sets): &WithMeta<'_>) -> Vec<String> {
 /// Describes promotable clones without `notify=true` whose agent `needs` notifications.
 pub fn missing_notifications(cib: &Cib, mut needs: impl FnMut(&Agent) -> bool) -> Vec<String> {
     let lacks = |(primitive, sets): (_, Vec<_>)| {
-        let is_on = |name| {
-            is_true(meta_value(&sets, name).or_else(|| meta_value(&[&cib.rsc_defaults], name)))
-        };
+        let is_on = |name| is_true(meta_value(cib, &sets, name));
         let agent = agent(cib, primitive)
             .ok()
             .filter(|_| is_on("promotable") && !is_on("notify"))?;

@@ -5,7 +5,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::primitive::value;
+use crate::primitive::meta;
 use crate::value::parse_bool;
 use crate::{Cib, Constraint, Order, Resource, ResourceSet};
 
@@ -25,7 +25,7 @@ pub fn loops(cib: &Cib) -> Option<String> {
     let mut parts = BTreeMap::new();
     let mut edges = Vec::new();
     for resource in &cib.resources {
-        add_resource(resource, &mut parts, &mut edges);
+        add_resource(cib, resource, &mut parts, &mut edges);
     }
     for constraint in &cib.constraints {
         if let Constraint::Order(order) = constraint {
@@ -53,6 +53,7 @@ pub fn loops(cib: &Cib) -> Option<String> {
 
 /// Records in `parts` which primitives the resource consists of, and adds an edge between consecutive members of an ordered group.
 fn add_resource<'a>(
+    cib: &Cib,
     resource: &'a Resource,
     parts: &mut BTreeMap<&'a str, Vec<&'a str>>,
     edges: &mut Vec<Edge<'a>>,
@@ -63,7 +64,7 @@ fn add_resource<'a>(
         Resource::Group(group) => {
             let members: Vec<_> = group.members.iter().map(|m| m.attrs.id()).collect();
             parts.extend(members.iter().map(|member| (*member, alloc::vec![*member])));
-            if value(&group.meta, "ordered").and_then(parse_bool) != Some(false) {
+            if meta(cib, &[&group.meta], "ordered").and_then(parse_bool) != Some(false) {
                 let pairs = members.windows(2);
                 edges.extend(pairs.map(|pair| Edge {
                     first: pair[0],
@@ -74,7 +75,7 @@ fn add_resource<'a>(
             members
         }
         Resource::Clone(clone) => {
-            add_resource(&clone.child, parts, edges);
+            add_resource(cib, &clone.child, parts, edges);
             parts
                 .get(clone.child.attrs().id())
                 .cloned()
@@ -163,5 +164,20 @@ mod tests {
         let mut stops = order("b", "a");
         stops.attrs.set("first-action", "stop");
         assert_eq!(loops_of(&[order("a", "b"), stops]), None);
+    }
+
+    #[test]
+    fn the_resource_defaults_can_make_groups_unordered() {
+        for (ordered, has_cycle) in [("true", true), ("false", false)] {
+            let text = format!(
+                "<cib validate-with=\"pacemaker-3.7\" epoch=\"1\" num_updates=\"0\" admin_epoch=\"0\"><configuration>\
+<crm_config/><nodes/><resources><group id=\"g\"><primitive id=\"a\" class=\"systemd\" type=\"a\"/>\
+<primitive id=\"b\" class=\"systemd\" type=\"b\"/></group></resources><constraints><rsc_order id=\"o\" first=\"b\" then=\"a\"/>\
+</constraints><rsc_defaults><meta_attributes id=\"m\"><nvpair id=\"p\" name=\"ordered\" value=\"{ordered}\"/></meta_attributes>\
+</rsc_defaults></configuration><status/></cib>"
+            );
+            let cib = Cib::parse("cib.xml", &text).unwrap().cib;
+            assert_eq!(loops(&cib).is_some(), has_cycle, "ordered={ordered}");
+        }
     }
 }

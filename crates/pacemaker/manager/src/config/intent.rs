@@ -13,17 +13,6 @@ pub(crate) fn is_configured_with_lease(config: &StoredCib, resource: &str) -> bo
     has_leases(config) && config.resource_kinds().leased.contains(base_id(resource))
 }
 
-/// Returns a resource's priority. A promoted instance counts slightly more, unless the priority is zero.
-pub(crate) fn priority(config: &StoredCib, id: &str, promoted: bool) -> i64 {
-    match config
-        .primitive(id)
-        .map_or(0, |primitive| primitive.priority)
-    {
-        0 => 0,
-        priority => i64::from(promoted) + priority,
-    }
-}
-
 /// Returns true if the resource is configured and not disabled. `resource` may be the id of a clone instance.
 pub(crate) fn is_enabled(config: &StoredCib, resource: &str) -> bool {
     let primitive = config.primitive(resource);

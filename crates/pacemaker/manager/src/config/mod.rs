@@ -8,5 +8,6 @@ pub(crate) mod document;
 mod frequent;
 pub(crate) mod intent;
 pub(crate) mod options;
+pub(crate) mod primitives;
 pub(crate) mod resource_kinds;
 pub(crate) mod stored_cib;

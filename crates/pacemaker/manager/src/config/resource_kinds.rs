@@ -7,12 +7,11 @@ use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use core::net::IpAddr;
 
-use ringwright_cib::options::LEASE;
-use ringwright_cib::primitive::{agent, meta, primitives, value};
-use ringwright_cib::value::parse_bool;
+use ringwright_cib::primitive::{agent, primitives};
 use ringwright_cib::{Cib, Primitive};
 
 use super::addresses::{floating_addresses, parse_address};
+use super::primitives::PrimitiveIndex;
 
 /// Which resources of a configuration are held on a lease, and whether there are other services.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,7 +26,7 @@ pub(crate) struct ResourceKinds {
 }
 
 impl ResourceKinds {
-    pub(crate) fn new(cib: &Cib) -> Self {
+    pub(crate) fn new(cib: &Cib, index: &PrimitiveIndex) -> Self {
         let all = primitives(cib);
         let sources = all
             .iter()
@@ -38,12 +37,11 @@ impl ResourceKinds {
             source_addresses: sources.collect(),
             ..Self::default()
         };
-        for (primitive, sets) in &all {
+        for (primitive, _) in &all {
             let Ok(agent) = agent(cib, primitive) else {
                 continue;
             };
-            let is_leased = meta(sets, LEASE).or_else(|| value(&cib.rsc_defaults, LEASE));
-            let is_leased = is_leased.and_then(parse_bool);
+            let is_leased = index.get(primitive.attrs.id()).and_then(|info| info.lease);
             // The meta-attribute decides. Without it, floating addresses are leased, except source addresses.
             if is_leased
                 .unwrap_or_else(|| agent.is_address() && !found.is_source_address(cib, primitive))
@@ -81,7 +79,8 @@ mod tests {
             "<cib><configuration><crm_config/><nodes/><resources>{resources}</resources><constraints>{constraints}</constraints>\
              </configuration><status/></cib>"
         );
-        ResourceKinds::new(&Cib::parse("cib.xml", &text).expect("valid test CIB").cib)
+        let cib = Cib::parse("cib.xml", &text).expect("valid test CIB").cib;
+        ResourceKinds::new(&cib, &PrimitiveIndex::new(&cib))
     }
 
     #[test]

@@ -9,11 +9,11 @@ use alloc::sync::Arc;
 use core::fmt;
 
 use ringwright_cib::options::Setting;
-use ringwright_cib::primitive::{PrimitiveIndex, PrimitiveInfo};
 use ringwright_cib::{Cib, Diagnostic};
 use serde::{Deserialize, Serialize};
 
 use super::frequent::FrequentOptions;
+use super::primitives::{PrimitiveIndex, PrimitiveInfo};
 use super::resource_kinds::ResourceKinds;
 use crate::codec::fnv;
 use crate::resource::Agent;
@@ -149,14 +149,15 @@ impl StoredCib {
         let mut cib = Cib::parse(file, text)?.cib;
         cib.status = ringwright_cib::Status::default();
         let text = text.trim_end();
+        let primitives = PrimitiveIndex::new(&cib);
         Ok(Self {
             cluster_id: 0,
             term: 0,
             version: CibVersion::from_cib(&cib),
             text: text.into(),
             digest: fnv(text.as_bytes()),
-            resource_kinds: Arc::new(ResourceKinds::new(&cib)),
-            primitives: Arc::new(PrimitiveIndex::new(&cib)),
+            resource_kinds: Arc::new(ResourceKinds::new(&cib, &primitives)),
+            primitives: Arc::new(primitives),
             frequent: FrequentOptions::new(&cib),
             cib: Arc::new(cib),
         })
@@ -234,7 +235,7 @@ impl StoredCib {
         self.primitives.get(id)
     }
 
-    /// Returns true if `target-role` stops a primitive, or the group or clone around it.
+    /// Returns true if `target-role` stops a primitive, also if it is inherited or a default.
     #[must_use]
     pub fn is_disabled(&self, id: &str) -> bool {
         self.primitive(id).is_some_and(|it| it.is_stopped)

@@ -23,6 +23,7 @@ use core::time::Duration;
 
 use ringwright_cib::Cib;
 use ringwright_cib::options::Setting;
+use ringwright_placement::node_priorities;
 use ringwright_totem::ring::timing::Timing;
 use serde::{Deserialize, Serialize};
 
@@ -30,7 +31,7 @@ use super::PlanInput;
 use super::device::{self, Device, FenceLevels, FencePlan};
 use super::io::Output;
 use super::local::ANSWER_GRACE;
-use crate::config::{intent, options};
+use crate::config::options;
 use crate::lease::Leases;
 use crate::lease::acks::LeaseAcks;
 use crate::lease::peers::PeerLeases;
@@ -187,7 +188,7 @@ pub(super) fn plan(situation: &PlanInput<'_>, cib: &Cib, target: NodeId, name: &
     FencePlan {
         by,
         levels,
-        extra_delay: extra_delay(situation, target),
+        extra_delay: extra_delay(situation, target, name),
     }
 }
 
@@ -195,42 +196,41 @@ pub(super) fn plan(situation: &PlanInput<'_>, cib: &Cib, target: NodeId, name: &
 ///
 /// A node that was never seen may be about to start, and gets `dc-deadtime`. If both halves of a split cluster could fence each other, the
 /// node with the more important resources gets `priority-fencing-delay`, so that it wins the race.
-fn extra_delay(situation: &PlanInput<'_>, target: NodeId) -> Duration {
+fn extra_delay(situation: &PlanInput<'_>, target: NodeId, name: &str) -> Duration {
     let (shared, config) = (situation.shared, &situation.shared.config);
-    let seen = shared
-        .nodes
-        .values()
-        .filter(|status| status.presence != Presence::Unseen);
-    let all = seen.count();
-    if shared
-        .nodes
-        .get(&target)
-        .is_none_or(|status| status.presence == Presence::Unseen)
-    {
+    if is_unseen(shared, target) {
         return config.setting("dc-deadtime").time();
     }
-    // An online target or a clear majority means that there is no race between two halves.
-    if situation.ring_members.contains(&target) || situation.members.len() * 2 > all {
+    let delay = config.setting("priority-fencing-delay").time();
+    if delay.is_zero() || !may_be_race(shared, situation.ring_members, target) {
         return Duration::ZERO;
     }
-    let priorities = shared.nodes.iter().map(|(node, status)| {
-        let held = status
-            .resources
-            .iter()
-            .filter(|(_, history)| history.may_hold());
-        let held = held.map(|(id, history)| intent::priority(config, id, history.is_promoted()));
-        (*node, held.sum::<i64>())
-    });
-    let priorities: Vec<_> = priorities.collect();
-    let most = priorities.iter().map(|(_, priority)| *priority).max();
-    let is_most = |(node, priority): &(NodeId, i64)| *node == target && Some(*priority) == most;
-    let alike = priorities
-        .iter()
-        .all(|(_, priority)| Some(*priority) == most);
-    if alike || !priorities.iter().any(is_most) {
-        return Duration::ZERO;
+    let now = i64::try_from(shared.now).unwrap_or(i64::MAX);
+    // Not the scheduler's input, in which a lost node has already released its leased resources.
+    let cib = shared.cib(situation.quorate, Some(situation.dc));
+    let priorities = node_priorities(&cib, now);
+    let (lowest, highest) = (priorities.values().min(), priorities.values().max());
+    if lowest != highest && priorities.get(name) == highest {
+        delay
+    } else {
+        Duration::ZERO
     }
-    config.setting("priority-fencing-delay").time()
+}
+
+/// Returns true if no member has seen the node since the cluster started.
+fn is_unseen(shared: &SharedState, node: NodeId) -> bool {
+    let status = shared.nodes.get(&node);
+    status.is_none_or(|status| status.presence == Presence::Unseen)
+}
+
+/// Returns true if the target may be fencing this ring's nodes at the same time: it is off the
+/// ring, and the ring has at most half of the nodes.
+fn may_be_race(shared: &SharedState, ring_members: &[NodeId], target: NodeId) -> bool {
+    let here = shared
+        .nodes
+        .keys()
+        .filter(|node| ring_members.contains(node));
+    !ring_members.contains(&target) && here.count() * 2 <= shared.nodes.len()
 }
 
 /// Returns the outcome of an action on a fence device's resource that needs no agent, or `None` if the agent has to run.
@@ -329,7 +329,13 @@ impl Fencer<'_> {
                     .saturating_sub(self.cx.now.since(lost)),
             )
         };
-        let head_start = plan.extra_delay.max(late);
+        let head_start = if is_unseen(self.shared, target) {
+            // Both times are there to let the node appear, so they run together.
+            plan.extra_delay.max(late)
+        } else {
+            // Both sides of a fence race wait for `late`, so only a delay on top gives a lead.
+            plan.extra_delay + late
+        };
         let mut sequence = FenceSequence::new(&name, operation, plan.levels, timeout, head_start);
         sequence.name_disabled(&device::disabled(&self.shared.config));
         let fence = ActiveFencing {
@@ -430,6 +436,10 @@ impl Fencer<'_> {
             let (now, heard) = (self.cx.now, self.cx.is_online(target));
             let may_fence = may_fence_online(self.shared, target);
             let is_well = heard && !may_fence;
+            // In a fence race, the configured delays must decide. Waiting for the target to rejoin
+            // would hold up the side that should win, or let both sides act at the same time.
+            let is_race = !self.lease_acks.is_majority_required()
+                && may_be_race(self.shared, &self.cx.ring.members, target);
             let alive = self.leases.evidence_of(self.cx.ring.id);
             let Some(fence) = self.fencing.own.get_mut(&target) else {
                 continue;
@@ -438,7 +448,7 @@ impl Fencer<'_> {
                 FenceState::Waiting(until) if until <= now => {
                     fence.state = FenceState::AwaitingToken(now);
                 }
-                FenceState::AwaitingToken(_) if !may_fence && fence.may_rejoin(now) => {
+                FenceState::AwaitingToken(_) if !may_fence && !is_race && fence.may_rejoin(now) => {
                     fence.state = FenceState::Waiting(now + RECENTLY_HEARD);
                 }
                 FenceState::AwaitingToken(since) if alive.is_some_and(|alive| alive >= since) => {

@@ -9,7 +9,7 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 
 use ringwright_cib::options::{old_name, unsupported};
-use ringwright_cib::primitive::{agent, base_id, is_inside_unmanaged_parent, meta, primitives};
+use ringwright_cib::primitive::{agent, base_id, is_inside_unmanaged_parent, primitives};
 use ringwright_cib::{
     Attrs, Cib, HistoryEntry, NodeState, NvSet, Operation, Primitive, Resource, Text,
 };
@@ -264,11 +264,11 @@ fn block_stop(primitive: &mut Primitive) {
 fn leased(config: &StoredCib) -> BTreeMap<String, Agent> {
     let cib = config.document();
     let all = primitives(cib).into_iter();
-    let leased = all.filter_map(|(primitive, meta_sets)| {
+    let leased = all.filter_map(|(primitive, _)| {
         let agent = agent(cib, primitive)
             .ok()
             .filter(|agent| !agent.is_device())?;
-        let free = meta(&meta_sets, "requires").is_none();
+        let free = !config.primitive(primitive.attrs.id())?.has_requires;
         let is_leased = free && is_configured_with_lease(config, primitive.attrs.id());
         is_leased.then(|| (primitive.attrs.id().to_string(), agent))
     });

@@ -16,11 +16,12 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::cell::LazyCell;
 use core::time::Duration;
 
-use ringwright_cib::primitive::{self, base_id};
+use ringwright_cib::primitive::base_id;
 use ringwright_cib::{Attrs, Cib, Text};
-use ringwright_placement::{self as placement, Options, place};
+use ringwright_placement::{self as placement, Dates, MetaAttributes, Options, place};
 
 use self::unfinished::is_busy;
 use super::PlanInput;
@@ -391,25 +392,17 @@ fn next_recheck(situation: &PlanInput<'_>) -> u64 {
     let shared = situation.shared;
     let interval = shared.config.setting("cluster-recheck-interval").period();
     let latest = shared.now + interval.as_secs().max(1);
-    let timeouts: BTreeMap<_, _> = primitive::primitives(shared.config.document())
-        .into_iter()
-        .filter_map(|(primitive, meta)| {
-            let own = primitive::meta(&meta, "failure-timeout");
-            let defaults = &shared.config.document().rsc_defaults;
-            let text = own.or_else(|| primitive::value(defaults, "failure-timeout"))?;
-            Some((primitive.attrs.id(), options::duration(text)?.as_secs()))
-        })
-        .collect();
+    let now = i64::try_from(shared.now).unwrap_or(i64::MAX);
+    // Most plans find no failure, and then need no meta-attributes.
+    let meta = LazyCell::new(|| MetaAttributes::new(shared.config.document(), Dates::At(now)));
     let failures = shared.nodes.values().flat_map(|node| &node.attributes);
     let expiries = failures.filter_map(|(name, at)| {
         let (resource, _) = name.strip_prefix("last-failure-")?.split_once('#')?;
-        let timeout = timeouts
-            .get(base_id(resource))
-            .filter(|timeout| **timeout > 0)?;
+        let timeout = options::duration(meta.get(resource, "failure-timeout")?);
+        let timeout = timeout.filter(|timeout| timeout.as_secs() > 0)?.as_secs();
         // Plan one second later, when the failure has certainly expired.
         Some(at.parse::<u64>().ok()?.saturating_add(timeout + 1))
     });
-    let now = i64::try_from(shared.now).unwrap_or(i64::MAX);
     let date = placement::next_date(shared.config.document(), now);
     let date = date.and_then(|at| u64::try_from(at).ok());
     expiries

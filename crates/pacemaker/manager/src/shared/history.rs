@@ -312,19 +312,6 @@ impl History {
         Some(last.digest())
     }
 
-    /// Returns true if the resource was promoted, according to the last records.
-    pub(crate) fn is_promoted(&self) -> bool {
-        let mut records: Vec<_> = self.records.values().collect();
-        records.sort_by_key(|record| record.call);
-        records.into_iter().fold(false, |promoted, record| {
-            match (record.operation, record.code) {
-                (Operation::Promote, 0) | (Operation::Monitor, 8) => true,
-                (Operation::Monitor | Operation::Notify, _) => promoted,
-                _ => false,
-            }
-        })
-    }
-
     /// Returns the last operation if it was a stop that failed.
     pub(crate) fn failed_stop(&self) -> Option<&Record> {
         let failed = |record: &&Record| record.operation == Operation::Stop && record.failed();

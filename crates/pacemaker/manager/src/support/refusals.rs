@@ -10,13 +10,15 @@ use alloc::vec::Vec;
 
 use ringwright_cib::check::{self, loops};
 use ringwright_cib::options::{LEASE, OptionError, check_option};
-use ringwright_cib::primitive::{agent, meta, needs_fencing, primitives, value};
+use ringwright_cib::primitive::{agent, primitives, value};
 use ringwright_cib::value::parse_score;
-use ringwright_cib::{Cib, Constraint, NvSet, Primitive, Resource};
+use ringwright_cib::{Cib, Constraint, Primitive, Resource};
+use ringwright_placement::{Dates, MetaAttributes};
 
 use super::constraints;
 use crate::config::intent::{is_configured_with_lease, is_enabled};
 use crate::config::options::{can_fence, is_fencing_enabled, stops_without_quorum};
+use crate::config::primitives::PrimitiveInfo;
 use crate::config::stored_cib::StoredCib;
 use crate::resource::{Agent, Class};
 
@@ -39,11 +41,14 @@ pub(crate) fn unrunnable(config: &StoredCib) -> BTreeMap<String, String> {
         .collect();
     unrunnable.extend(cib.resources.iter().filter_map(cloned_address(cib)));
     let unfenced = is_fencing_enabled(config) && !can_fence(config);
-    for (primitive, meta_sets) in primitives(cib) {
+    for (primitive, _) in primitives(cib) {
+        let Some(info) = config.primitive(primitive.attrs.id()) else {
+            continue;
+        };
         let why = match agent(cib, primitive) {
             Err(error) => Some(error.to_string()),
-            Ok(agent) => cannot_run(&agent, &meta_sets).or_else(|| {
-                let stays = unfenced && agent.starts_something() && needs_fencing(&meta_sets);
+            Ok(agent) => cannot_run(&agent, info).or_else(|| {
+                let stays = unfenced && agent.starts_something() && info.needs_fencing;
                 (stays && !is_configured_with_lease(config, primitive.attrs.id())).then(|| {
                     format!(
                         "{agent} needs fencing when its node fails, and there is no fence device: configure \
@@ -73,27 +78,28 @@ fn cloned_address(cib: &Cib) -> impl Fn(&Resource) -> Option<(String, String)> {
         let is_address =
             |primitive: &&&Primitive| agent(cib, primitive).is_ok_and(|agent| agent.is_address());
         let address = members.iter().find(is_address)?;
-        let is_single = value(&clone.meta, "clone-max").map(parse_score) == Some(1);
+        let is_single = [false, true].into_iter().all(|result| {
+            let meta = MetaAttributes::new(cib, Dates::All(result));
+            meta.get(clone.attrs.id(), "clone-max").map(parse_score) == Some(1)
+        });
         let why = "addresses on several nodes (clones) are not supported";
         (!is_single).then(|| (address.attrs.id().to_string(), why.to_string()))
     }
 }
 
 /// Returns the reason why no node can run a resource with this agent and these meta-attributes.
-fn cannot_run(agent: &Agent, meta_sets: &[&[NvSet]]) -> Option<String> {
+fn cannot_run(agent: &Agent, info: &PrimitiveInfo) -> Option<String> {
     if let Some(why) = fencing_by_pacemaker(agent) {
         return Some(format!("{agent} is not supported: {why}; {RUN_PACEMAKER}"));
     }
     let is_remote = agent.class == Class::Ocf && agent.provider == "pacemaker";
     let why = if is_remote && agent.kind == "remote" {
         "remote nodes are not supported"
-    } else if meta(meta_sets, "remote-node").is_some() {
+    } else if info.is_guest {
         "guest nodes (remote-node) are not supported"
     } else if agent.is_device() && agent.kind == "fence_watchdog" {
         "fence_watchdog is not needed: stonith-watchdog-timeout lets every node with a watchdog fence itself"
-    } else if meta(meta_sets, "provides") == Some("unfencing")
-        || meta(meta_sets, "requires") == Some("unfencing")
-    {
+    } else if info.uses_unfencing {
         "unfencing is not supported"
     } else {
         return None;

@@ -23,6 +23,8 @@ pub(crate) struct RuleContext<'a> {
     pub(crate) rules: Release,
     /// Time in seconds since the epoch.
     pub(crate) now: i64,
+    /// If set, the result of every date expression, whatever `now` is.
+    pub(crate) date_result: Option<bool>,
     /// Attributes of the node.
     pub(crate) node: Option<&'a Values>,
     /// Class, provider and type of the resource.
@@ -52,7 +54,7 @@ impl RuleContext<'_> {
         match expression {
             Expression::Rule(rule) => self.passes(rule),
             Expression::Attribute(e) => attribute::test(self, e),
-            Expression::Date(e) => date::test(self, e),
+            Expression::Date(e) => self.date_result.unwrap_or_else(|| date::test(self, e)),
             Expression::Resource(e) => self.agent.is_some_and(|(class, provider, kind)| {
                 attribute_matches(e, "class", Some(class))
                     && attribute_matches(e, "provider", provider)

@@ -120,6 +120,8 @@ pub(crate) struct WorkingSet<'a> {
     pub(crate) cib: &'a Cib,
     /// The time for which the scheduler decides, in seconds since the Unix epoch.
     pub(crate) now: i64,
+    /// If set, the result of every date expression, whatever `now` is.
+    pub(crate) date_result: Option<bool>,
     /// The Pacemaker release whose behaviour is reproduced.
     pub(crate) rules: Release,
     /// The cluster options.
@@ -191,6 +193,7 @@ impl WorkingSet<'_> {
     pub(crate) fn rule_context<'v>(&self) -> RuleContext<'v> {
         RuleContext {
             now: self.now,
+            date_result: self.date_result,
             rules: self.rules,
             ..RuleContext::default()
         }

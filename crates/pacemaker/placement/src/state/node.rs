@@ -81,7 +81,7 @@ pub(crate) struct Node {
     /// Number of resources assigned to it in this run.
     pub(crate) assigned: u32,
     /// The sum of the priorities of the resources that run on the node.
-    pub(crate) priority: i32,
+    pub(crate) priority: i64,
     /// Why the node must be fenced. If there are several reasons, this is the first one found.
     pub(crate) fence_reason: Option<String>,
 }

@@ -188,9 +188,9 @@ impl<'a> WorkingSet<'a> {
         let primitive = self.rscs[rsc].is_primitive();
         if primitive {
             self.nodes[node].running.push(rsc);
-            let promoted = i32::from(self.rscs[rsc].role == Role::Promoted);
+            let promoted = i64::from(self.rscs[rsc].role == Role::Promoted);
             if self.rscs[rsc].priority != 0 && !failed {
-                self.nodes[node].priority += self.rscs[rsc].priority + promoted;
+                self.nodes[node].priority += i64::from(self.rscs[rsc].priority) + promoted;
             }
             if self.nodes[node].maintenance {
                 self.rscs[rsc].managed = false;

@@ -47,9 +47,7 @@ impl<'a> WorkingSet<'a> {
     /// Unpacks configuration and status, without making decisions.
     pub(crate) fn new(cib: &'a Cib, rules: Release, now: i64, scores: bool) -> Self {
         let mut cluster = Self::empty(cib, rules, now, scores);
-        cluster.unpack_nodes();
-        cluster.unpack_remote_nodes();
-        cluster.unpack_resources();
+        cluster.unpack_configuration();
         cluster.record_node_scores();
         for tag in &cib.tags {
             cluster
@@ -62,7 +60,14 @@ impl<'a> WorkingSet<'a> {
         cluster
     }
 
-    fn empty(cib: &'a Cib, rules: Release, now: i64, scores: bool) -> Self {
+    /// Creates the nodes and the resources.
+    pub(crate) fn unpack_configuration(&mut self) {
+        self.unpack_nodes();
+        self.unpack_remote_nodes();
+        self.unpack_resources();
+    }
+
+    pub(crate) fn empty(cib: &'a Cib, rules: Release, now: i64, scores: bool) -> Self {
         let config = Config::read(cib, rules, now);
         let schema = cib.attrs.get("validate-with");
         let unknown =
@@ -71,6 +76,7 @@ impl<'a> WorkingSet<'a> {
         Self {
             cib,
             now,
+            date_result: None,
             rules,
             have_fence_device: config.have_watchdog || is_true(cib.attrs.get("have-watchdog")),
             have_unfencing: config.stonith && names_unfencing(cib),

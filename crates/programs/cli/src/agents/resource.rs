@@ -5,10 +5,10 @@ use std::fmt::Write;
 
 use clap::Parser;
 use ringwright_cib::edit::resource::{Relocation, ban, inside, set_utilization};
-use ringwright_cib::primitive::base_id;
-use ringwright_cib::{NvSet, Primitive, Resource};
+use ringwright_cib::primitive::{base_id, primitives, value};
 use ringwright_control::Request;
 use ringwright_control::resources::Change;
+use ringwright_placement::{Dates, MetaAttributes};
 
 use super::{
     CommandError, CommandResult, configuration, control_socket, find, nodes, operations, status,
@@ -158,61 +158,28 @@ impl Options {
         Ok(output)
     }
 
-    /// Returns the output of `--get-parameter`. The resource's own value takes precedence over that of its group or clone.
+    /// Returns the output of `--get-parameter`. A meta attribute may be inherited or a default.
     fn value(&self, name: &str) -> CommandResult {
         let cib = configuration().read()?;
-        let found = cib.resources.iter().find_map(|it| sets(it, &self.resource));
-        let found = found.unwrap_or_default();
-        let sets = if self.utilization {
-            found.utilization
-        } else if self.meta {
-            found.meta
+        let meta = MetaAttributes::new(&cib, Dates::At(jiff::Timestamp::now().as_second()));
+        let value = if self.meta && !self.utilization {
+            meta.get(&self.resource, name)
         } else {
-            found.params
+            let mut all = primitives(&cib).into_iter().map(|(primitive, _)| primitive);
+            let found = all.find(|primitive| primitive.attrs.id() == self.resource);
+            found.and_then(|primitive| {
+                let sets = if self.utilization {
+                    &primitive.utilization
+                } else {
+                    &primitive.params
+                };
+                value(sets, name)
+            })
         };
-        let value = sets.iter().find_map(|set| set.get(name));
         if value.is_none() {
             // Pacemaker doesn't treat this as an error.
             eprintln!("Attribute '{name}' not found for '{}'", self.resource);
         }
         Ok(value.map_or_else(String::new, |value| format!("{value}\n")))
     }
-}
-
-/// The sets of values that apply to a resource, in the order of their precedence.
-#[derive(Default)]
-struct Sets<'a> {
-    /// The resource's parameters.
-    params: Vec<&'a NvSet>,
-    /// The resource's meta attributes, then those of the group and the clone around it.
-    meta: Vec<&'a NvSet>,
-    /// The resource's utilization values.
-    utilization: Vec<&'a NvSet>,
-}
-
-fn of_primitive(primitive: &Primitive) -> Sets<'_> {
-    Sets {
-        params: primitive.params.iter().collect(),
-        meta: primitive.meta.iter().collect(),
-        utilization: primitive.utilization.iter().collect(),
-    }
-}
-
-/// Returns the sets of the resource `id`, if that is `resource` or is inside it.
-fn sets<'a>(resource: &'a Resource, id: &str) -> Option<Sets<'a>> {
-    let (mut found, around) = match resource {
-        Resource::Primitive(it) => return (it.attrs.id() == id).then(|| of_primitive(it)),
-        Resource::Group(it) => {
-            let member = it.members.iter().find(|member| member.attrs.id() == id);
-            let own = (it.attrs.id() == id).then(Sets::default);
-            (member.map(of_primitive).or(own)?, &it.meta)
-        }
-        Resource::Clone(it) => {
-            let own = (it.attrs.id() == id).then(Sets::default);
-            (sets(&it.child, id).or(own)?, &it.meta)
-        }
-        Resource::Bundle(_) => return None,
-    };
-    found.meta.extend(around);
-    Some(found)
 }

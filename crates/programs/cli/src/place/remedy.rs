@@ -10,7 +10,7 @@ use ringwright_cib::edit::{EditError, EditResult, constraint, location, property
 use ringwright_cib::primitive::base_id;
 use ringwright_cib::value::{is_true, parse_bool};
 use ringwright_cib::{Attrs, Cib, Constraint, INFINITY, Primitive, Resource, Score, TicketState};
-use ringwright_placement::{Cause, NodeOverview, Reason, ResourceOverview};
+use ringwright_placement::{Cause, Dates, MetaAttributes, NodeOverview, Reason, ResourceOverview};
 use ringwright_stack::manager::UNPLUGGED_BAN;
 
 use super::colocation::top_level;
@@ -314,10 +314,10 @@ fn of_resource(cib: &Cib, before: &Overview, outer: &Resource) -> Vec<Remedy> {
             resource::set_managed(cib, &id, true, false)
         }));
     }
-    let migrates = |it: &&Primitive| {
-        let mut meta = it.meta.iter();
-        is_true(meta.find_map(|set| set.get("allow-migrate")))
-    };
+    // A remedy is only proposed if it helps, so one that depends on the date does no harm.
+    let meta = MetaAttributes::new(cib, Dates::All(true));
+    let migrates =
+        |primitive: &&Primitive| is_true(meta.get(primitive.attrs.id(), "allow-migrate"));
     for migrating in primitives(outer).into_iter().filter(migrates) {
         let id = migrating.attrs.id().to_owned();
         let what = format!("restart {id} instead of migrating it");

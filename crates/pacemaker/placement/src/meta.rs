@@ -1,0 +1,68 @@
+//! The meta-attributes of resources and the priorities of nodes as the scheduler sees them, for
+//! callers that need no plan.
+
+use alloc::collections::BTreeMap;
+
+use crate::cib::primitive::base_id;
+use crate::cib::{Cib, Text};
+use crate::placement::Options;
+use crate::rule::Values;
+use crate::state::WorkingSet;
+
+/// How the date expressions in rules are decided.
+#[derive(Clone, Copy, Debug)]
+pub enum Dates {
+    /// By this time, in seconds since 1970.
+    At(i64),
+    /// Every date expression has this result.
+    All(bool),
+}
+
+/// The effective meta-attributes of all resources, with those from templates, groups, clones and
+/// the resource defaults. The sets' scores and rules are applied.
+#[derive(Debug)]
+pub struct MetaAttributes(BTreeMap<Text, Values>);
+
+impl MetaAttributes {
+    /// Evaluates the configuration. The status isn't read.
+    #[must_use]
+    pub fn new(cib: &Cib, dates: Dates) -> Self {
+        let (now, date_result) = match dates {
+            Dates::At(now) => (now, None),
+            Dates::All(result) => (0, Some(result)),
+        };
+        let mut cluster = WorkingSet::empty(cib, Options::default().rules(cib), now, false);
+        cluster.date_result = date_result;
+        cluster.unpack_configuration();
+        let mut all = BTreeMap::new();
+        for id in cluster.rscs.ids() {
+            let resource = &cluster.rscs[id];
+            all.entry(Text::from(base_id(&resource.id)))
+                .or_insert_with(|| resource.meta.clone());
+        }
+        Self(all)
+    }
+
+    /// Returns a meta-attribute of a resource, whose id may have an instance number. Returns `None`
+    /// if the attribute isn't set, or if there is no such resource.
+    #[must_use]
+    pub fn get(&self, resource: &str, name: &str) -> Option<&str> {
+        self.0
+            .get(base_id(resource))?
+            .get(name)
+            .map(|value| &**value)
+    }
+}
+
+/// Returns each cluster node's priority for `priority-fencing-delay`, by the node's name: the sum
+/// of the priorities of the resources that run there and haven't failed. A promoted instance counts
+/// one more, unless its priority is 0. `now` is in seconds since 1970. Source: Pacemaker 2.1.5.
+#[must_use]
+pub fn node_priorities(cib: &Cib, now: i64) -> BTreeMap<Text, i64> {
+    let cluster = WorkingSet::new(cib, Options::default().rules(cib), now, false);
+    let nodes = cluster.nodes.ids().map(|id| &cluster.nodes[id]);
+    let nodes = nodes.filter(|node| !node.is_remote());
+    nodes
+        .map(|node| (node.uname.clone(), node.priority))
+        .collect()
+}
