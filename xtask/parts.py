@@ -108,6 +108,7 @@ PARTS = [
     task("lab", "all tests beside real corosync and Pacemaker"),
     Part("campaigns", "random faults on real daemons, for ten minutes each", "RINGWRIGHT_MINUTES=10 xtask/lab long_faults_{}", PROGRAMS,
          CAMPAIGNS, HOSTS),
+    Part("device", "200 random faults on two nodes with a real quorum device", "xtask/lab long_faults_with_a_quorum_device", PROGRAMS, lane=HOSTS),
     Part("links", "failing links under load, with four changes of the key", "RINGWRIGHT_ROUNDS=4 xtask/lab links_and_nodes_fail_under_load", PROGRAMS, lane=HOSTS),
     Part("systems", "the README's example with musl and under wine", "xtask/systems {}", (*LIBRARY, "xtask/systems", "README.md"),
          ("musl", "wine"), HOSTS),

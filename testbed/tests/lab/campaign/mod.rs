@@ -12,6 +12,7 @@
 
 mod cluster;
 mod commands;
+mod device;
 mod watch;
 
 use std::str::FromStr;
@@ -48,11 +49,11 @@ pub(crate) fn wait(limit: Duration, mut holds: impl FnMut() -> bool) -> bool {
 }
 
 /// Stops the threads beside the test, also after a panic.
-struct Running<'a>(&'a CampaignCluster);
+struct Running<'a>(&'a Watch);
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        self.0.watch.is_over.store(true, Ordering::Relaxed);
+        self.0.is_over.store(true, Ordering::Relaxed);
     }
 }
 
@@ -62,7 +63,7 @@ fn campaign(name: &str, setup: Setup) {
     println!("seed {seed}, {} nodes", cluster.nodes);
     let mut replays = Vec::new();
     thread::scope(|scope| {
-        let _running = Running(cluster);
+        let _running = Running(&cluster.watch);
         scope.spawn(|| cluster.supervise());
         scope.spawn(|| cluster.watch.probe(&cluster.lab, &cluster.watched()));
         scope.spawn(|| cluster.watch.clients(&cluster.lab, cluster.clients()));
