@@ -4,8 +4,9 @@
 //! because the ring that the node remembers shares a member with every later majority. corosync's `two_node` breaks the property by design,
 //! so such clusters aren't checked, nor are clusters whose files disagree. Source: votequorum(5).
 //!
-//! A quorum device may move its vote before the old side has noticed. Two sides may then be quorate, but only for as long as one of them
-//! can't know better. With the heartbeat of `corosync-qdevice` 3.0.3, which is 0.8 `timeout` within 1 to 120 s, that is:
+//! A quorum device may move its vote before the old side has noticed. Two sides may then be
+//! quorate, but only for as long as one of them can't know better. With the heartbeat of
+//! `corosync-qdevice` 3.0.3, which is 0.8 `timeout` within 1 to 120 s, that is:
 //!
 //! | after | a node may count the vote |
 //! |---|---|
@@ -15,7 +16,8 @@
 //! | its daemon is paused | until it resumes |
 //! | it has begun to form a ring | until `sync_timeout` after the ring is installed |
 //!
-//! A node only counts its votes again when its own message has gone round the ring, so each bound is longer by the token timeout.
+//! A node only counts its votes again when its own message has gone round the ring, so each bound
+//! is longer by the token timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -100,7 +102,8 @@ struct Overlaps<'a> {
     forming: BTreeSet<NodeId>,
     /// The nodes that are paused.
     paused: BTreeSet<NodeId>,
-    /// The nodes that haven't counted the votes of their ring yet, each with the time at which it installed the ring.
+    /// The nodes that haven't counted the votes of their ring yet, each with the time at which it
+    /// installed the ring.
     synchronising: BTreeMap<NodeId, Instant>,
 }
 
@@ -207,7 +210,8 @@ impl<'a> Overlaps<'a> {
     }
 }
 
-/// Returns true if the property applies: there are more than two nodes or a device, all files agree, and none requests corosync's `two_node`.
+/// Returns true if the property applies: there are more than two nodes or a device, all files
+/// agree, and none requests corosync's `two_node`.
 fn applies_to(settings: &Settings) -> bool {
     let mut all = settings
         .ids()

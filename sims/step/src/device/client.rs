@@ -1,4 +1,5 @@
-//! `corosync-qdevice`: reports its node's rings to the server, and polls the node with the server's vote.
+//! `corosync-qdevice`: reports its node's rings to the server, and polls the node with the server's
+//! vote.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -20,7 +21,8 @@ pub(crate) struct Client {
     ring: Ring,
     /// True if the node is quorate.
     is_quorate: bool,
-    /// The vote with which the client polls, and the time of the next poll; `None` while it waits for the server.
+    /// The vote with which the client polls, and the time of the next poll; `None` while it waits
+    /// for the server.
     poll: Option<(bool, Instant)>,
     /// The connection to the server.
     connection: Connection,
@@ -72,7 +74,8 @@ impl Client {
         Some((*cast, self.ring.id))
     }
 
-    /// Handles a new ring of the node. The client only casts the vote for it once the server has said so.
+    /// Handles a new ring of the node. The client only casts the vote for it once the server has
+    /// said so.
     pub(crate) fn on_ring(&mut self, now: Instant, ring: Ring) {
         self.ring = ring;
         if self.report(now, Request::Ring(self.ring.clone())) {
@@ -86,7 +89,8 @@ impl Client {
         self.report(now, Request::Counted);
     }
 
-    /// Reports a change to the server, and returns true. Without a connection, any change ends the vote instead.
+    /// Reports a change to the server, and returns true. Without a connection, any change ends the
+    /// vote instead.
     fn report(&mut self, now: Instant, request: Request) -> bool {
         let is_open = matches!(self.connection, Connection::Open { .. });
         if is_open {
@@ -97,7 +101,8 @@ impl Client {
         is_open
     }
 
-    /// Handles a message of the server. The caller must make the poll that it causes before it sends the requests.
+    /// Handles a message of the server. The caller must make the poll that it causes before it
+    /// sends the requests.
     pub(crate) fn on_reply(&mut self, now: Instant, reply: Reply, rng: &mut Rng) {
         let Connection::Open { is_answered, .. } = &mut self.connection else {
             return;
@@ -117,7 +122,8 @@ impl Client {
         }
     }
 
-    /// Handles the connection's timer, if it is due. `is_listening` tells whether the server runs; `None` if its host can't be reached.
+    /// Handles the connection's timer, if it is due. `is_listening` tells whether the server runs;
+    /// `None` if its host can't be reached.
     pub(crate) fn on_timer(&mut self, now: Instant, is_listening: Option<bool>, rng: &mut Rng) {
         let open = |is_answered| Connection::Open {
             echo_at: now + self.options.heartbeat(),
@@ -154,7 +160,8 @@ impl Client {
         self.options.outlasts_server && self.is_quorate
     }
 
-    /// Draws the time between the end of a connection and the next attempt: up to 0.9 intervals of the polls.
+    /// Draws the time between the end of a connection and the next attempt: up to 0.9 intervals of
+    /// the polls.
     fn pause(&self, rng: &mut Rng) -> Duration {
         Duration::from_millis(1) + rng.duration(self.options.timeout * 9 / 20)
     }

@@ -1,8 +1,10 @@
-//! A model of `corosync-qdevice` and `corosync-qnetd` 3.0.3, without heuristics. It doesn't depend on an engine.
+//! A model of `corosync-qdevice` and `corosync-qnetd` 3.0.3, without heuristics. It doesn't depend
+//! on an engine.
 //!
-//! Each machine's [`Client`] has a TCP connection to the one [`Server`], on a network of their own. A cut delays the messages of a
-//! connection, but loses none. The server's vote is no lease, so a node may still count the vote when another side has got it;
-//! [`one_side`](crate::check::one_side) has the bounds.
+//! Each machine's [`Client`] has a TCP connection to the one [`Server`], on a network of their own.
+//! A cut delays the messages of a connection, but loses none. The server's vote is no lease, so a
+//! node may still count the vote when another side has got it; [`one_side`](crate::check::one_side)
+//! has the bounds.
 
 mod client;
 mod server;
@@ -25,7 +27,8 @@ pub(crate) struct Options {
     algorithm: Algorithm,
     /// `quorum.device.net.tie_breaker`.
     tie_breaker: TieBreaker,
-    /// `quorum.device.net.keep_active_partition_tie_breaker`: with `ffsplit`, a tie leaves the vote where it is. True by default.
+    /// `quorum.device.net.keep_active_partition_tie_breaker`: with `ffsplit`, a tie leaves the vote
+    /// where it is. True by default.
     keeps_active_side: bool,
     /// True with `lms` and `wait_for_all`: a quorate node keeps the vote when it loses the server.
     outlasts_server: bool,
@@ -38,11 +41,13 @@ pub(crate) struct Options {
 enum Algorithm {
     /// `ffsplit`: the best side with at least half of all nodes.
     HalfSplit,
-    /// `lms`, last man standing: the side with the most clients, even if it is a single node. It also stands in for `2nodelms`.
+    /// `lms`, last man standing: the side with the most clients, even if it is a single node. It
+    /// also stands in for `2nodelms`.
     LastMan,
 }
 
-/// The node whose side wins among equals. `ffsplit` looks for it in the nodelist, and `lms` among the clients.
+/// The node whose side wins among equals. `ffsplit` looks for it in the nodelist, and `lms` among
+/// the clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TieBreaker {
     /// The node with the lowest id.
@@ -119,7 +124,8 @@ pub(crate) enum Reply {
     Vote {
         /// The ring that the client has reported last.
         ring: RingId,
-        /// True if the client has to cast the vote; `None` if it has to wait, and stop polling meanwhile.
+        /// True if the client has to cast the vote; `None` if it has to wait, and stop polling
+        /// meanwhile.
         cast: Option<bool>,
         /// The number that the client has to confirm, if any.
         number: Option<u64>,

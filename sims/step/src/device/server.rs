@@ -1,4 +1,5 @@
-//! `corosync-qnetd`: decides which clients cast the vote. It stores nothing, so a new process votes for whoever comes first.
+//! `corosync-qnetd`: decides which clients cast the vote. It stores nothing, so a new process votes
+//! for whoever comes first.
 
 use std::collections::VecDeque;
 
@@ -14,7 +15,8 @@ pub(crate) struct Server {
     sessions: VecMap<NodeId, Session>,
     /// With `ffsplit`, the members of the side that was chosen last.
     chosen: Vec<NodeId>,
-    /// With `ffsplit`, the clients that have to confirm that they cast no vote, before the chosen side gets it.
+    /// With `ffsplit`, the clients that have to confirm that they cast no vote, before the chosen
+    /// side gets it.
     unconfirmed: Vec<NodeId>,
     /// The number of the last decision of `ffsplit`.
     decision: u64,
@@ -111,7 +113,8 @@ impl Server {
                 self.decide_half_split(None);
             }
             (Request::Ring(ring), Algorithm::LastMan) => {
-                // The server stores the ring only afterwards, so this decision still uses the old members.
+                // The server stores the ring only afterwards, so this decision still uses the old
+                // members.
                 self.decide_last_man(now, node, ring.id);
                 self.session(node).ring = ring;
             }
@@ -135,7 +138,8 @@ impl Server {
         self.sessions.get_mut(&node).expect("a connected client")
     }
 
-    /// Forgets a client. `ffsplit` moves the vote at once, whether or not the client's node still counts it; `lms` doesn't decide again.
+    /// Forgets a client. `ffsplit` moves the vote at once, whether or not the client's node still
+    /// counts it; `lms` doesn't decide again.
     fn remove(&mut self, node: NodeId) {
         let session = self.sessions.remove(&node).expect("a connected client");
         if session.options.algorithm == Algorithm::HalfSplit {
@@ -148,7 +152,8 @@ impl Server {
         self.replies.push_back((node, vote));
     }
 
-    /// Chooses a side for all clients, and takes the vote from the others. `leaving` has just been removed, but still counts for its side.
+    /// Chooses a side for all clients, and takes the vote from the others. `leaving` has just been
+    /// removed, but still counts for its side.
     fn decide_half_split(&mut self, leaving: Option<NodeId>) {
         self.unconfirmed.clear();
         let agrees = |session: &Session| {
@@ -156,7 +161,8 @@ impl Server {
             let mut others = members.filter_map(|member| self.sessions.get(member));
             others.all(|other| other.ring == session.ring)
         };
-        // A silent client still has its old ring, so the other side waits until the server has dropped that client.
+        // A silent client still has its old ring, so the other side waits until the server has
+        // dropped that client.
         if !self.sessions.values().all(agrees) {
             return;
         }
@@ -201,8 +207,8 @@ impl Server {
         }
     }
 
-    /// Decides for one client, whose ring is `ring`. No other client is told, so two sides may keep the vote for good
-    /// (`findings/qnetd-lms-two-quorate-sides.sh`).
+    /// Decides for one client, whose ring is `ring`. No other client is told, so two sides may keep
+    /// the vote for good (`findings/qnetd-lms-two-quorate-sides.sh`).
     fn decide_last_man(&mut self, now: Instant, node: NodeId, ring: RingId) {
         let own = &self.sessions[&node];
         let apart = || {

@@ -31,7 +31,8 @@ pub enum Store {
 /// A change to a machine's `corosync-qdevice`, or to its link to `corosync-qnetd`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QdeviceChange {
-    /// Nothing passes between the machine and the server any more, and neither is told. The ring's links aren't affected.
+    /// Nothing passes between the machine and the server any more, and neither is told. The ring's
+    /// links aren't affected.
     Cut,
     /// Ends the cut.
     Mend,
@@ -104,7 +105,8 @@ pub enum ScriptCommand {
         /// The new link properties.
         link: Link,
     },
-    /// Makes all links perfect again, also those to the quorum device's server, and cancels pending `When`, `DropNext` and `CrashAtStore` commands.
+    /// Makes all links perfect again, also those to the quorum device's server, and cancels pending
+    /// `When`, `DropNext` and `CrashAtStore` commands.
     Heal,
     /// Drops the next `count` datagrams of this kind sent to a node.
     DropNext {

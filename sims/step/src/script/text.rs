@@ -190,7 +190,8 @@ fn arguments(name: &str, words: &mut Words<'_>) -> Result<Vec<ScriptCommand>, Un
     Ok(vec![one])
 }
 
-/// Parses the commands that change a machine's disk, software, files or quorum device. Any other name is passed on to [`parse_process_command`].
+/// Parses the commands that change a machine's disk, software, files or quorum device. Any other
+/// name is passed on to [`parse_process_command`].
 fn parse_machine_command(name: &str, words: &mut Words<'_>) -> Result<ScriptCommand, Expected> {
     Ok(match name {
         "disk" => ScriptCommand::Disk {

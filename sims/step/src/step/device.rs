@@ -1,7 +1,8 @@
-//! Runs the [model of a quorum device](crate::device) on the `Step` engine: its processes, their links, and their calls to the nodes.
+//! Runs the [model of a quorum device](crate::device) on the `Step` engine: its processes, their
+//! links, and their calls to the nodes.
 //!
-//! `corosync-qdevice` starts and ends with its daemon. It stands still while it is paused itself, while its machine is stalled, and while
-//! it waits for a paused daemon to answer a poll.
+//! `corosync-qdevice` starts and ends with its daemon. It stands still while it is paused itself,
+//! while its machine is stalled, and while it waits for a paused daemon to answer a poll.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -16,7 +17,8 @@ use crate::setup::{Machine, Setup};
 
 /// The time that a message or a notification takes.
 const LATENCY: Duration = Duration::from_micros(500);
-/// The time from the start of a daemon, or from a command, until `corosync-qdevice` registers. It is an assumption.
+/// The time from the start of a daemon, or from a command, until `corosync-qdevice` registers. It
+/// is an assumption.
 const START_DELAY: Duration = Duration::from_millis(200);
 
 /// The server, and each machine's part of the quorum device.
@@ -134,7 +136,8 @@ impl Step {
         }
     }
 
-    /// Starts or kills `corosync-qnetd`. A client whose link is cut only learns of the end once the link is mended.
+    /// Starts or kills `corosync-qnetd`. A client whose link is cut only learns of the end once the
+    /// link is mended.
     pub(super) fn change_qnetd(&mut self, runs: bool) {
         let Some(devices) = &mut self.devices else {
             return;
@@ -173,7 +176,7 @@ impl Step {
             return;
         };
         if let Some(server) = &mut devices.server {
-            for (&id, qdevice) in devices.hosts.iter_mut() {
+            for (&id, qdevice) in &mut devices.hosts {
                 while self.is_linked(id, qdevice)
                     && let Some(request) = qdevice.wire.requests.pop_front()
                 {
@@ -208,7 +211,8 @@ impl Step {
         has_address && !qdevice.is_cut && !self.network.is_stalled(id)
     }
 
-    /// Lets a machine's `corosync-qdevice` take one step. Returns the time of the next; `None` if it waits for something else.
+    /// Lets a machine's `corosync-qdevice` take one step. Returns the time of the next; `None` if
+    /// it waits for something else.
     fn run_qdevice(&mut self, id: NodeId) -> Option<Instant> {
         let (now, host, devices) = (self.now, &self.hosts[&id], self.devices.as_ref()?);
         let is_linked = self.is_linked(id, &devices.hosts[&id]);
@@ -238,7 +242,8 @@ impl Step {
             Process::Runs(client) if host.paused && client.is_poll_due(now) => return None,
             Process::Runs(client) => client,
         };
-        // A poll comes first: a process that was paused casts its old vote before it reads what has happened meanwhile.
+        // A poll comes first: a process that was paused casts its old vote before it reads what has
+        // happened meanwhile.
         if let Some((cast, ring_id)) = client.take_poll(now) {
             let name = name();
             let poll = DeviceCall::Poll {
@@ -274,7 +279,8 @@ impl Step {
         Some(now + LATENCY)
     }
 
-    /// Makes a call to a node. The device ignores errors: a poll may be for an old ring, or the file may allow no device.
+    /// Makes a call to a node. The device ignores errors: a poll may be for an old ring, or the
+    /// file may allow no device.
     fn call_node(&mut self, id: NodeId, call: DeviceCall) {
         self.input(id, Input::Quorum(QuorumCall::Device(call)));
     }

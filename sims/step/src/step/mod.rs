@@ -184,16 +184,7 @@ impl World for Step {
             } => self.send(*node, *pid, group_name(group), *len),
             ScriptCommand::Qdevice { node, change } => self.change_qdevice(*node, *change),
             ScriptCommand::Qnetd { runs } => self.change_qnetd(*runs),
-            ScriptCommand::Heal => {
-                self.network.heal();
-                for node in self.settings.ids() {
-                    self.change_qdevice(node, QdeviceChange::Mend);
-                }
-                self.triggers.clear();
-                self.hosts
-                    .values_mut()
-                    .for_each(|host| host.crash_at_store = None);
-            }
+            ScriptCommand::Heal => self.heal(),
             ScriptCommand::Install { node, .. }
             | ScriptCommand::Key { node, .. }
             | ScriptCommand::File { node, .. } => {
@@ -361,6 +352,18 @@ impl Step {
             "endless loop at {}",
             self.now
         );
+    }
+
+    /// Mends all links, and cancels the commands that wait for something.
+    fn heal(&mut self) {
+        self.network.heal();
+        for node in self.settings.ids() {
+            self.change_qdevice(node, QdeviceChange::Mend);
+        }
+        self.triggers.clear();
+        self.hosts
+            .values_mut()
+            .for_each(|host| host.crash_at_store = None);
     }
 
     fn record_command(&mut self, command: &ScriptCommand) {
