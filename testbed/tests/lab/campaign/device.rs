@@ -105,7 +105,8 @@ fn create_lab(index: usize) -> Lab {
         address(SERVER)
     );
     let conf = Lab::conf_of(NODES, &device).replace(" token: 1000\n token_coefficient: 0\n", "");
-    // A bridge otherwise takes the address of a port, and would change it when that host loses power.
+    // A bridge otherwise takes the address of a port, and would change it when that host loses
+    // power.
     lab.ip(HUB, "link set br0 address 02:00:00:00:56:fe");
     watch::prepare(&lab);
     for host in NODES {
@@ -116,7 +117,8 @@ fn create_lab(index: usize) -> Lab {
 }
 
 impl Cluster<'_> {
-    /// Makes the hosts suffer from exactly these faults, and starts every other program that doesn't run.
+    /// Makes the hosts suffer from exactly these faults, and starts every other program that
+    /// doesn't run.
     fn apply(&mut self, faults: &[Fault]) {
         let has = |fault| faults.contains(&fault);
         for host in NODES {
@@ -145,7 +147,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// Cuts links in the switch, so that ARP doesn't pass either. Otherwise a node would find out that the other still has the address.
+    /// Cuts links in the switch, so that ARP doesn't pass either. Otherwise a node would find out
+    /// that the other still has the address.
     fn set_links(&mut self, faults: &[Fault]) {
         let directions = faults.iter().flat_map(|fault| match *fault {
             Fault::Cut(one, other) => vec![(one, other), (other, one)],
@@ -250,7 +253,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// Draws overlapping faults with their times. Most rounds are a split that outlasts the other faults, as only then the vote matters.
+    /// Draws overlapping faults with their times. Most rounds are a split that outlasts the other
+    /// faults, as only then the vote matters.
     fn draw(&self, rng: &mut Rng, holder: usize) -> Vec<(Range<Duration>, Fault)> {
         let span = RING_AND_LEASE + 2 * self.timeout;
         let (mut faults, mut begin) = (Vec::new(), Duration::ZERO);
