@@ -201,6 +201,17 @@ fn a_program_that_sends_without_reading_never_hangs() {
     assert!(output.status.success(), "{output:?}\n{}", lab.log(1));
 }
 
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn a_join_only_interrupts_a_message_that_is_too_long_to_keep() {
+    let program = compile("interrupted");
+    let lab = Lab::up("parts", "RR");
+    lab.start_all();
+    lab.until_quorum(&[1, 2], true);
+    let output = lab.exec(1, &["timeout", "120", &program.path]);
+    assert!(output.status.success(), "{output:?}\n{}", lab.log(1));
+}
+
 /// A node that is left alone delivers its whole backlog at once, right after the change of its ring.
 #[test]
 #[ignore = "needs root and network namespaces"]

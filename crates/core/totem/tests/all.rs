@@ -1,6 +1,8 @@
 //! All protocol tests except `allocations`.
 
 mod device;
+mod long_messages;
+mod nodes;
 mod quorum;
 mod reload;
 mod ring_sequences;

@@ -29,7 +29,10 @@ impl Engine {
             conn: pid.into(),
         };
         if payload.len() > ATOMIC_MAX {
-            self.send_in_parts(pid, &group, source, &payload);
+            let total = u32::try_from(payload.len()).expect("at most PAYLOAD_MAX bytes");
+            for part in split(&group, source, pid, total, &payload) {
+                self.send_for_client(part);
+            }
         } else {
             self.send_for_client(cpg::Message::Mcast {
                 group,
@@ -74,30 +77,50 @@ impl Engine {
         Ok(())
     }
 
-    /// Sends a payload that is too long for one message in several parts, as corosync's clients do.
-    fn send_in_parts(
-        &mut self,
-        pid: u32,
-        group: &GroupName,
-        source: service::Source,
-        payload: &Bytes,
-    ) {
-        let msglen = u32::try_from(payload.len()).expect("at most PAYLOAD_MAX bytes");
-        for start in (0..payload.len()).step_by(ATOMIC_MAX) {
-            let end = payload.len().min(start + ATOMIC_MAX);
+    /// Sends the beginnings of this node's unfinished long messages again, ahead of their remaining
+    /// parts, if the ring has new nodes. The members on those nodes would otherwise miss a message
+    /// that the other members deliver after having seen them join.
+    pub(super) fn resend_unfinished(&mut self) {
+        for (group, pid, message) in self.groups.take_unfinished_for_new_nodes() {
+            let source = service::Source {
+                node: self.me,
+                conn: pid.into(),
+            };
+            let beginning = message.received.freeze();
+            for part in split(&group, source, pid, message.total, &beginning).rev() {
+                let (head, tail) = part.encode_in(&mut self.arena);
+                self.queues.normal.push_front(head, tail);
+            }
+        }
+    }
+}
+
+/// Splits a message of `total` bytes into parts, as corosync's clients do. `data` is the whole
+/// message or its beginning.
+fn split(
+    group: &GroupName,
+    source: service::Source,
+    pid: u32,
+    total: u32,
+    data: &Bytes,
+) -> impl DoubleEndedIterator<Item = cpg::Message> {
+    // An empty beginning still needs a first part.
+    (0..data.len().max(1))
+        .step_by(ATOMIC_MAX)
+        .map(move |start| {
+            let end = data.len().min(start + ATOMIC_MAX);
             let kind = match (start, end) {
                 (0, _) => cpg::PartialKind::First,
-                (_, end) if end == payload.len() => cpg::PartialKind::Last,
+                (_, end) if end == total as usize => cpg::PartialKind::Last,
                 _ => cpg::PartialKind::Continued,
             };
-            self.send_for_client(cpg::Message::Partial {
+            cpg::Message::Partial {
                 group: group.clone(),
                 pid,
                 kind,
-                msglen,
+                msglen: total,
                 source,
-                payload: payload.slice(start..end),
-            });
-        }
-    }
+                payload: data.slice(start..end),
+            }
+        })
 }

@@ -59,6 +59,7 @@ impl Engine {
                 }
             }
             CPG => {
+                self.resend_unfinished();
                 self.groups.sync_activate();
                 self.take_group_events();
             }

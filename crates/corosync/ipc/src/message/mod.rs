@@ -44,6 +44,8 @@ pub enum Code {
     NameTooLong = 13,
     /// `CS_ERR_EXIST`: the thing to create exists already.
     Exist = 14,
+    /// `CS_ERR_INTERRUPT`: the group has changed between the parts of a message, which is lost.
+    Interrupt = 16,
     /// `CS_ERR_NAME_NOT_FOUND`: nothing has this name.
     NameNotFound = 17,
     /// `CS_ERR_NO_RESOURCES`: a limit has been reached.

@@ -9,7 +9,7 @@ use ringwright_ipc::message::Malformed;
 use ringwright_ipc::message::cpg::{self, Done, IterationType, Request};
 use ringwright_ipc::{Code, Message};
 use ringwright_runtime::{GroupSession, RequestError};
-use ringwright_stack::group::{JoinError, Process as Member};
+use ringwright_stack::group::{JoinError, PARTIAL_MAX, Part, PartialKind, Process as Member};
 use ringwright_stack::{GroupName, Rejected};
 use tracing::{debug, warn};
 
@@ -80,20 +80,7 @@ impl Session {
                 }
                 return Ok(None);
             }
-            Request::SendPart(part) => {
-                let code = match self.sending_session() {
-                    Some(session) => {
-                        let sent = session.sender().send_part(part).await;
-                        if sent.is_ok() {
-                            Code::Ok
-                        } else {
-                            Code::TryAgain
-                        }
-                    }
-                    None => Code::NotExist,
-                };
-                cpg::done(Done::SendPart, code)
-            }
+            Request::SendPart(part) => cpg::done(Done::SendPart, self.send_part(part).await),
             Request::Members(group) => {
                 let handle = &self.hub.daemon.handle;
                 let members = handle.query(move |node| {
@@ -154,6 +141,7 @@ impl Session {
             outbox: Rc::clone(&self.outbox),
             state: Cell::new(State::Joining),
             wants_ring,
+            has_seen_join: Cell::new(false),
         });
         self.hub.groups.add(&group, &process);
         let mut membership = Membership {
@@ -212,6 +200,25 @@ impl Session {
         self.outbox.wait_for_reader().await;
         if let Err(error) = session.send(payload).await {
             debug!("cannot send a message: {error}");
+        }
+    }
+
+    /// Sends a part of a long message. After an error, libcpg gives the message up.
+    async fn send_part(&self, part: Part) -> Code {
+        let (Some(membership), Some(session)) = (&self.membership, self.sending_session()) else {
+            return Code::NotExist;
+        };
+        let has_seen_join = &membership.process.has_seen_join;
+        if part.kind == PartialKind::First {
+            has_seen_join.set(false);
+        } else if has_seen_join.get() && part.total as usize > PARTIAL_MAX {
+            // No node keeps the earlier parts of so long a message, so the new member can't get it.
+            // corosync gives this answer for any message in parts, after any change of the group.
+            return Code::Interrupt;
+        }
+        match session.sender().send_part(part).await {
+            Ok(()) => Code::Ok,
+            Err(_) => Code::TryAgain,
         }
     }
 

@@ -23,6 +23,8 @@ pub(super) struct Process {
     pub(super) state: Cell<State>,
     /// True if the client wants to be told the ring's members right after its own join.
     pub(super) wants_ring: bool,
+    /// True if another process has joined the group since this process last began a long message.
+    pub(super) has_seen_join: Cell<bool>,
 }
 
 /// The state of a local process in its group.
@@ -150,6 +152,9 @@ impl Process {
         let has_joined = self.state.get() == State::Joining && joined.iter().any(is_self);
         if has_joined {
             self.state.set(State::Joined);
+        }
+        if !joined.iter().all(is_self) {
+            self.has_seen_join.set(true);
         }
         let has_left = left.iter().any(is_self);
         if self.state.get() != State::Joined && !has_left {

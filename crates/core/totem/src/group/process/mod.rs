@@ -19,7 +19,7 @@ const PROCESSES_MAX: usize = 4096;
 /// Maximum number of memberships of all nodes together; further joins are dropped.
 const MEMBERSHIPS_MAX: usize = 1 << 16;
 /// Maximum size of a message reassembled from partial ones, in bytes.
-pub(crate) const PARTIAL_MAX: usize = 16 << 20;
+pub const PARTIAL_MAX: usize = 16 << 20;
 
 /// A process of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -95,6 +95,19 @@ struct Group {
     joined: Vec<(Process, Reason)>,
     /// The processes that have left since the last membership event.
     left: Vec<(Process, Reason)>,
+    /// The long message that each member is in the middle of. A process may be sending one to each
+    /// of its groups at the same time.
+    unfinished: VecMap<Process, Unfinished>,
+}
+
+/// The beginning of a message that is sent in parts.
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Unfinished {
+    /// The length of the whole message in bytes, as its first part has announced it.
+    pub(crate) total: u32,
+    /// The data of the parts that have arrived so far.
+    pub(crate) received: BytesMut,
 }
 
 /// All groups, as seen by one node.
@@ -117,8 +130,6 @@ pub struct Groups {
     present: Vec<NodeId>,
     /// The list of its processes and their groups that each node has sent in the present synchronisation.
     join_lists: VecMap<NodeId, Vec<(u32, GroupName)>>,
-    /// The parts of a long message that have arrived so far, for each sending process.
-    partial: VecMap<Process, BytesMut>,
     /// The total number of members in all groups.
     memberships: usize,
     /// The events that the engine hasn't polled yet.
@@ -140,7 +151,6 @@ impl Groups {
             gone: Vec::new(),
             present: Vec::new(),
             join_lists: VecMap::new(),
-            partial: VecMap::new(),
             memberships: 0,
             events: VecDeque::new(),
             dropped_messages: 0,
@@ -246,6 +256,24 @@ impl Groups {
         messages
     }
 
+    /// Removes and returns the long messages that local processes have begun, with group and
+    /// process id, if the ring that is being synchronised has a node that lacks their beginnings.
+    /// The caller sends the beginnings again. Call this before [`Groups::sync_activate`].
+    pub(crate) fn take_unfinished_for_new_nodes(&mut self) -> Vec<(GroupName, u32, Unfinished)> {
+        let has_stayed = |node| self.synchronised.contains(node) && !self.gone.contains(node);
+        let mut taken = Vec::new();
+        if self.present.iter().all(has_stayed) {
+            return taken;
+        }
+        for (name, group) in &mut self.by_name {
+            for sender in group.members.iter().filter(|member| member.node == self.me) {
+                let unfinished = group.unfinished.remove(sender);
+                taken.extend(unfinished.map(|message| (name.clone(), sender.pid, message)));
+            }
+        }
+        taken
+    }
+
     /// Applies the join lists once all of them have arrived.
     pub fn sync_activate(&mut self) {
         for node in core::mem::take(&mut self.gone) {
@@ -304,7 +332,7 @@ impl Groups {
                 ..
             } => {
                 let sender = Process { node: from, pid };
-                if let Some(whole) = self.reassemble(sender, kind, msglen, &payload) {
+                if let Some(whole) = self.reassemble(&group, sender, kind, msglen, &payload) {
                     self.deliver(&group, sender, whole);
                 }
             }
@@ -338,29 +366,46 @@ impl Groups {
     }
 
     /// Appends a part of a long message. Returns the whole message once its last part has arrived.
+    ///
+    /// A node collects the parts even if it has no member in the group, because a local process
+    /// that joins before the last part is owed the message.
     fn reassemble(
         &mut self,
+        group: &GroupName,
         sender: Process,
         kind: PartialKind,
-        msglen: u32,
+        total: u32,
         part: &[u8],
     ) -> Option<Bytes> {
+        let group = self.by_name.get_mut(group);
+        // Only a member's leave frees its buffer, so other processes get none.
+        let Some(group) = group.filter(|group| group.members.contains(&sender)) else {
+            self.dropped_messages += u64::from(kind == PartialKind::First);
+            return None;
+        };
         if kind == PartialKind::First {
-            self.partial.insert(sender, BytesMut::new());
+            // The sender has given up its previous message, or is sending it again.
+            let received = BytesMut::new();
+            group
+                .unfinished
+                .insert(sender, Unfinished { total, received });
         }
-        let buffer = self.partial.get_mut(&sender)?;
-        buffer.extend_from_slice(part);
-        let (length, expected) = (buffer.len(), msglen as usize);
+        let mut message = group.unfinished.remove(&sender)?;
+        message.received.extend_from_slice(part);
+        let (length, expected) = (message.received.len(), total as usize);
         let is_last = kind == PartialKind::Last;
-        if length > expected.min(PARTIAL_MAX) || is_last && length < expected {
-            self.partial.remove(&sender);
+        if total != message.total
+            || length > expected.min(PARTIAL_MAX)
+            || is_last && length < expected
+        {
             self.dropped_messages += 1;
             return None;
         }
-        if !is_last {
-            return None;
+        if is_last {
+            return Some(message.received.freeze());
         }
-        self.partial.remove(&sender).map(BytesMut::freeze)
+        group.unfinished.insert(sender, message);
+        None
     }
 
     fn insert(&mut self, name: GroupName, process: Process, reason: Reason) {
@@ -387,7 +432,7 @@ impl Groups {
                 group.members.remove(&process);
                 group.left.push((process, reason));
                 self.memberships -= 1;
-                self.partial.remove(&process);
+                group.unfinished.remove(&process);
             }
         }
     }

@@ -57,6 +57,9 @@ pub struct SendQueue {
     not_overtakable: usize,
     /// Total size of all messages, including the part of the first that was already sent.
     bytes: usize,
+    /// The bytes that [`SendQueue::push_front`] has added since the queue was last empty. They
+    /// don't count towards the limit.
+    exempt: usize,
     /// Number of bytes of the first message already sent.
     sent: usize,
     /// The fragment id of the packet that carried the last of the `sent` bytes.
@@ -85,6 +88,7 @@ impl SendQueue {
             messages: VecDeque::new(),
             not_overtakable: 0,
             bytes: 0,
+            exempt: 0,
             sent: 0,
             fragment: 0,
             cut_off: false,
@@ -115,12 +119,25 @@ impl SendQueue {
     /// Returns [`QueueFull`] if the queue would exceed [`QUEUE_BYTES_MAX`].
     pub fn push_parts(&mut self, head: Bytes, tail: Bytes) -> Result<(), QueueFull> {
         let message = Queued { head, tail };
-        if self.bytes + message.len() > QUEUE_BYTES_MAX {
+        if self.messages.is_empty() {
+            self.exempt = 0;
+        }
+        if self.bytes + message.len() > QUEUE_BYTES_MAX + self.exempt {
             return Err(QueueFull);
         }
         self.bytes += message.len();
         self.messages.push_back(message);
         Ok(())
+    }
+
+    /// Queues a message that was accepted earlier ahead of all others, even if the queue is full.
+    pub(crate) fn push_front(&mut self, head: Bytes, tail: Bytes) {
+        self.restart();
+        let message = Queued { head, tail };
+        self.bytes += message.len();
+        self.exempt += message.len();
+        self.messages.push_front(message);
+        self.not_overtakable += usize::from(self.not_overtakable > 0);
     }
 
     /// Moves the last message towards the front. It doesn't overtake a message that is partly sent, an earlier urgent message, or the
