@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use ringwright_sims::script::{Link, ScriptCommand, Store};
-use ringwright_sims::{ScriptedCluster, Settings, Step, World};
+use ringwright_sims::{ScriptedCluster, Settings, Step, Turmoil, World};
 use ringwright_stack::ring::{self, GatherReason, PhaseName};
 use ringwright_stack::{Event, Instant, NodeId};
 use ringwright_totem::wire::Kind;
@@ -166,7 +166,7 @@ fn a_lost_token_is_sent_again() {
 }
 
 #[test]
-fn a_kept_ring_sequence_prevents_reused_ids() {
+fn a_restarted_node_reuses_no_ring_id() {
     for store in [Store::Kept, Store::Lost] {
         let mut c = ring_of_three();
         let before = c.rings(1).last().expect("a ring").ring_id;
@@ -174,12 +174,70 @@ fn a_kept_ring_sequence_prevents_reused_ids() {
         c.cut(&[1], &[2, 3]).start(1, store);
         c.until_ring_of(&[1]);
         let alone = c.rings(1)[0].ring_id;
-        assert_eq!(alone.seq > before.seq, store == Store::Kept, "{alone}");
+        assert!(alone.seq > before.seq || store == Store::Lost, "{alone}");
         c.until_ring_of(&[2, 3]);
         c.heal();
         c.until_settled();
         // A node that joins with an old sequence learns the newer one.
         assert!(c.rings(1).last().expect("a ring").ring_id.seq > before.seq);
+    }
+}
+
+/// Node 3 still has the ring of nodes 1 and 3 when the new node 1 forms its first ring.
+fn wiped_beside_a_paused_member<W: World>() {
+    let mut c = ScriptedCluster::<W>::not_started(Settings::new(3, 7));
+    c.start(1, Store::Lost).start(3, Store::Lost);
+    c.until_ring_of(&[1, 3]);
+    c.pass(Duration::from_secs(1)).multicast(1, 10);
+    c.pass(Duration::from_secs(1)).freeze(3).crash(1);
+    c.start(1, Store::Lost).start(2, Store::Lost);
+    c.until_ring_of(&[1, 2]);
+    c.resume(3).until_settled();
+    let last = c.rings(3).pop().expect("a ring");
+    assert!(last.joined.contains(&NodeId(1)), "{last:?}");
+}
+
+#[test]
+fn a_node_that_restarts_without_its_state_is_seen_to_leave() {
+    wiped_beside_a_paused_member::<Step>();
+    wiped_beside_a_paused_member::<Turmoil>();
+}
+
+/// Node 2 has missed the last rings that node 1 named, and is all that the new node 1 can learn
+/// from. The checker `ring_ids` judges the run.
+#[test]
+fn a_node_without_its_state_reuses_no_ring_id_beside_an_outdated_member() {
+    // Only a node whose random start is below the cluster's sequence is at risk.
+    let mut lower_starts = 0;
+    for seed in 0..10 {
+        let mut c = ScriptedCluster::started(Settings::new(3, seed));
+        c.crash(3).start(3, Store::Lost).until_one_ring();
+        c.freeze(2).until_ring_of(&[1, 3]);
+        c.freeze(3).until_ring_of(&[1]);
+        let used = c.node(1).ring_id().seq;
+        c.crash(1).start(1, Store::Lost);
+        lower_starts += u32::from(c.node(1).ring_id().seq < used);
+        c.resume(2).until_ring_of(&[1, 2]);
+        c.resume(3).until_settled();
+    }
+    assert!(lower_starts > 0);
+}
+
+/// Fencing tokens only hold 32 bits of the ring sequence, so one node's skip must not set off more.
+#[test]
+fn a_node_without_its_state_advances_the_ring_sequence_by_one_skip() {
+    let mut c = ScriptedCluster::new(7);
+    c.crash(7).start(7, Store::Lost).until_one_ring();
+    for node in (1..=7).cycle().take(30) {
+        let before = c.node(node).ring_id().seq;
+        c.crash(node).start(node, Store::Lost);
+        let start = c.node(node).ring_id().seq;
+        c.until_one_ring();
+        let after = c.node(node).ring_id().seq;
+        assert!(
+            start > before || after - before < 17_000,
+            "{before} {after}"
+        );
     }
 }
 

@@ -75,6 +75,8 @@ pub struct Session {
     inner: GroupSession,
     /// The sending half.
     sender: Sender,
+    /// The joins of a change whose departures have already been returned.
+    pending: Option<Event>,
 }
 
 impl Session {
@@ -103,11 +105,13 @@ impl Session {
     /// # Errors
     /// Fails once the session has ended and all its events have been received. The error says why it ended.
     pub async fn recv(&mut self) -> Result<Event, GroupError> {
-        self.inner
-            .recv()
-            .await
-            .map(group::event)
-            .map_err(GroupError::of_session)
+        if let Some(event) = self.pending.take() {
+            return Ok(event);
+        }
+        let received = self.inner.recv().await.map_err(GroupError::of_session)?;
+        let (first, second) = group::events(received);
+        self.pending = second;
+        Ok(first)
     }
 
     /// Leaves the group. Events continue until [`GroupError::Left`]; the last event is the membership without this process.
@@ -135,6 +139,10 @@ impl Node {
             inner: inner.sender().clone(),
             _node: self.clone(),
         };
-        Ok(Session { inner, sender })
+        Ok(Session {
+            inner,
+            sender,
+            pending: None,
+        })
     }
 }

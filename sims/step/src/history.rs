@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ringwright_stack::group::{self, Process, Reason};
 use ringwright_stack::manager;
-use ringwright_stack::{Event, GroupName, Instant, NodeId, RingId};
+use ringwright_stack::{Event, GroupName, Instant, NodeId};
 
 use crate::digest::Digest;
 use crate::host::{Exit, HeldResource};
@@ -145,7 +145,7 @@ pub struct Record {
 pub struct History {
     /// The events of all nodes.
     pub records: Vec<Record>,
-    /// Every accepted message, indexed by [`MessageId`].
+    /// The messages by [`MessageId`]. Those that a node has accepted also have a record.
     pub sent: Vec<SentMessage>,
     /// The script commands that were applied to the cluster, in order.
     pub applied: Vec<AppliedCommand>,
@@ -155,8 +155,6 @@ pub struct History {
     pub(crate) until: Instant,
     /// The idle time that the engine has skipped instead of simulating it. It is added to the time of each new record.
     pub(crate) skipped: Duration,
-    /// For each node, the times at which it restarted after losing its stored ring sequence.
-    ring_seq_losses: BTreeMap<NodeId, Vec<Instant>>,
 }
 
 /// The shortest payload that can identify a message, in bytes.
@@ -205,12 +203,6 @@ impl History {
             } => self.digest.number(u64::from(id.0)),
             RecordKind::Sent(id) => self.digest.number(!u64::from(id.0)),
             _ => write!(self.digest, "{kind:?}").expect("writing to a digest never fails"),
-        }
-        if incarnation.number > 0 && kind == RecordKind::Started(Store::Lost) {
-            self.ring_seq_losses
-                .entry(incarnation.node)
-                .or_default()
-                .push(at);
         }
         self.records.push(Record {
             at,
@@ -301,14 +293,5 @@ impl History {
             }
         }
         lives
-    }
-
-    /// Returns a key for a ring that is unique even if its representative lost its ring sequence and reused an id: the id, and
-    /// how often the representative had lost the sequence by then.
-    #[must_use]
-    pub fn ring_key(&self, ring_id: RingId, at: Instant) -> (RingId, usize) {
-        let losses = self.ring_seq_losses.get(&ring_id.rep);
-        let by_then = losses.map_or(0, |times| times.partition_point(|&time| time <= at));
-        (ring_id, by_then)
     }
 }

@@ -3,8 +3,9 @@
 use std::io;
 use std::time::Duration;
 
-use ringwright::Effect;
+use ringwright::group::Event;
 use ringwright::replica::ApplyError;
+use ringwright::{Effect, Node};
 use tokio::time::timeout;
 
 use super::{Lab, List, name};
@@ -73,4 +74,34 @@ fn with_full_disks_the_error_names_the_disks() {
         error.to_string(),
         "timeout: nothing was changed; this node can't write its log: no storage space; waiting for the disk or the program of nodes 1, 2, 3"
     );
+}
+
+/// Node 3 stands still while node 1 restarts, so it learns of the loss and the return in one ring.
+#[test]
+fn a_session_sees_a_node_without_a_directory_leave_and_join() {
+    let peers = || (1..=3).map(|id| (id, name(id)));
+    let nodes = (1..=3).map(|me| Node::builder(me).key([7; 32]).peers(peers()));
+    let mut lab = Lab::with(nodes, 1);
+    lab.until_quorate(3, 3);
+    let join = async |node: Node| node.join("chat").await.unwrap();
+    let old = lab.on(1, join);
+    lab.pass(Duration::from_secs(1));
+    let mut session = lab.on(3, join);
+    lab.pass(Duration::from_secs(1));
+    lab.hosts.pause(&name(3));
+    lab.reboot(1);
+    let _sessions = (old, lab.on(1, join));
+    lab.pass(Duration::from_secs(10));
+    lab.hosts.resume(&name(3));
+    lab.pass(Duration::from_secs(10));
+    let memberships = lab.on(3, async move |_| {
+        let mut memberships = Vec::new();
+        while let Ok(Ok(Event::Membership { members, .. })) =
+            timeout(Duration::from_secs(1), session.recv()).await
+        {
+            memberships.push(members.iter().map(|member| member.node).collect::<Vec<_>>());
+        }
+        memberships
+    });
+    assert_eq!(memberships, [&[1, 3][..], &[3], &[1, 3]]);
 }

@@ -68,8 +68,9 @@ struct Write {
 impl Node {
     /// Creates a node. Its first outputs are ready at once.
     ///
-    /// * `stored` has the bytes of the last completed [`Output::Store`], or is `None` at the first start.
-    /// * `seed` is the node's only randomness. The encryption needs it to be secret and new at each start.
+    /// * `stored` has the bytes of the last completed [`Output::Store`], or is `None` if there are none.
+    /// * `seed` is the node's only randomness. The encryption needs it to be secret and new at each start. A node
+    ///   without stored state also draws its ring ids from it.
     /// * `since_1970` is the time of day. It dates failures and pings; no guarantee depends on it.
     ///
     /// # Errors
@@ -100,8 +101,10 @@ impl Node {
         let stable = Stable {
             ring_seq: state.ring_seq,
         };
-        let mut stack = stack::Node::new(ring, stable, xxh3_64(&seed), Instant::ZERO)
-            .map_err(StartError::invalid)?;
+        let seed = xxh3_64(&seed);
+        let mut stack =
+            stack::Node::new(ring, stable.or_random_ring_seq(seed), seed, Instant::ZERO)
+                .map_err(StartError::invalid)?;
         let group = config.group.as_deref().map(GroupName::try_from).transpose();
         let group =
             group.map_err(|_| StartError::invalid("the group's name is longer than 127 bytes"))?;
@@ -298,7 +301,10 @@ impl Node {
                 let (stack::group::Event::Message { group: name, .. }
                 | stack::group::Event::Membership { group: name, .. }) = &event;
                 if self.group.as_ref() == Some(name) {
-                    self.report(Event::Group(group::event(event)));
+                    let (first, second) = group::events(event);
+                    for event in [first].into_iter().chain(second) {
+                        self.report(Event::Group(event));
+                    }
                 }
             }
             stack::Output::Event(event) => self.on_event(&event),

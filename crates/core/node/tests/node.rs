@@ -36,6 +36,8 @@ struct Process {
     writing: Option<Vec<u8>>,
     /// The lengths of the messages so far.
     messages: Vec<usize>,
+    /// The number of members in each membership of the group so far.
+    group_sizes: Vec<usize>,
 }
 
 /// Processes, their disks and their network. Each step checks that at most one worker may act.
@@ -89,6 +91,7 @@ impl Cluster {
             is_started: false,
             writing: None,
             messages: Vec::new(),
+            group_sizes: Vec::new(),
         };
         self.processes.insert(me, process);
     }
@@ -181,6 +184,9 @@ impl Cluster {
                             result
                         );
                     }
+                }
+                Output::Event(Event::Group(group::Event::Membership { members, .. })) => {
+                    process.group_sizes.push(members.len());
                 }
                 Output::Event(Event::Group(group::Event::Message { payload, .. })) => {
                     process.messages.push(payload.len());
@@ -399,4 +405,28 @@ fn a_clock_may_jump_by_centuries_but_not_overflow() {
         node.handle_input(Duration::from_hours(499 * 365 * 24), Input::Timeout),
         Ok(())
     );
+}
+
+#[test]
+fn a_node_that_restarts_at_once_is_seen_to_leave_and_to_join() {
+    let mut cluster = Cluster::of_three();
+    let before = cluster.processes[&3].group_sizes.len();
+    cluster.disks.remove(&1);
+    cluster.start(1);
+    cluster.pass(3);
+    assert_eq!(cluster.processes[&3].group_sizes[before..], [2, 3]);
+}
+
+/// The first write has the sequence numbers of the node's first rings.
+#[test]
+fn a_node_without_stored_state_reuses_no_ring_ids() {
+    let first_write = |seed| {
+        let mut node = Node::new(&config(1, 3), None, [seed; 32], Duration::ZERO).unwrap();
+        let stored = std::iter::from_fn(|| node.poll_output()).find_map(|output| match output {
+            Output::Store(bytes) => Some(bytes),
+            _ => None,
+        });
+        u64::from_le_bytes(stored.unwrap()[16..24].try_into().unwrap())
+    };
+    assert!(first_write(1).abs_diff(first_write(2)) > 10_000);
 }

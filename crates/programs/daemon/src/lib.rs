@@ -428,7 +428,8 @@ fn start_failure(error: &StartError) -> Failure {
     Failure::with_status(status, error)
 }
 
-/// Returns the seed for the random delay of `totem.send_join`, which should differ between nodes.
+/// Returns the seed for the random delay of `totem.send_join` and for a first ring sequence, which
+/// should differ between nodes and between starts.
 fn seed() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let nanos = now.map_or(0, |now| now.subsec_nanos());

@@ -51,9 +51,9 @@ fn replay_shows_the_recorded_events() {
     let (status, output) = replay(&[&journal], &[]);
     assert_eq!(status, Some(0), "{output}");
     for line in [
-        "node 1 (n1) of {1} starts: token 3000 ms, consensus 3600 ms, last ring sequence 0",
+        "node 1 (n1) of {1} starts: token 3000 ms, consensus 3600 ms, last ring sequence ",
         "looking for members: start",
-        "ring 1.5: members[1]: 1; joined[1]: 1",
+        ": members[1]: 1; joined[1]: 1",
         "members[1]: 1: this partition has quorum",
         "is asked to leave",
         "the node left the cluster",

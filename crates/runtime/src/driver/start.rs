@@ -57,6 +57,7 @@ impl Launch {
     /// Loads the stored state, and checks the configuration. The result has neither resources nor a journal.
     fn load(config: Config, seed: u64, mut store: impl Store) -> Result<Self, StartError> {
         let stable = store.load().map_err(StartError::Store)?;
+        let stable = stable.or_random_ring_seq(seed);
         let config = config.with_preallocation(true);
         // Report configuration errors now, not when the address appears.
         Core::new(config.clone(), stable, seed, Instant::ZERO).map_err(StartError::Config)?;
@@ -101,7 +102,8 @@ impl<T: Transport> Driver<T> {
     /// meanwhile the node keeps running and keeps its queued messages. If nothing monitors the address, pass
     /// `watch::channel(true).1`: binding is then retried every second until it succeeds.
     ///
-    /// `seed` is the node's only source of randomness.
+    /// `seed` is the node's only source of randomness. It must differ from start to start, or a
+    /// node that has lost its stored state repeats ring ids.
     ///
     /// # Errors
     /// If the configuration is inconsistent, the store can't be read, or no thread can be started.

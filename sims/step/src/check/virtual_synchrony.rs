@@ -2,10 +2,9 @@
 //! transitional configuration, and see the same groups.
 //!
 //! For each pair of such members, this compares the groups in which both had processes the whole time: the sequence of messages,
-//! and the group memberships since the end of service synchronisation. If a representative lost its ring sequence between two
-//! rings with the same id, the protocol treats them as one ring when they merge: recovery mixes their messages, and nothing is
-//! checked. Source: "Extended virtual synchrony", specification 4 (failure atomicity); Birman, Joseph, "Exploiting virtual
-//! synchrony in distributed systems" (1987).
+//! and the group memberships since the end of service synchronisation.
+//! Source: "Extended virtual synchrony", specification 4 (failure atomicity); Birman, Joseph,
+//! "Exploiting virtual synchrony in distributed systems" (1987).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,9 +16,6 @@ use crate::history::{History, Incarnation, MessageId, RecordKind};
 use crate::settings::Settings;
 
 const PROPERTY: &str = "virtual_synchrony";
-
-/// Identifies a ring even if its id was reused; see [`History::ring_key`].
-type RingKey = (RingId, usize);
 
 /// Something that a node delivered to the processes of one group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,9 +34,9 @@ struct RingPeriod {
     /// The observing incarnation; `None` before its first ring.
     incarnation: Option<Incarnation>,
     /// The ring; `None` before the first.
-    ring: Option<RingKey>,
+    ring: Option<RingId>,
     /// The next ring, once it is installed.
-    next: Option<RingKey>,
+    next: Option<RingId>,
     /// The members of the transitional configuration: the nodes that move to the next ring together with this node.
     companions: Vec<NodeId>,
     /// The time at which the next ring was installed.
@@ -57,25 +53,16 @@ struct RingPeriod {
 
 /// Checks a history.
 pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
-    let mut by_move: BTreeMap<(Option<RingKey>, Option<RingKey>), Vec<RingPeriod>> =
-        BTreeMap::new();
+    let mut by_move: BTreeMap<(Option<RingId>, Option<RingId>), Vec<RingPeriod>> = BTreeMap::new();
     for (incarnation, entries) in history.by_incarnation() {
-        for stay in ring_periods(history, incarnation, &entries) {
+        for stay in ring_periods(incarnation, &entries) {
             by_move
                 .entry((stay.ring, stay.next))
                 .or_default()
                 .push(stay);
         }
     }
-    // If two different rings with the same id lead to the same next ring, recovery has mixed their messages, and they are skipped.
-    let mut alike: BTreeMap<_, usize> = BTreeMap::new();
-    for (ring, next) in by_move.keys() {
-        *alike.entry((ring.map(|(id, _)| id), *next)).or_default() += 1;
-    }
-    for ((ring, next), stays) in &by_move {
-        if alike[&(ring.map(|(id, _)| id), *next)] > 1 {
-            continue;
-        }
+    for stays in by_move.values() {
         for (index, one) in stays.iter().enumerate() {
             for other in &stays[index + 1..] {
                 compare(one, other)?;
@@ -106,8 +93,8 @@ fn compare(one: &RingPeriod, other: &RingPeriod) -> Result<(), Violation> {
                 .count();
             format!(
                 "from {:?} to {:?}, {a} saw {:?} in {group} as number {place} of {}, {b} {:?} of {}",
-                one.ring.map(|(ring, _)| ring),
-                one.next.map(|(ring, _)| ring),
+                one.ring,
+                one.next,
                 seen.get(place),
                 seen.len(),
                 theirs.get(place),
@@ -125,11 +112,7 @@ fn compare(one: &RingPeriod, other: &RingPeriod) -> Result<(), Violation> {
 }
 
 /// Returns one period for each ring of an incarnation that was followed by another ring.
-fn ring_periods(
-    history: &History,
-    incarnation: Incarnation,
-    entries: &[(Instant, &RecordKind)],
-) -> Vec<RingPeriod> {
+fn ring_periods(incarnation: Incarnation, entries: &[(Instant, &RecordKind)]) -> Vec<RingPeriod> {
     let mut stays = Vec::new();
     let mut local: BTreeSet<GroupName> = BTreeSet::new();
     let mut stay = RingPeriod::default();
@@ -165,13 +148,12 @@ fn ring_periods(
                 }
             }
             RecordKind::Event(Event::Regular(next)) => {
-                let key = history.ring_key(next.ring_id, at);
-                stay.next = Some(key);
+                stay.next = Some(next.ring_id);
                 stay.until = at;
                 let seen = local.iter().map(|group| (group.clone(), Vec::new()));
                 let new = RingPeriod {
                     incarnation: Some(incarnation),
-                    ring: Some(key),
+                    ring: Some(next.ring_id),
                     seen: seen.collect(),
                     ..RingPeriod::default()
                 };
@@ -197,7 +179,6 @@ impl RingPeriod {
 mod tests {
     use super::super::forge::HistoryBuilder;
     use super::*;
-    use crate::script::Store;
 
     #[test]
     fn a_message_missing_at_one_companion_is_found() {
@@ -217,31 +198,6 @@ mod tests {
         f.deliver(3, a);
         f.move_to(&[1, 2], 9, &[1, 2]).move_to(&[3], 13, &[3]);
         assert_eq!(check(&f.history, &f.settings), Ok(()));
-    }
-
-    #[test]
-    fn only_rings_with_a_reused_id_may_mix_messages() {
-        for (store, next, asked) in [
-            (Store::Lost, 9, false),
-            (Store::Kept, 9, true),
-            (Store::Lost, 13, true),
-        ] {
-            let mut f = HistoryBuilder::ring_of(4);
-            f.restart(1, store).restart(2, store);
-            for node in [1, 2] {
-                f.regular(node, 5, &[1, 2]).membership(node, &[1, 2], &[]);
-                f.transitional(node, 6, &[1, 2]).regular(node, 6, &[1, 2]);
-            }
-            let a = f.send(1);
-            f.deliver(1, a);
-            f.move_to(&[1, 2], 9, &[1, 2, 3, 4])
-                .move_to(&[3, 4], next, &[1, 2, 3, 4]);
-            assert_eq!(
-                check(&f.history, &f.settings).is_err(),
-                asked,
-                "{store:?} {next}"
-            );
-        }
     }
 
     #[test]

@@ -73,7 +73,12 @@ impl Step {
     /// Creates the node and its links, and binds its sockets. The daemon exits with status 8 if the configuration is rejected.
     fn launch(&mut self, id: NodeId, boot: Boot) {
         let (now, seed) = (self.now, self.rng.bits());
-        let stable = self.host(id).stable;
+        let mut stable = self.host(id).stable;
+        // A node's very first process has no ring ids to repeat. It starts from 0 here, so that
+        // stories have short ids that can be compared with corosync's.
+        if self.host(id).incarnation.number > 0 {
+            stable = stable.or_random_ring_seq(seed);
+        }
         let interface_poll = boot
             .implementation
             .falls_back_to_loopback()

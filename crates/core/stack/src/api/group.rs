@@ -25,7 +25,8 @@ pub enum Event {
         /// The message.
         payload: Bytes,
     },
-    /// The members have changed.
+    /// The members have changed. Processes either join or leave in one event, so a node that has
+    /// restarted is first seen to leave, and then to join.
     #[non_exhaustive]
     Membership {
         /// The present members, ascending.
@@ -46,28 +47,36 @@ pub fn process(process: ring::Process) -> Process {
     }
 }
 
-/// Converts the ring's form of an event.
+/// Converts the ring's form of an event. A change in which some processes leave and others join
+/// becomes two events, as in corosync. Otherwise `members` wouldn't show that a node has restarted.
 #[inline]
 #[must_use]
-pub fn event(event: ring::Event) -> Event {
-    match event {
-        ring::Event::Message { from, payload, .. } => Event::Message {
-            from: process(from),
-            payload,
-        },
+pub fn events(event: ring::Event) -> (Event, Option<Event>) {
+    let (members, joined, left) = match event {
+        ring::Event::Message { from, payload, .. } => {
+            let from = process(from);
+            return (Event::Message { from, payload }, None);
+        }
         ring::Event::Membership {
             members,
             joined,
             left,
             ..
-        } => {
-            let [joined, left] =
-                [joined, left].map(|changes| changes.iter().map(|it| process(it.0)).collect());
-            Event::Membership {
-                members: members.into_iter().map(process).collect(),
-                joined,
-                left,
-            }
-        }
+        } => (members, joined, left),
+    };
+    let members: Vec<_> = members.into_iter().map(process).collect();
+    let [joined, left]: [Vec<_>; 2] =
+        [joined, left].map(|changes| changes.iter().map(|change| process(change.0)).collect());
+    let change = |members, joined, left| Event::Membership {
+        members,
+        joined,
+        left,
+    };
+    if joined.is_empty() || left.is_empty() {
+        return (change(members, joined, left), None);
     }
+    let mut stayed = members.clone();
+    stayed.retain(|member| !joined.contains(member));
+    let departures = change(stayed, Vec::new(), left);
+    (departures, Some(change(members, joined, Vec::new())))
 }

@@ -22,8 +22,23 @@ pub(super) const ATOMIC_MAX: usize = PAYLOAD_MAX - 1024;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Stable {
-    /// The sequence number of the last ring, or a higher number that was preallocated; 0 on the first start.
+    /// The sequence number of the last ring, or a higher number that was preallocated; 0 for none.
     pub ring_seq: u64,
+}
+
+impl Stable {
+    /// Returns this state, with a random ring sequence of at most 2³⁰ if it has none.
+    ///
+    /// A node can't tell its first start from the loss of its state. If it began at 0 each time, it
+    /// would repeat ring ids, and other nodes would take two rings for one. `seed` must differ from
+    /// start to start.
+    #[must_use]
+    pub fn or_random_ring_seq(mut self, seed: u64) -> Self {
+        if ring::sequence_after_restart(self.ring_seq) == 0 {
+            self.ring_seq = ring::random_sequence(seed);
+        }
+        self
+    }
 }
 
 /// An event for the engine to process.

@@ -88,8 +88,9 @@ pub struct Engine {
 impl Engine {
     /// Starts a node. The outputs include its first JOIN.
     ///
-    /// `stable` is the state from the last [`Output::Store`], or the default on the first start. `seed` is the only source of randomness,
-    /// used for the `send_join` delay.
+    /// `stable` is the state from the last [`Output::Store`], or the default on the first start. If that state
+    /// can get lost, pass it through [`Stable::or_random_ring_seq`]. `seed` is the only source of
+    /// randomness, used for the `send_join` delay and for skipping ring sequences.
     ///
     /// # Errors
     ///

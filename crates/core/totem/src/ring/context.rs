@@ -13,7 +13,7 @@ use super::evidence::Evidence;
 use super::random::Random;
 use super::seq::Seq;
 use super::sequence::preallocation::Preallocation;
-use super::sequence::{Claims, LEAP_MAX, RING_SEQ_MAX, sequence_after_restart};
+use super::sequence::{Claims, FAR_AHEAD, LEAP_MAX, RING_SEQ_MAX, sequence_after_restart};
 use super::timers::{Timer, Timers};
 use super::window::{InsertResult, StoredMessage, Window};
 use super::{Output, RingConfig, Source, Stats, Target};
@@ -174,6 +174,11 @@ impl Context {
         self.evidence.note_visit(self.now, self.ring_id);
     }
 
+    /// Returns the number from which each ring counts, which is 0 except in tests.
+    pub(super) fn origin(&self) -> Seq {
+        Seq(self.timing.seq_origin)
+    }
+
     pub(super) fn output(&mut self, output: Output) {
         self.outputs.push_back(output);
     }
@@ -200,10 +205,20 @@ impl Context {
             .accept(self.ring_id.seq, said, self.now, suspect_timeout)
     }
 
-    /// Restarts ring numbering at a random value if the ring sequence is exhausted, to avoid repeating old ring ids. All members
-    /// of such a ring do this when they leave it.
+    /// Returns true if this node has skipped ring sequences, and its JOINs don't say so yet.
+    pub(super) fn has_unannounced_skip(&self) -> bool {
+        self.ring_seq_high > self.ring_id.seq.saturating_add(FAR_AHEAD)
+    }
+
+    /// Chooses the ring sequence for the JOINs of a gather phase, so that no ring id is repeated.
+    /// An exhausted sequence restarts at a random value; all members of such a ring do this when
+    /// they leave it.
     pub(super) fn renumber(&mut self) {
-        if self.ring_id.seq > RING_SEQ_MAX {
+        if self.has_unannounced_skip() {
+            // If only this node knew of the skip, its first ring as the representative, perhaps in
+            // a failover, would wait until all members had stored the number.
+            self.ring_id = RingId::new(self.me, self.ring_seq_high);
+        } else if self.ring_id.seq > RING_SEQ_MAX {
             let seq = 1 + self.random.next() % LEAP_MAX;
             self.ring_id = RingId::new(self.me, seq);
             self.ring_seq_high = seq;

@@ -61,7 +61,7 @@ use gather::Gather;
 use operational::Operational;
 use recovery::Recovery;
 pub use sequence::RING_SEQ_MAX;
-pub(crate) use sequence::sequence_after_restart;
+pub(crate) use sequence::{random_sequence, sequence_after_restart};
 pub use stats::{Average, Stats};
 use timers::Timer;
 use timing::Timing;
@@ -567,7 +567,8 @@ impl Ring {
         if !self.cx.is_plausible(join) {
             return self.cx.drop_implausible("ring sequence of a join");
         }
-        self.cx.ring_seq_high = self.cx.ring_seq_high.max(join.ring_seq);
+        self.cx.ring_seq_high =
+            sequence::after_hearing(self.cx.ring_seq_high, join.ring_seq, &mut self.cx.random);
         let is_accepted = self
             .cx
             .ask(|rules, view| rules.accepts_frame(view, from, Some(join)));

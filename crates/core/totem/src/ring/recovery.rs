@@ -97,15 +97,15 @@ impl Recovery {
             .collect();
         let retrans = Retrans(old_messages(cx, &survivors));
         Self {
-            circulation: Circulation::new(hop, cx.now),
+            circulation: Circulation::new(hop, cx),
             transitional: survivors.iter().map(|(node, _)| *node).collect(),
             members: token.members.iter().map(|&(node, _)| node).collect(),
-            window: Window::default(),
+            window: Window::starting_after(cx.origin()),
             retrans,
             originated: false,
             set_retrans_flg: false,
             retrans_flg_clear: 0,
-            install_seq: Seq(0),
+            install_seq: cx.origin(),
             rotations: 0,
             quickest: cx.timing.token,
         }
@@ -126,7 +126,10 @@ impl Recovery {
             // from the token.
             let are_ours = members.len() > 1
                 && members.all(|it| !cx.detector.modes.advertised.is_corosync(*it));
-            let lease = (are_ours && cx.timing.has_sender_lease).then(SenderLease::default);
+            let lease = (are_ours && cx.timing.has_sender_lease).then_some(SenderLease {
+                serial: cx.origin().0,
+                holder: NodeId(0),
+            });
             self.circulation
                 .originate(cx, i32::from(self.set_retrans_flg), lease);
         }
@@ -282,7 +285,7 @@ mod tests {
         let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]);
         let mut cx = Context::new(config, 0, 0, Instant::ZERO);
         let mut recovery = Recovery {
-            circulation: Circulation::new(Hop::default(), Instant::ZERO),
+            circulation: Circulation::new(Hop::default(), &cx),
             members: vec![NodeId(1), NodeId(2)],
             transitional: Vec::new(),
             window: Window::default(),
@@ -315,7 +318,7 @@ mod tests {
         let mut cx = Context::new(config, 0, 0, Instant::ZERO);
         let old = (1..=WINDOW_MAX - cx.timing.burst_max).map(|seq| (Seq(seq), Bytes::new()));
         let mut retrans = Retrans(old.collect());
-        let mut circulation = Circulation::new(Hop::default(), Instant::ZERO);
+        let mut circulation = Circulation::new(Hop::default(), &cx);
         let (mut token, mut window) = (Token::default(), Window::default());
         for _ in 0..2000 {
             circulation.exchange(&mut cx, &mut token, &mut window, &mut retrans, ENCAPSULATED);

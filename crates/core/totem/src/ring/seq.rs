@@ -9,8 +9,11 @@ use core::fmt;
 pub struct Seq(pub u32);
 
 impl Seq {
-    /// The number before the first, used as `aru` in the token of a new ring.
-    pub const BEFORE_FIRST: Self = Self(u32::MAX);
+    /// Returns the previous number.
+    #[must_use]
+    pub const fn previous(self) -> Self {
+        Self(self.0.wrapping_sub(1))
+    }
 
     /// Returns the next number.
     #[must_use]
@@ -61,8 +64,8 @@ mod tests {
 
     #[test]
     fn zero_follows_the_number_before_the_first() {
-        assert!(Seq(0).follows(Seq::BEFORE_FIRST));
-        assert!(!Seq::BEFORE_FIRST.follows(Seq(0)));
+        assert!(Seq(0).follows(Seq(u32::MAX)));
+        assert!(!Seq(0).previous().follows(Seq(0)));
         assert!(!Seq(7).follows(Seq(7)));
         assert_eq!(Seq(3).later(Seq(u32::MAX - 1)), Seq(3));
         assert_eq!(Seq(3).earlier(Seq(5)), Seq(3));

@@ -61,6 +61,16 @@ pub(super) struct Window {
 }
 
 impl Window {
+    /// Creates an empty window whose first message follows `origin`.
+    pub(super) fn starting_after(origin: Seq) -> Self {
+        Self {
+            freed: origin,
+            slots: VecDeque::new(),
+            aru: origin,
+            high: origin,
+        }
+    }
+
     /// Returns the number up to which all messages were received.
     pub(super) fn aru(&self) -> Seq {
         self.aru
@@ -251,12 +261,7 @@ mod tests {
 
     #[test]
     fn sequence_numbers_wrap() {
-        let mut w = Window {
-            freed: Seq(u32::MAX - 1),
-            aru: Seq(u32::MAX - 1),
-            high: Seq(u32::MAX - 1),
-            ..Window::default()
-        };
+        let mut w = Window::starting_after(Seq(u32::MAX - 1));
         for seq in [u32::MAX, 0, 1] {
             assert_eq!(w.insert(Seq(seq), message()), InsertResult::New);
         }

@@ -143,6 +143,8 @@ pub struct Timing {
     pub(crate) seqno_unchanged_const: u32,
     /// True if this node agrees to a ring with a [sender lease](crate::wire::SenderLease).
     pub(crate) has_sender_lease: bool,
+    /// The number from which each ring counts its messages, tokens and changes of the sender lease.
+    pub(crate) seq_origin: u32,
     /// The number of messages that the whole ring may send per rotation.
     pub(crate) window_size: u32,
     /// The number of messages that a node may always send per visit.
@@ -247,6 +249,7 @@ impl Timing {
             fail_recv_const: value(keys.fail_recv_const),
             seqno_unchanged_const: value(keys.seqno_unchanged_const),
             has_sender_lease,
+            seq_origin: 0,
             window_size: value(keys.window_size),
             max_messages: value(keys.max_messages),
             burst_max: if bounded { 0 } else { BURST_MAX },
@@ -389,6 +392,15 @@ impl Timing {
             patience: Some(Cause::Corosync),
             ..self
         }
+    }
+
+    /// Makes each ring count its messages, tokens and changes of the sender lease from `origin`
+    /// instead of 0, so that tests reach the counters' wrap. All nodes need the same value.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_seq_origin(mut self, origin: u32) -> Self {
+        self.seq_origin = origin;
+        self
     }
 
     /// Returns how long a representative with these timers really holds the token of an idle ring: `hold`, or the hold limit if that is

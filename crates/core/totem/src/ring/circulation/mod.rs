@@ -77,12 +77,17 @@ pub(super) struct Circulation {
 pub(super) struct FailedToReceive;
 
 impl Circulation {
-    pub(super) fn new(hop: Hop, now: Instant) -> Self {
+    pub(super) fn new(hop: Hop, cx: &Context) -> Self {
+        let origin = cx.origin();
         Self {
             hop,
-            token_seq: Seq::BEFORE_FIRST,
-            accepted: now,
-            aru_since: now,
+            token_seq: origin.previous(),
+            last_aru: origin,
+            last_seq: origin,
+            safe: origin,
+            own_aru: origin,
+            accepted: cx.now,
+            aru_since: cx.now,
             ..Self::default()
         }
     }
@@ -95,7 +100,9 @@ impl Circulation {
         lease: Option<SenderLease>,
     ) {
         let mut token = Token {
-            aru: Seq::BEFORE_FIRST.0,
+            seq: cx.origin().0,
+            token_seq: cx.origin().0,
+            aru: cx.origin().previous().0,
             aru_addr: cx.me,
             ring_id: cx.ring_id,
             retrans_flg,
@@ -179,7 +186,8 @@ impl Circulation {
                 cx.lists.join_list().len(),
             );
             let members = u32::try_from(cx.lists.candidates().count().max(1)).unwrap_or(1);
-            self.budget.probe(token.token_seq / members);
+            let hops = Seq(token.token_seq).ahead_of(cx.origin());
+            self.budget.probe(hops / members);
         } else {
             // There is no byte budget beside corosync, which would use up whatever this node leaves.
             self.budget = Budget::default();
@@ -189,7 +197,7 @@ impl Circulation {
     /// Measures the rotation for the failure detector, and works out whether the representative will hold the token.
     fn note_rotation(&mut self, cx: &mut Context, token: &Token) {
         let silence = cx.now.since(self.accepted);
-        if self.token_seq != Seq::BEFORE_FIRST {
+        if self.token_seq != cx.origin().previous() {
             let rest = self.hold_time(cx);
             cx.detector.latency.note_rotation(cx.now, silence, rest);
         }

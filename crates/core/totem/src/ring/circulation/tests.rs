@@ -13,7 +13,7 @@ use crate::wire::NORMAL;
 fn gives_up_after(timing: Timing, rotation: u64, is_busy: bool) -> u64 {
     let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]).with_timing(timing);
     let mut cx = Context::new(config, 0, 0, Instant::ZERO);
-    let mut circulation = Circulation::new(Hop::default(), Instant::ZERO);
+    let mut circulation = Circulation::new(Hop::default(), &cx);
     let window = Window::default();
     for token_seq in 0.. {
         let mut token = Token {
@@ -36,7 +36,7 @@ fn gives_up_after(timing: Timing, rotation: u64, is_busy: bool) -> u64 {
 fn after_visits(mut token: Token, carried: usize) -> Token {
     let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]);
     let mut cx = Context::new(config, 0, 0, Instant::ZERO);
-    let mut circulation = Circulation::new(Hop::default(), Instant::ZERO);
+    let mut circulation = Circulation::new(Hop::default(), &cx);
     let mut window = Window::default();
     token.ring_id = cx.ring_id;
     for token_seq in 0..100 {

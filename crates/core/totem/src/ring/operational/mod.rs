@@ -83,7 +83,7 @@ impl Operational {
             ring_id,
             members,
             window,
-            delivered: Seq(0),
+            delivered: cx.origin(),
             uses_extensions: has_sender_lease,
         };
         cx.review_mode();
@@ -94,7 +94,7 @@ impl Operational {
         }
         Self {
             circulation,
-            sender_lease: has_sender_lease.then(SenderLeaseState::default),
+            sender_lease: has_sender_lease.then(|| SenderLeaseState::new(cx.origin())),
             visits_left: if waits {
                 cx.timing.visits_to_install
             } else {

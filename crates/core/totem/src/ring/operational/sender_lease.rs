@@ -54,6 +54,18 @@ pub(super) struct SenderLeaseState {
 }
 
 impl SenderLeaseState {
+    /// Returns the state on a new ring, whose counters start at `origin`.
+    pub(super) fn new(origin: Seq) -> Self {
+        Self {
+            known: wire::SenderLease {
+                serial: origin.0,
+                holder: TOKEN,
+            },
+            seq: origin,
+            ..Self::default()
+        }
+    }
+
     fn is_ours(&self, cx: &Context) -> bool {
         self.known.holder == cx.me
     }

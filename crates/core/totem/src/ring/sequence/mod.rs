@@ -4,6 +4,9 @@
 //! cluster. An honest peer may be far ahead too, if this node was away or is new, or if the peer brings the state of another
 //! cluster. But it repeats its JOIN and is not on a ring with us, while a forged JOIN is contradicted by the real node's next
 //! message.
+//!
+//! A node that has lost its stored sequence can't know which ring ids it has used. It avoids them
+//! by chance: see [`random_sequence`] and [`after_hearing`].
 
 pub(super) mod preallocation;
 
@@ -11,6 +14,7 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
+use super::random::Random;
 use crate::{Instant, NodeId};
 
 /// The longest silence within a peer's claim of a sequence number, in multiples of `suspect_timeout`.
@@ -25,6 +29,39 @@ pub(super) const LEAP_MAX: u64 = 1 << 32;
 /// Returns the sequence to start from after a restart: the stored one, or 0 if no ring can have reached it.
 pub(crate) fn sequence_after_restart(stored: u64) -> u64 {
     if stored > RING_SEQ_MAX { 0 } else { stored }
+}
+
+/// A node without a stored sequence starts below this. Fencing tokens hold 32 bits of the sequence,
+/// so three quarters of their range are left.
+const START_MAX: u64 = 1 << 30;
+
+/// A node that hears of a sequence this far above all that it knows has probably lost its own. The
+/// distance is many skips, so that the skip of one node makes no other node skip.
+pub(super) const FAR_AHEAD: u64 = 1 << 17;
+
+/// The shortest skip; the longest is twice as long. Longer skips would make a repeated id even less
+/// likely, but would use up the range of fencing tokens sooner.
+const SKIP_MIN: u64 = 1 << 13;
+
+/// Returns the sequence from which a node starts if it has none stored.
+pub(crate) fn random_sequence(seed: u64) -> u64 {
+    // The generator ignores the lowest bit of its state, in which two seeds may differ.
+    let mut random = Random(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15));
+    1 + (random.next() >> 32) % START_MAX
+}
+
+/// Returns the highest sequence that a node counts as used, if that was `high` until it heard of
+/// `seq`.
+///
+/// A random start alone isn't enough, because the next ring continues from the highest sequence of
+/// its members. If those have missed the last rings that the node named before it lost its
+/// sequence, the node would name the same rings again. So it skips a random distance.
+pub(super) fn after_hearing(high: u64, seq: u64, random: &mut Random) -> u64 {
+    if seq <= high.saturating_add(FAR_AHEAD) {
+        return high.max(seq);
+    }
+    let skip = SKIP_MIN + (random.next() >> 32) % SKIP_MIN;
+    seq.saturating_add(skip).min(RING_SEQ_MAX)
 }
 
 /// Nodes that claim a larger lead than [`LEAP_MAX`].
