@@ -90,6 +90,9 @@ PARTS = [
     search("lasting", "failovers while another fault lasts", "a_lasting_fault", 200, 1),
     search("downlinks", "rings that form while some nodes hear only each other", "hear_only_each_other", 2000, 4),
     search("senders", "the sender lease", "in_any_rhythm", 1000, 1),
+    search("wrap", "random schedules with counters that wrap", "tells_a_wrapping_ring", 1000, 1),
+    Part("ring-change", "every placement of two faults in a change of the ring", f"{SIMULATE} two_faults_{{}} -- --ignored --nocapture", SIMULATIONS,
+         ("after_a_false_alarm", "during_a_join")),
     Part("scenarios", "the long scenarios", f"{SIMULATE} {LONG} && {TEST} {SHARED} -p ringwright-step --lib {LONG}", SIMULATIONS),
     Part("exhaustive", "every sequence of 4 faults, and of 2 faults with an interruption",
          f'cargo build --locked {SHARED} -p ringwright-model --bin ringwright-model --test simulations && '

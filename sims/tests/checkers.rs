@@ -73,6 +73,26 @@ fn a_delivery_left_out_at_one_node() {
 }
 
 #[test]
+fn a_delivery_left_out_at_a_node_that_crashes() {
+    let leave_out = |history: &mut History| {
+        // The first message of a sender leaves no gap among that sender's messages.
+        let records = history.records.iter().enumerate();
+        let mut senders = records.filter_map(|(place, record)| match record.kind {
+            RecordKind::Delivered { from, .. } if record.incarnation.node.0 == 3 => {
+                Some((place, from))
+            }
+            _ => None,
+        });
+        let (_, first) = senders.next().expect("node 3 has delivered");
+        let (place, _) = senders
+            .find(|(_, from)| *from != first)
+            .expect("another sender");
+        history.records.remove(place);
+    };
+    assert_eq!(property(leave_out), "prefix");
+}
+
+#[test]
 fn a_delivery_repeated_at_one_node() {
     let repeat = |history: &mut History| {
         let place = deliveries(history)[2];

@@ -12,9 +12,11 @@ pub mod healthy;
 pub mod lives;
 pub mod one_holder;
 pub mod one_side;
+pub mod prefix;
 pub mod quorum;
 pub mod ring_ids;
 pub mod self_delivery;
+pub mod sender_order;
 pub mod settled;
 pub mod virtual_synchrony;
 
@@ -25,12 +27,14 @@ use crate::settings::Settings;
 pub use crate::violation::{Checker, Violation};
 
 /// All properties that hold at any time.
-pub const SAFETY: [Checker; 10] = [
+pub const SAFETY: [Checker; 12] = [
     at_most_once::check,
     configuration::check,
     ring_ids::check,
     agreed_order::check,
     virtual_synchrony::check,
+    sender_order::check,
+    prefix::check,
     groups::check,
     one_side::check,
     quorum::check,

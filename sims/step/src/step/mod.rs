@@ -220,35 +220,7 @@ impl World for Step {
     }
 
     fn step(&mut self, limit: Instant) -> bool {
-        let arrival = self.flights.next();
-        self.update_next_actions();
-        let due = self.next_actions.first().copied();
-        let job = self.resources.next();
-        let core = self.network.processors.next_free_core().max(self.now);
-        let device = self.devices.as_ref().and_then(|devices| devices.next);
-        let next = [arrival, job, device, due.map(|(at, _, _)| at.max(core))];
-        let until = |skipped| Instant::ZERO + limit.since(Instant::ZERO + skipped);
-        // Skipping idle time moves the limit closer in the engine's time, so it is converted twice.
-        self.skip_idle(until(self.history.skipped));
-        let limit = until(self.history.skipped);
-        let Some(next) = next.into_iter().flatten().min().filter(|&at| at <= limit) else {
-            self.now = self.now.max(limit);
-            self.history.until = self.now();
-            return false;
-        };
-        self.count_step(next);
-        self.now = next;
-        self.history.until = self.now();
-        if let Some((_, flight)) = self.flights.pop(next) {
-            self.arrive(flight);
-        } else if job == Some(next) {
-            self.finish_job();
-        } else if device == Some(next) {
-            self.run_devices();
-        } else if let Some((_, node, due)) = due {
-            self.handle_action(node, due);
-        }
-        true
+        self.step_with(limit, Self::arrive)
     }
 
     fn status(&self, node: NodeId) -> Option<Status> {
@@ -285,6 +257,66 @@ impl Step {
     #[must_use]
     pub fn traffic(&self) -> Traffic {
         self.network.traffic()
+    }
+
+    /// Runs until a datagram is about to arrive at a machine, and returns it instead of delivering
+    /// it. Returns `None` if there is none until `limit`.
+    pub fn intercept(&mut self, limit: Instant) -> Option<PacketInFlight> {
+        let mut datagram = None;
+        while datagram.is_none()
+            && self.step_with(limit, |step, flight| match flight.kind {
+                FlightKind::Datagram => datagram = Some(flight),
+                _ => step.arrive(flight),
+            })
+        {}
+        datagram
+    }
+
+    /// Delivers an [intercepted](Self::intercept) datagram: at once, or as a new arrival after
+    /// `delay`.
+    pub fn release(&mut self, flight: PacketInFlight, delay: Duration) {
+        if delay.is_zero() {
+            self.arrive(flight);
+        } else {
+            self.flights.push(self.now + delay, flight);
+        }
+    }
+
+    /// Like [`World::step`], but passes an arriving packet to `arrive`.
+    fn step_with(
+        &mut self,
+        limit: Instant,
+        arrive: impl FnOnce(&mut Self, PacketInFlight),
+    ) -> bool {
+        let arrival = self.flights.next();
+        self.update_next_actions();
+        let due = self.next_actions.first().copied();
+        let job = self.resources.next();
+        let core = self.network.processors.next_free_core().max(self.now);
+        let device = self.devices.as_ref().and_then(|devices| devices.next);
+        let next = [arrival, job, device, due.map(|(at, _, _)| at.max(core))];
+        let until = |skipped| Instant::ZERO + limit.since(Instant::ZERO + skipped);
+        // Skipping idle time moves the limit closer in the engine's time, so it is converted twice.
+        self.skip_idle(until(self.history.skipped));
+        let limit = until(self.history.skipped);
+        let Some(next) = next.into_iter().flatten().min().filter(|&at| at <= limit) else {
+            self.now = self.now.max(limit);
+            self.history.until = self.now();
+            return false;
+        };
+        self.count_step(next);
+        self.now = next;
+        self.history.until = self.now();
+        if let Some((_, flight)) = self.flights.pop(next) {
+            arrive(self, flight);
+        } else if job == Some(next) {
+            self.finish_job();
+        } else if device == Some(next) {
+            self.run_devices();
+        } else if let Some((_, node, due)) = due {
+            self.handle_action(node, due);
+        }
+        true
     }
 
     /// Returns the bytes that all machines have sent so far, with their headers.
