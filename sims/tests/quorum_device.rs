@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ringwright_sims::check::one_side;
 use ringwright_sims::script::{QdeviceChange, ScriptCommand, Store};
-use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, World as _};
+use ringwright_sims::{Implementation, Rng, ScriptedCluster, Settings, Setup, World as _};
 use ringwright_stack::NodeId;
 
 /// Returns the settings of a cluster with these further lines in the sections `device` and `net`.
@@ -231,5 +231,69 @@ fn the_checker_allows_two_sides_no_longer_than_the_timeout_explains() {
             )
         };
         assert!(check(60).is_ok() && check(20).is_err(), "{change:?}");
+    }
+}
+
+/// corosync 3.1.7 fails here: node 2 is quorate again until its device's next poll.
+#[test]
+fn a_vote_cast_in_a_broken_ring_does_not_count_in_the_next() {
+    for algorithm in ["ffsplit", "lms"] {
+        let mut c = start(2, algorithm);
+        c.qdevice(2, QdeviceChange::Kill).pass(15 * SECOND);
+        c.isolate(&[1]).qdevice(2, QdeviceChange::Start);
+        c.until_ring_of(&[2]);
+        assert!(seconds_with(&mut c, &[1, 2]) <= 0.0, "{algorithm}");
+        assert_eq!(quorate(&c, 2), [1]);
+    }
+}
+
+#[test]
+fn a_cut_while_the_devices_start_leaves_one_side_quorate() {
+    for (nodes, algorithm) in [(2, "ffsplit"), (3, "lms")] {
+        for millis in 195..210 {
+            let mut settings = settings(nodes, algorithm, ["", ""], 7);
+            for machine in settings.setup.as_mut().unwrap().machines.values_mut() {
+                machine.implementation = Implementation::Ringwright;
+            }
+            let mut c = ScriptedCluster::started(settings);
+            c.pass(SECOND * millis / 1000)
+                .isolate(&[1])
+                .pass(30 * SECOND);
+            assert!(
+                c.is_quorate(1) != c.is_quorate(2),
+                "{algorithm} at {millis} ms"
+            );
+        }
+    }
+}
+
+#[test]
+fn random_faults_of_ffsplit_keep_two_sides_within_the_bounds() {
+    for seed in 0..60 {
+        let mut rng = Rng::new(seed);
+        let nodes = *rng.pick(&[2, 2, 4]);
+        let device = *rng.pick(&["", SHORT]);
+        let mut c = run(settings(nodes, "ffsplit", [device, ""], seed));
+        let all: Vec<u32> = (1..=nodes).collect();
+        for _ in 0..20 {
+            let node = *rng.pick(&all);
+            match rng.below(12) {
+                0..=4 => c.qdevice(node, rng.pick(&QdeviceChange::WORDS).1),
+                5 => c.qnetd(false).qnetd(rng.chance(800)),
+                6 | 7 => c.isolate(&all[..node as usize]),
+                8 => c.heal().qnetd(true),
+                9 => c.crash(node).start(node, Store::Kept),
+                10 => c.freeze(node),
+                _ => c.resume(node),
+            };
+            c.pass(rng.duration(12 * SECOND));
+        }
+        for &node in &all {
+            c.resume(node).qdevice(node, QdeviceChange::Resume);
+            c.qdevice(node, QdeviceChange::Start);
+        }
+        c.heal().qnetd(true).pass(60 * SECOND);
+        c.isolate(&all[..all.len() / 2]).pass(20 * SECOND);
+        assert_eq!(quorate(&c, nodes).len(), all.len() / 2, "seed {seed}");
     }
 }

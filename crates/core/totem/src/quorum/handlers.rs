@@ -51,6 +51,13 @@ impl Votequorum {
         if believe {
             self.us_mut().expected = info.expected;
         }
+        // Our own announcement may have waited in a broken ring, and arrive after the device has
+        // voted on the next ring. corosync then counts the old vote until the device's next poll.
+        let outdated = if info.node == self.me {
+            (info.flags ^ self.own_record().flags) & flag::DEVICE
+        } else {
+            0
+        };
         let node = Node {
             state: if leaving {
                 NodeState::Leaving
@@ -63,9 +70,13 @@ impl Votequorum {
             } else {
                 self.own_record().expected
             },
-            flags: info.flags,
+            flags: info.flags ^ outdated,
         };
         self.nodes.insert(info.node, node);
+        // The other members have just stored the outdated flags.
+        if outdated != 0 {
+            self.send_node_info();
+        }
         if self.settings.last_man_standing && info.votes > 1 {
             self.settings.last_man_standing = false;
             self.last_man_standing_at = None;
