@@ -210,8 +210,8 @@ impl Builder {
     ///
     /// With a rule or with resources, [`Builder::peers`] is a fixed list like corosync's nodelist: the rule counts these nodes, and no
     /// other node can join. To add or remove a node, restart the nodes one after another with a list that differs in that one node. Then
-    /// call [`Node::add_peer`] or [`Node::remove_peer`], so that the voters follow. Stop all nodes to change to or from a `two_node` rule,
-    /// or to change the tie breaker.
+    /// call [`Node::add_peer`] or [`Node::remove_peer`], so that the voters follow. Stop all nodes
+    /// to change the rule or its tie breaker.
     pub fn quorum(mut self, quorum: Quorum) -> Self {
         self.quorum = Some(quorum);
         self

@@ -1,5 +1,5 @@
-//! The [`Store`] trait, through which a node keeps the little state that must survive a restart: its ring sequence number and
-//! the resource configuration.
+//! The [`Store`] trait, through which a node keeps the little state that must survive a restart:
+//! its ring sequence number and the resource configuration.
 //!
 //! [`FileStore`] uses corosync's own files, and [`MemoryStore`] is for tests and for nodes without a disk.
 

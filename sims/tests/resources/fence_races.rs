@@ -217,7 +217,7 @@ const PRIORITIES: &[(bool, &str)] = &[
     (false, "primitive a @ meta priority=3 target-role=Stopped"),
     (
         true,
-        "primitive a ocf:heartbeat:IPaddr2 params ip=10.0.0.9 meta priority=3 requires=fencing; primitive b @ meta priority=2",
+        "primitive a ocf:heartbeat:IPaddr2 params ip=10.0.0.9 meta priority=3; primitive b @ meta priority=2",
     ),
     // A failed resource doesn't count.
     (

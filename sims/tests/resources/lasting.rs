@@ -245,6 +245,8 @@ fn addresses_that_need_no_quorum_make_the_ring_patient() {
 #[test]
 fn one_of_two_takes_over_only_while_it_is_connected() {
     let mut c = two_nodes();
+    let consent = [("ringwright-accept-two-holders", "true")];
+    c.change(1, configuration(&consent, ADDRESS)).unwrap();
     c.environment().disconnected.insert(2);
     c.isolate(&[2]).pass(Duration::from_mins(5));
     assert_held(&c);

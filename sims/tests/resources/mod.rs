@@ -13,6 +13,7 @@ mod leases;
 mod operations;
 mod owners;
 mod patience;
+mod quorums;
 mod random;
 mod running;
 mod totals;

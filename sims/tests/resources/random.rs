@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use ringwright_faults::{FaultGenerator, FaultKind};
 use ringwright_sims::schedule::script_of;
-use ringwright_sims::script::Link;
+use ringwright_sims::script::{Link, QdeviceChange};
 use ringwright_sims::{Call, Rng, ScriptedCluster, Step, World};
 use ringwright_stack::manager::{Change, ChangeError, Manager};
 use ringwright_stack::{Instant, Node};
 
 use super::environment_faults::{EnvironmentFault, EnvironmentFaults};
+use super::quorums;
 use super::totals::{Totals, lapses, starts};
 use super::{ADDRESS, configuration, is_down, n, nodes, restart, settings, timing};
 
@@ -26,6 +27,9 @@ const PLACEMENT_LIMIT: Duration = Duration::from_secs(90);
 
 /// The time within which everything must be placed if no operator runs a cleanup.
 const UNAIDED_LIMIT: Duration = Duration::from_secs(10);
+
+/// The further time that a quorum device may take: for its reconnection, its vote, and a lease.
+const DEVICE_LIMIT: Duration = Duration::from_secs(60);
 
 /// The time for which the cluster must then stay quiet.
 const QUIET_TIME: Duration = Duration::from_secs(12);
@@ -84,9 +88,17 @@ impl RandomRun {
         let mut rng = Rng::new(seed);
         let count = if rng.below(4) == 0 { 5 } else { 3 };
         let mut settings = settings(count, seed ^ 0x5eed);
+        let mut log = Vec::new();
+        if seed.is_multiple_of(3)
+            && !environment_faults.contains(&EnvironmentFault::LateAnnouncements)
+        {
+            let (drawn, description) = quorums::draw(&mut rng, seed ^ 0x5eed);
+            settings = drawn;
+            log.push(description);
+        }
         settings.clock_error = 10_000;
         // Without pings, leases are longer. Only during a long lease can a process announce an address that its host has released.
-        if seed.is_multiple_of(5)
+        if seed.is_multiple_of(5) && settings.setup.is_none()
             || environment_faults.contains(&EnvironmentFault::LateAnnouncements)
         {
             settings.timing = timing(count, Some(0));
@@ -98,7 +110,7 @@ impl RandomRun {
             environment_faults: EnvironmentFaults::cause(environment_faults, &mut cluster),
             loss: u32::try_from(rng.below(60)).unwrap(),
             rng,
-            log: Vec::new(),
+            log,
             faults_end: Instant::ZERO,
             placed: Instant::ZERO,
             lost: 0,
@@ -135,7 +147,7 @@ impl RandomRun {
         } else {
             ENDS
         };
-        let lengths = [2, 10, 40].map(Duration::from_secs);
+        let lengths = [2, 10, 40].map(|seconds| Duration::from_secs(seconds * slowness(c)));
         let generator = FaultGenerator::new(
             c.settings().nodes,
             &[INTERRUPTIONS, ends].concat(),
@@ -299,6 +311,7 @@ impl RandomRun {
             self.environment_faults.configure(c);
         }
         let (steps, pause_max) = (self.rng.below(14), if is_slow { 9_000 } else { 5_000 });
+        let pause_max = pause_max * slowness(c);
         self.draw_faults(c, steps / 2, Duration::from_millis(steps * pause_max / 2));
         for _ in 0..steps {
             if self.environment_faults.have(EnvironmentFault::ChangingMode) {
@@ -316,6 +329,11 @@ impl RandomRun {
                 .have(EnvironmentFault::ChangingOptions)
             {
                 self.change_option(c);
+            }
+            if has_device(c) && self.rng.chance(600) {
+                let fault = quorums::draw_device_fault(&mut self.rng, c.settings().nodes);
+                self.log.push(format!("{}: {fault:?}", c.now()));
+                c.apply(&fault);
             }
             self.operate(c);
             let pause = 20 + self.rng.below(pause_max);
@@ -347,6 +365,19 @@ impl RandomRun {
         }
         end_conservative_timeouts(c);
         self.faults_end = c.now();
+        if has_device(c) {
+            c.qnetd(true);
+            for id in nodes(c) {
+                for change in [
+                    QdeviceChange::Mend,
+                    QdeviceChange::Resume,
+                    QdeviceChange::Start,
+                ] {
+                    c.qdevice(id, change);
+                }
+            }
+            c.pass(DEVICE_LIMIT);
+        }
         if self.environment_faults.all.is_empty() {
             clean_up(c);
         } else {
@@ -381,7 +412,7 @@ impl RandomRun {
 
     /// Checks all properties. On a violation, panics with the log and the variables that replay the schedule.
     fn judge(&self, seed: u64, c: &mut ScriptedCluster) {
-        let violation = c.verdict().err();
+        let violation = quorums::verdict(c).err();
         let violation = violation.map(|it| (it.property, format!("{} at {}", it.details, it.at)));
         let mut properties = PROPERTIES.iter();
         let broken = violation
@@ -404,6 +435,16 @@ impl RandomRun {
             );
         }
     }
+}
+
+fn has_device(c: &ScriptedCluster) -> bool {
+    c.settings().quorum.device.is_some()
+}
+
+/// Returns by which factor faults and the pauses between them last longer than usual. They have to
+/// outlast a device's waits, or no vote would ever move.
+fn slowness(c: &ScriptedCluster) -> u64 {
+    if has_device(c) { 4 } else { 1 }
 }
 
 fn is_leaving(world: &Step, id: u32) -> bool {

@@ -68,9 +68,10 @@ struct Write {
 impl Node {
     /// Creates a node. Its first outputs are ready at once.
     ///
-    /// * `stored` has the bytes of the last completed [`Output::Store`], or is `None` if there are none.
-    /// * `seed` is the node's only randomness. The encryption needs it to be secret and new at each start. A node
-    ///   without stored state also draws its ring ids from it.
+    /// * `stored` has the bytes of the last completed [`Output::Store`], or is `None` if there are
+    ///   none.
+    /// * `seed` is the node's only randomness. The encryption needs it to be secret and new at each
+    ///   start. A node without stored state also draws its ring ids from it.
     /// * `since_1970` is the time of day. It dates failures and pings; no guarantee depends on it.
     ///
     /// # Errors

@@ -75,10 +75,15 @@ impl Cluster {
     }
 
     fn start(&mut self, me: u32) {
+        self.start_among(me, 3);
+    }
+
+    /// Starts a node whose list has this many nodes.
+    fn start_among(&mut self, me: u32, count: u32) {
         let mut seed = [0; 32];
         seed[..16].copy_from_slice(&(self.now.as_nanos() + u128::from(me)).to_le_bytes());
         let node = Node::new(
-            &config(me, 3),
+            &config(me, count),
             self.disks.get(&me).map(Vec::as_slice),
             seed,
             self.now,
@@ -429,4 +434,24 @@ fn a_node_without_stored_state_reuses_no_ring_ids() {
         u64::from_le_bytes(stored.unwrap()[16..24].try_into().unwrap())
     };
     assert!(first_write(1).abs_diff(first_write(2)) > 10_000);
+}
+
+#[test]
+fn a_restarted_node_counts_its_own_list() {
+    let mut cluster = Cluster::of_three();
+    // Of two running nodes, the last step leaves either two of five or two of three.
+    for (counts, is_quorate) in [([4, 5], false), ([4, 3], true)] {
+        for count in counts {
+            for me in 1..=3 {
+                cluster.start_among(me, count);
+                cluster.pass(3);
+            }
+        }
+        cluster.cut.insert(3);
+        cluster.pass(10);
+        assert_eq!(cluster.processes[&1].node.members().is_quorate, is_quorate);
+        assert_eq!(cluster.holder().is_some(), is_quorate);
+        cluster.cut.clear();
+        cluster.pass(10);
+    }
 }

@@ -256,11 +256,10 @@ impl From<&Config> for manager::Nodelist {
             let addresses = links.chain(node.address.parse().ok());
             list.add(node.id, &node.cib_name(), addresses);
         }
-        let quorum = config.quorum.as_ref();
-        if let Some(options) = quorum.filter(|options| options.is_plain_majority()) {
-            list.set_votes(options.nodes.iter().copied());
-            list.set_tie_breaker(options.auto_tie_breaker != 0);
-        }
+        list.set_quorum(match &config.quorum {
+            Some(options) => options.exclusivity(),
+            None => quorum::Exclusivity::without_provider(config.nodes.iter().map(|node| node.id)),
+        });
         list
     }
 }

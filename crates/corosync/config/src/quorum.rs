@@ -3,7 +3,7 @@
 //! This module only translates keys into the options of `ringwright_totem`'s votequorum. Whether the options are consistent is checked in
 //! `checks::quorum`.
 
-use ringwright_totem::quorum::{DeviceOptions, Options, TwoNode};
+use ringwright_totem::quorum::{Algorithm, DeviceOptions, Options, TwoNode};
 
 use crate::{Cmap, Config};
 
@@ -40,7 +40,12 @@ impl Quorum {
         let device = cmap
             .text("quorum.device.model")
             .filter(|model| !model.is_empty())
-            .map(|_| DeviceOptions {
+            .map(|model| DeviceOptions {
+                algorithm: match (model, cmap.text("quorum.device.net.algorithm")) {
+                    ("net", None | Some("ffsplit")) => Algorithm::Ffsplit,
+                    ("net", Some("lms")) => Algorithm::Lms,
+                    _ => Algorithm::Other,
+                },
                 votes: u32("device.votes"),
                 timeout: u32("device.timeout"),
                 sync_timeout: u32("device.sync_timeout"),
@@ -61,6 +66,7 @@ impl Quorum {
             last_man_standing: u8("last_man_standing").unwrap_or(0),
             last_man_standing_window: u32("last_man_standing_window"),
             device,
+            counts_own_list: false,
         };
         Self { provider, options }
     }
@@ -91,7 +97,7 @@ impl Config {
         use ringwright_totem::ring::{Cause, FailureDetection};
         let timing = &self.totem.timing;
         let needs_no_majority =
-            self.quorum.provider.is_some() && !self.quorum_options().is_plain_majority();
+            self.quorum.provider.is_some() && !self.quorum_options().exclusivity().is_plain();
         let is_auto = timing.failure_detection() == FailureDetection::Auto;
         timing
             .patience()

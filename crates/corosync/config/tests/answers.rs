@@ -175,10 +175,9 @@ fn last_man_standing_needs_a_tie_breaker() {
     assert!(
         answer(&[&with("")]).ends_with("`auto_tie_breaker: 1` and `wait_for_all: 1` beside it")
     );
-    assert_eq!(
-        summaries(&[&with("wait_for_all: 1\nauto_tie_breaker: 1\n")]),
-        FINE
-    );
+    let complete = with("wait_for_all: 1\nauto_tie_breaker: 1\n");
+    assert_eq!(summaries(&[&complete]), ["warning two-sides 7"]);
+    assert_eq!(summaries(&[&format!("# fencing: sbd\n{complete}")]), FINE);
     let heavy = with("").replace("name: n2", "name: n2\nquorum_votes: 2");
     assert!(findings(&[&heavy])[0].message.contains("is disabled"));
 }
@@ -205,8 +204,9 @@ fn quorum_device_votes_must_match_the_algorithm() {
         ("votes: 1", "tie_breaker: first", 2, "is not a node"),
     ];
     for (votes, net, nodes, expected) in table {
+        // Without fencing, `lms` has a warning of its own.
         let quorum = format!(
-            "{QUORUM}device {{\nmodel: net\n{votes}\nnet {{\nhost: arbiter\n{net}\n}}\n}}\n"
+            "{QUORUM}# fencing: sbd\ndevice {{\nmodel: net\n{votes}\nnet {{\nhost: arbiter\n{net}\n}}\n}}\n"
         );
         let file = file("", &quorum, &THREE[..nodes]);
         if expected.is_empty() {

@@ -206,7 +206,7 @@ fn quorum_options_include_the_nodes_votes() {
     let device = DeviceOptions {
         votes: Some(1),
         timeout: Some(7),
-        sync_timeout: None,
+        ..DeviceOptions::default()
     };
     assert_eq!(accepted(&with_model).quorum_options().device, Some(device));
 }

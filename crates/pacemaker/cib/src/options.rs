@@ -13,6 +13,9 @@ use crate::{Cib, NvSet, Score};
 
 /// The name of the cluster option that configures ringwright's leases. Resources have a meta-attribute with the same name.
 pub const LEASE: &str = "ringwright-lease";
+/// The name of the cluster option that lets every quorate partition hold and take over leased
+/// resources, even if another partition may be quorate too.
+pub const ACCEPT_TWO_HOLDERS: &str = "ringwright-accept-two-holders";
 /// The longest lease that can be configured. After a node is cut off, no other node may take its address until the lease has expired.
 const LEASE_MAX: Duration = Duration::from_mins(10);
 
@@ -61,6 +64,7 @@ const OPTIONS: &[Row] = &[
     option("placement-strategy", OneOf(&["balanced", "default", "minimal", "utilization"]), "default"),
     option("priority-fencing-delay", Time, "0"),
     option("remove-after-stop", Bool, "false").unused("histories are kept"),
+    option(ACCEPT_TWO_HOLDERS, Bool, "false"),
     option(LEASE, Lease, "true"),
     option("shutdown-escalation", Time, "20min"),
     option("shutdown-lock", Bool, "false"),

@@ -423,11 +423,11 @@ mod tests {
     fn steps_wait_for_their_predecessors() {
         let mut t = Transition::new(1, graph(), Limits::default());
         assert_eq!(begin(&mut t), [1]);
-        assert_eq!(begin(&mut t), []);
+        assert!(begin(&mut t).is_empty());
         t.end(1, true);
         assert_eq!(begin(&mut t), [2, 3]);
         t.end(2, true);
-        assert_eq!(begin(&mut t), []);
+        assert!(begin(&mut t).is_empty());
         assert_eq!(t.end(4, true), None);
         t.end(3, true);
         assert_eq!(begin(&mut t), [4]);
@@ -445,7 +445,7 @@ mod tests {
         t.abandon(AbandonReason::Change);
         t.end(2, true);
         t.end(3, false);
-        assert_eq!(begin(&mut t), []);
+        assert!(begin(&mut t).is_empty());
         assert!(t.is_over());
         assert_eq!(t.abandoned(), Some(AbandonReason::Change));
     }
@@ -543,7 +543,7 @@ mod tests {
             assert_eq!(begin(&mut t), [next]);
         }
         t.end(4, true);
-        assert_eq!(begin(&mut t), []);
+        assert!(begin(&mut t).is_empty());
         assert!(t.is_over());
     }
 }

@@ -79,6 +79,7 @@ use lease::acks::LeaseAcks;
 use lease::network_check::NetworkChecks;
 use lease::peers::PeerLeases;
 use lease::policy::OwnLeasePolicy;
+use lease::quorum::LeaseQuorum;
 use lease::revocation::RevocationNonces;
 use lease::timers::LeaseDurations;
 use local::JobQueue;
@@ -142,6 +143,8 @@ pub struct Manager {
     retries: Retries,
     /// The leases that this node holds.
     leases: Leases,
+    /// Whether the installed ring may hold leases.
+    lease_quorum: LeaseQuorum,
     /// The length of this node's leases, and what it has announced about them.
     lease_policy: OwnLeasePolicy,
     /// What this node knows about the leases of other nodes.
@@ -176,7 +179,7 @@ impl Manager {
         let watchdog = Watchdog::new(&settings);
         let config = settings.stored_config.unwrap_or_default();
         let stored = config.mark();
-        let lengths = LeaseDurations::new(timing, settings.exact_leases);
+        let lengths = LeaseDurations::new(timing, &nodes.quorum, settings.exact_leases);
         let policy = OwnLeasePolicy::new(lengths);
         let shared = SharedState {
             config,
@@ -186,10 +189,9 @@ impl Manager {
         let Nodelist {
             names,
             hosts,
-            votes,
-            has_tie_breaker,
+            quorum,
         } = nodes;
-        let others = PeerLeases::new(names.keys().copied(), timing, now);
+        let others = PeerLeases::new(&quorum, timing, now);
         Self {
             cx: Context {
                 me,
@@ -198,11 +200,7 @@ impl Manager {
                     unix_at_zero: settings.unix_at_zero,
                     started: now,
                 },
-                listed: ListedNodes {
-                    names,
-                    hosts,
-                    has_tie_breaker,
-                },
+                listed: ListedNodes { names, hosts },
                 ring: RingState::new(now),
                 view: None,
             },
@@ -224,7 +222,8 @@ impl Manager {
             lease_policy: policy,
             peer_leases: others,
             network_checks: NetworkChecks::default(),
-            lease_acks: LeaseAcks::new(votes),
+            lease_acks: LeaseAcks::new(&quorum),
+            lease_quorum: LeaseQuorum::new(quorum),
             revocation_nonces: RevocationNonces::new(settings.secret),
             suspended: BTreeSet::new(),
             fencing: Fencings::new(fencing::corosync_detection_time(timing)),
@@ -243,18 +242,15 @@ impl Manager {
         let Nodelist {
             names,
             hosts,
-            votes,
-            has_tie_breaker,
+            quorum,
         } = nodes.into();
-        self.lease_policy.lengths = LeaseDurations::new(timing, settings.exact_leases);
-        self.lease_acks.reconfigure(votes);
+        self.lease_quorum.reconfigure(quorum);
+        let quorum = self.lease_quorum.options();
+        self.lease_policy.lengths = LeaseDurations::new(timing, quorum, settings.exact_leases);
+        self.lease_acks.reconfigure(quorum);
         self.fencing.corosync_detection_time = fencing::corosync_detection_time(timing);
-        self.peer_leases.reconfigure(names.keys().copied(), timing);
-        self.cx.listed = ListedNodes {
-            names,
-            hosts,
-            has_tie_breaker,
-        };
+        self.peer_leases.reconfigure(quorum, timing);
+        self.cx.listed = ListedNodes { names, hosts };
     }
 
     /// Returns the next output to carry out, oldest first.

@@ -6,6 +6,8 @@ use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use core::net::IpAddr;
 
+use ringwright_totem::quorum::Exclusivity;
+
 use crate::NodeId;
 
 /// The configured nodes, as far as the resource manager needs to know them.
@@ -15,10 +17,8 @@ pub struct Nodelist {
     pub(crate) names: BTreeMap<NodeId, String>,
     /// The nodes' own addresses, each with its node's name. No resource may use one of them as a floating address.
     pub(crate) hosts: BTreeMap<IpAddr, String>,
-    /// The votes of each node. Empty if a majority of these votes doesn't rule out a second quorate partition.
-    pub(crate) votes: BTreeMap<NodeId, u32>,
-    /// True if half of the votes may have quorum, by `auto_tie_breaker`.
-    pub(crate) has_tie_breaker: bool,
+    /// The votes of each node, and what the quorum options guarantee.
+    pub(crate) quorum: Exclusivity,
 }
 
 impl Nodelist {
@@ -35,16 +35,8 @@ impl Nodelist {
         listed.unwrap_or_else(|| node.to_string())
     }
 
-    /// Declares that half of the votes may have quorum, by `auto_tie_breaker`.
-    pub fn set_tie_breaker(&mut self, is_on: bool) {
-        self.has_tie_breaker = is_on;
-    }
-
-    /// Sets the votes of each node, which lets members acknowledge each other's lease renewals while the token is missing.
-    ///
-    /// Call this only if a partition with more than half of these votes rules out any other quorate partition. Without votes, which is the
-    /// default, there are no such acknowledgements, and leases are longer.
-    pub fn set_votes(&mut self, votes: impl IntoIterator<Item = (NodeId, u32)>) {
-        self.votes = votes.into_iter().collect();
+    /// Sets what the quorum options guarantee. Default: nothing, so that no ring holds leases.
+    pub fn set_quorum(&mut self, quorum: Exclusivity) {
+        self.quorum = quorum;
     }
 }

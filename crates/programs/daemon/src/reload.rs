@@ -126,7 +126,7 @@ async fn withdraw_votes(handle: &NodeHandle, new: &Config) {
     let majority = |node: &Core| {
         node.config()
             .quorum()
-            .is_some_and(Options::is_plain_majority)
+            .is_some_and(|options: &Options| options.exclusivity().is_plain())
     };
     if !handle.query(majority).await.unwrap_or_default() {
         return;

@@ -1,4 +1,5 @@
-//! A file that holds one number, in corosync's format. [`FileStore`](super::FileStore) uses it for the ring sequence number.
+//! A file that holds one number, in corosync's format. [`FileStore`](super::FileStore) uses it for
+//! the ring sequence number.
 
 use std::io;
 use std::path::{Path, PathBuf};

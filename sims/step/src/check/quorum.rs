@@ -1,4 +1,5 @@
-//! A node only reports quorum for its installed ring, and only if that ring has a majority of the configured votes.
+//! A node only reports quorum for its installed ring, and only if that ring has a majority of the
+//! configured votes, or half of them with the tie breaker.
 //!
 //! A report of quorum (a *verdict*) describes a ring, not an instant: a node that hasn't noticed yet that its ring is broken still shows
 //! its last verdict. So each verdict is checked at the moment at which it is given. Two majorities share a node, and a node is in one ring
@@ -41,7 +42,7 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
                         )
                     })?;
                     // A quorum device may give its votes to any side.
-                    let allowed = is_majority(members.len(), &options)
+                    let allowed = options.exclusivity().basis(members).is_some()
                         || options.two_node != 0
                         || options.device.is_some();
                     ensure(!quorate || allowed, PROPERTY, at, || {

@@ -63,7 +63,7 @@ pub fn in_one_ring<W: World>(world: &W, settings: &Settings) -> Result<(), Viola
         // With `wait_for_all`, a node isn't quorate before it has seen all others. `two_node` implies that option, unless it is
         // ignored in favour of a plain majority. The rule is restated here, so that the checker doesn't share a mistake with the node.
         let options = &settings.quorum;
-        let is_implied = options.two_node != 0 && !options.is_plain_majority();
+        let is_implied = options.two_node != 0 && !options.exclusivity().is_plain();
         let waits = is_implied || options.wait_for_all.unwrap_or(0) != 0;
         let expected = quorum::is_majority(live.len(), &settings.quorum);
         if status.quorate != expected && !(waits && live.len() < settings.ids().len()) {

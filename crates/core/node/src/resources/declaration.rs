@@ -9,7 +9,7 @@ use core::net::IpAddr;
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
-use ringwright_placement::cib::options::LEASE;
+use ringwright_placement::cib::options::{ACCEPT_TWO_HOLDERS, LEASE};
 use ringwright_placement::cib::{self, Cib, Colocation, Location, Operation, Order, Primitive};
 use ringwright_stack::api::quorum::Rule;
 use ringwright_stack::manager::{CIB_MAX, StoredCib, configuration_errors};
@@ -385,6 +385,9 @@ impl Declaration {
             .option(MARK.0, MARK.1)
             .option("stonith-enabled", &self.can_fence.to_string())
             .rsc_default("failure-timeout", "60s");
+        if rule == Rule::TwoNodeAcceptingTwoHolders {
+            builder = builder.option(ACCEPT_TWO_HOLDERS, "true");
+        }
         for id in nodes.iter().map(u32::to_string) {
             builder = builder.unseen(cib::Node::new(&id).set("id", &id));
         }

@@ -106,6 +106,7 @@ impl Quorum {
 pub fn resolve(quorum: Option<Quorum>, nodes: &[u32]) -> Result<(Options, Rule), String> {
     let (count, mut options) = (nodes.len(), Options::new(nodes.iter().copied()));
     let Quorum { rule, wait_for_all } = quorum.unwrap_or(Quorum::majority());
+    options.counts_own_list = true;
     options.wait_for_all = wait_for_all.map(u8::from);
     match rule {
         Rule::Majority => {}

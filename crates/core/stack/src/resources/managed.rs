@@ -6,6 +6,7 @@ use alloc::collections::VecDeque;
 use core::ops::ControlFlow::{self, Break, Continue};
 
 use ringwright_totem::group::JoinError;
+use ringwright_totem::quorum::Votequorum;
 use ringwright_totem::ring::Cause;
 use ringwright_totem::{self as totem, Engine, Event, Instant, Rejected, Target};
 
@@ -154,7 +155,8 @@ impl ResourceManager for ManagerState {
     fn after_input(&mut self, now: Instant, engine: &mut Engine) {
         let ring = engine.ring();
         self.manager.note_last_heard(|node| ring.last_heard(node));
-        self.manager.on_visits(now, ring);
+        let vote = engine.quorum().and_then(Votequorum::device_vote);
+        self.manager.on_visits(now, ring, vote);
         engine.limit_queueing(self.manager.queueing_max());
     }
 

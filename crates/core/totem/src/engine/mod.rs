@@ -88,9 +88,9 @@ pub struct Engine {
 impl Engine {
     /// Starts a node. The outputs include its first JOIN.
     ///
-    /// `stable` is the state from the last [`Output::Store`], or the default on the first start. If that state
-    /// can get lost, pass it through [`Stable::or_random_ring_seq`]. `seed` is the only source of
-    /// randomness, used for the `send_join` delay and for skipping ring sequences.
+    /// `stable` is the state from the last [`Output::Store`], or the default on the first start. If
+    /// that state can get lost, pass it through [`Stable::or_random_ring_seq`]. `seed` is the only
+    /// source of randomness, used for the `send_join` delay and for skipping ring sequences.
     ///
     /// # Errors
     ///
@@ -117,7 +117,9 @@ impl Engine {
         let mut outputs = VecDeque::new();
         let mut votes = None;
         let mut services = alloc::vec![CMAP, CPG, QUORUM];
-        let needs_no_majority = quorum.as_ref().is_some_and(|it| !it.is_plain_majority());
+        let needs_no_majority = quorum
+            .as_ref()
+            .is_some_and(|it| !it.exclusivity().is_plain());
         if let Some(options) = quorum {
             let (service, notices) = Votequorum::new(me, &options).map_err(ConfigError::Quorum)?;
             outputs.extend(

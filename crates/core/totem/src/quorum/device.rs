@@ -31,9 +31,25 @@ pub(super) struct Device {
     /// How long the synchronisation of a new ring waits for the device's first poll.
     sync_timeout: Duration,
     /// The name whose registration a library call is waiting for.
-    registering: Option<DeviceName>,
+    pub(super) registering: Option<DeviceName>,
     /// Deadline for the next poll, after which the device is declared dead.
     pub(super) deadline: Option<Instant>,
+    /// The vote that the device casts, if any.
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    pub(super) vote: Option<DeviceVote>,
+}
+
+/// A time in which a quorum device has voted for this node without a break, on any number of rings.
+///
+/// A poll without the vote, a missed poll and a restart of the device are breaks: the server may
+/// have voted for another side meanwhile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub struct DeviceVote {
+    /// The first poll after the last break.
+    pub since: Instant,
+    /// The last poll.
+    pub polled: Instant,
 }
 
 impl Device {
@@ -50,6 +66,14 @@ impl Device {
 
     pub(super) fn is_named(&self) -> bool {
         !self.name.as_bytes().is_empty()
+    }
+
+    /// Ends the vote if a poll is overdue. After a pause of this node, other inputs may come before
+    /// the timeout, among them a poll that the device sent before the pause.
+    fn note_missed_poll(&mut self, now: Instant) {
+        if self.deadline.is_some_and(|deadline| deadline <= now) {
+            self.vote = None;
+        }
     }
 
     pub(super) fn configure(&mut self, options: Option<&DeviceOptions>) {
@@ -74,6 +98,8 @@ impl Votequorum {
         self.device_may_operate()?;
         if self.own_record().has(flag::DEVICE_REGISTERED) {
             return if self.device.name == *name {
+                // The device was restarted, and its server has seen it disconnect.
+                self.device.vote = None;
                 Ok(true)
             } else {
                 Err(CallError::Exist)
@@ -97,7 +123,7 @@ impl Votequorum {
     /// Returns [`CallError::NotExist`] if no device is registered, and [`CallError::InvalidParam`] if it has another name.
     pub fn unregister_device(&mut self, name: &DeviceName) -> Result<(), CallError> {
         self.named_device(name)?;
-        self.device.deadline = None;
+        (self.device.deadline, self.device.vote) = (None, None);
         self.us_mut().set(flag::DEVICE, false);
         self.send_node_info();
         self.send(Message::QdeviceReg {
@@ -137,6 +163,11 @@ impl Votequorum {
     ) -> Result<(), CallError> {
         self.device_may_operate()?;
         self.registered_device()?;
+        self.device.note_missed_poll(now);
+        if !cast {
+            // The server takes this poll as the return of its vote, even if the ring is outdated.
+            self.device.vote = None;
+        }
         if ring != self.ring {
             return Err(CallError::MessageError);
         }
@@ -146,8 +177,16 @@ impl Votequorum {
             us.set(flag::DEVICE_CAST_VOTE, cast);
         });
         self.device.deadline = Some(now + self.device.timeout);
+        let since = self.device.vote.map_or(now, |vote| vote.since);
+        self.device.vote = cast.then_some(DeviceVote { since, polled: now });
         self.release_sync();
         Ok(())
+    }
+
+    /// Returns since when the device has voted for this node; `None` if it doesn't vote.
+    #[must_use]
+    pub fn device_vote(&self) -> Option<DeviceVote> {
+        self.device.vote
     }
 
     /// Sets whether the device's vote alone can make a partition quorate.
@@ -202,6 +241,7 @@ impl Votequorum {
             .own_record()
             .has(flag::DEVICE_REGISTERED | flag::DEVICE_ALIVE);
         if working {
+            self.device.note_missed_poll(now);
             self.device.deadline = Some(now + self.device.sync_timeout);
         }
         working
@@ -209,6 +249,7 @@ impl Votequorum {
 
     /// Handles a missed poll: the device stays registered but loses its vote.
     pub(super) fn device_timed_out(&mut self) {
+        self.device.vote = None;
         if self.own_record().has(flag::DEVICE_ALIVE) {
             self.us_mut()
                 .set(flag::DEVICE_ALIVE | flag::DEVICE_CAST_VOTE, false);
@@ -271,6 +312,24 @@ mod tests {
     use super::*;
     use crate::NodeId;
     use crate::quorum::{Options, info_flag};
+
+    #[test]
+    fn a_registration_outlasts_an_interrupted_synchronisation() {
+        let (me, now) = (NodeId(1), Instant::ZERO);
+        let (mut votes, _) = Votequorum::new(me, &Options::new(1..=3)).unwrap();
+        votes.sync_init(now, &[me], RingId::new(me, 4));
+        let name = DeviceName::new(b"device").unwrap();
+        assert_eq!(votes.register_device(&name), Ok(false));
+        while votes.poll_output().is_some() {}
+        votes.sync_init(now, &[me], RingId::new(me, 8));
+        votes.sync_process();
+        while let Some(output) = votes.poll_output() {
+            if let Output::Send(message) = output {
+                votes.on_message(me, &message);
+            }
+        }
+        assert_eq!(votes.register_device(&name), Ok(true));
+    }
 
     /// Seen with corosync 3.1.7: a device may register on a node whose corosync.conf has none, with the default timeouts.
     #[test]

@@ -44,10 +44,12 @@ impl Votequorum {
             return;
         }
         let sends = |flags| info.flags & flags != 0;
-        // Only corosync with `allow_downscale` sends this flag, and every receiver lowers its votes.
+        // Only corosync with `allow_downscale` sends this flag, and every receiver lowers its
+        // votes.
         let leaving = sends(flag::LEAVING);
+        let is_credible = sends(flag::QUORATE) && !self.settings.counts_own_list;
         // An inquorate node adopts the expected votes of a quorate one.
-        let believe = !self.quorate && sends(flag::QUORATE);
+        let believe = !self.quorate && is_credible;
         if believe {
             self.us_mut().expected = info.expected;
         }
@@ -65,7 +67,7 @@ impl Votequorum {
                 NodeState::Member
             },
             votes: info.votes,
-            expected: if sends(flag::QUORATE) {
+            expected: if is_credible {
                 info.expected
             } else {
                 self.own_record().expected

@@ -9,7 +9,8 @@ use crate::wire::service::votequorum::DeviceName;
 /// Flags of [`Info`], as returned by `votequorum_getinfo`.
 #[doc(hidden)]
 pub mod info_flag {
-    /// `two_node` is on. This and the flags up to [`AUTO_TIE_BREAKER`] describe the node that answers.
+    /// `two_node` is on. This and the flags up to [`AUTO_TIE_BREAKER`] describe the node that
+    /// answers.
     pub const TWO_NODE: u32 = 1;
     /// The partition is quorate.
     pub const QUORATE: u32 = 2;

@@ -1,5 +1,5 @@
-//! votequorum: counts votes and decides which partition is quorate. Its options and results match corosync 3.1.7, but it
-//! has neither `allow_downscale` nor `expected_votes_tracking`.
+//! votequorum: counts votes and decides which partition is quorate. Its options and results match
+//! corosync 3.1.7, but it has neither `allow_downscale` nor `expected_votes_tracking`.
 //!
 //! [`Votequorum`] is one node's service and does no I/O. The sync engine drives it through [`Votequorum::sync_init`],
 //! [`Votequorum::sync_process`] and [`Votequorum::sync_activate`]. Messages go to [`Votequorum::on_message`] and timeouts to
@@ -11,12 +11,14 @@
 //! | `options`, `rules`, `conflict` | corosync.conf options, their rules and conflicts |
 //! | `node`, `tally`, `tie_breaker` | voters, threshold and decision |
 //! | `sync`, `handlers`, `device`, `call` | ring changes, messages, the quorum device, operator calls |
+//! | `exclusive` | which quorate rings a lease may rest on |
 //! | `info`, `explain` | state and explanations for tools |
 //! | `scenario` | replays recorded histories of whole clusters |
 
 mod call;
 mod conflict;
 mod device;
+mod exclusive;
 mod explain;
 mod handlers;
 mod info;
@@ -34,10 +36,12 @@ use alloc::vec::Vec;
 
 pub use call::CallError;
 pub use conflict::{Notice, Refusal};
+pub use device::DeviceVote;
+pub use exclusive::{Basis, DeviceTimes, Exclusivity, Split};
 pub use explain::{Change, Explanation, Reason};
 pub use info::{Info, Runtime, info_flag};
 pub use node::{NodeState, flag};
-pub use options::{DeviceOptions, Options, TwoNode};
+pub use options::{Algorithm, DeviceOptions, Options, TwoNode};
 pub use tie_breaker::TieBreaker;
 
 use ringwright_map::VecMap;

@@ -34,21 +34,13 @@ pub struct Options {
     pub last_man_standing_window: Option<u32>,
     /// `quorum.device`, if its `model` is a non-empty string.
     pub device: Option<DeviceOptions>,
+    /// True if the node never adopts the expected votes of a quorate peer, which may have an older
+    /// nodelist. corosync has no such option. Embedded nodes set it, as they can't reload a list.
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    pub counts_own_list: bool,
 }
 
 impl Options {
-    /// Returns true if no other partition can be quorate while one has more than half of the nodelist's votes.
-    #[must_use]
-    pub fn is_plain_majority(&self) -> bool {
-        let listed: u64 = self.nodes.iter().map(|&(_, votes)| u64::from(votes)).sum();
-        let one_is_enough = self.two_node != 0
-            && (self.two_node_semantics != TwoNode::default() || self.nodes.len() < 3);
-        !one_is_enough
-            && self.last_man_standing == 0
-            && self.device.is_none()
-            && (self.expected_votes == 0 || u64::from(self.expected_votes) >= listed)
-    }
-
     /// Returns the defaults for a nodelist with these ids and one vote each.
     #[must_use]
     pub fn new<I: IntoIterator<Item = u32>>(ids: I) -> Self {
@@ -69,6 +61,22 @@ pub struct DeviceOptions {
     pub timeout: Option<u32>,
     /// `sync_timeout`: maximum time until the first poll after a ring change in milliseconds, default 30000.
     pub sync_timeout: Option<u32>,
+    /// `net.algorithm`, default `ffsplit`.
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    pub algorithm: Algorithm,
+}
+
+/// How the server of a quorum device chooses a side. Source: corosync-qdevice(8).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum Algorithm {
+    /// `ffsplit`: the vote goes to one side with at least half of the nodes.
+    #[default]
+    Ffsplit,
+    /// `lms`: the vote goes to the largest side, even if that side is a single node.
+    Lms,
+    /// `2nodelms`, `test`, or another model than `net`.
+    Other,
 }
 
 impl DeviceOptions {
@@ -96,7 +104,8 @@ pub enum TwoNode {
     /// `expected_votes: 2`, and no third node seen that a reload hasn't removed since. Otherwise `two_node` is disabled.
     ///
     /// The `wait_for_all` that `two_node` implies is then dropped too, if three or more nodes are listed and only a majority of their
-    /// votes can be quorate. It stays on with `last_man_standing`, `auto_tie_breaker` or lowered `expected_votes`.
+    /// votes can be quorate. It stays on with `last_man_standing`, `auto_tie_breaker` or lowered
+    /// `expected_votes`.
     #[default]
     Strict,
     /// As implemented in corosync 3.1.7: in any partition of at most two nodes. A cluster of three can split into two or three

@@ -29,6 +29,9 @@ pub(super) struct Settings {
     pub(super) last_man_standing: bool,
     /// How long the membership has to stay unchanged before `last_man_standing` acts.
     pub(super) last_man_standing_window: Duration,
+    /// See [`Options::counts_own_list`].
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    pub(super) counts_own_list: bool,
     /// The node that decides an even split, if any.
     pub(super) tie_breaker: TieBreaker,
     /// The value of `tie_breaker` at startup, which is restored before a reload is evaluated.
@@ -57,9 +60,26 @@ impl Settings {
             wait_for_all_auto: options.wait_for_all.is_none(),
             last_man_standing: options.last_man_standing != 0,
             last_man_standing_window: millis(options.last_man_standing_window.unwrap_or(10_000)),
+            counts_own_list: options.counts_own_list,
             tie_breaker_initial: tie_breaker.clone(),
             tie_breaker,
         }
+    }
+
+    /// Returns the settings with which a listed node would run, whether or not options conflict.
+    pub(super) fn in_force(options: &Options) -> Self {
+        let notices = &mut Vec::new();
+        let mut settings = Self::at_start(options, notices);
+        let mut evaluation = Evaluation {
+            me: options.nodes.first().map_or(NodeId(0), |(node, _)| *node),
+            options,
+            settings: &mut settings,
+            device: &mut Device::new(),
+            registered: false,
+            notices,
+        };
+        evaluation.read(&mut |_| {});
+        settings
     }
 }
 
@@ -195,8 +215,11 @@ impl Evaluation<'_> {
             // Two majorities always share a node, so a plain majority has no reason to wait for the other nodes. If other options
             // can make a minority quorate, the wait may be all that keeps two sides apart after a restart, so it stays. With a tie
             // breaker, corosync keeps the wait as well, and rule 6 depends on it.
+            let expected = self.options.expected_votes;
             let is_wait_needless = self.settings.wait_for_all_auto
-                && self.options.is_plain_majority()
+                && self.options.nodes.len() > 2
+                && self.options.device.is_none()
+                && (expected == 0 || nodelist.is_none_or(|list| expected >= list.sum))
                 && !self.settings.last_man_standing
                 && !self.settings.tie_breaker.is_on();
             if is_wait_needless {

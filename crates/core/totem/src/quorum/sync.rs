@@ -8,7 +8,7 @@ use crate::wire::service::votequorum::Message;
 use crate::{Instant, NodeId, RingId};
 
 /// A synchronisation in progress, from [`Votequorum::sync_init`] to [`Votequorum::sync_activate`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Sync {
     /// True once our announcement has been sent.
@@ -53,8 +53,10 @@ impl Votequorum {
         if !core::mem::replace(&mut sync.introduced, true) {
             self.send_node_info();
             self.send_device_info();
-            if self.device.is_named() {
-                let name = self.device.name.clone();
+            // A registration from an interrupted synchronisation was dropped with its messages, and
+            // the device would wait for its answer for ever.
+            let known = self.device.is_named().then(|| self.device.name.clone());
+            if let Some(name) = known.or_else(|| self.device.registering.clone()) {
                 self.send(Message::QdeviceReg {
                     register: true,
                     name,

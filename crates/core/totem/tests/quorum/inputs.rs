@@ -66,6 +66,7 @@ fn any_options() -> impl Strategy<Value = Options> {
         prop::option::of(prop::option::of(number())),
     )
         .prop_map(|(votes, first, second, device)| Options {
+            counts_own_list: false,
             nodes: votes.0,
             expected_votes: votes.1,
             votes: votes.2,

@@ -1,7 +1,7 @@
 //! Recorded histories of corosync 3.1.7: our services must show the same state after every step.
 //!
-//! `data/vqsim/scenarios.jsonl` contains 263 histories with 5612 views, recorded from corosync's own votequorum and checked
-//! against live clusters. The format is one JSON object per line.
+//! `data/vqsim/scenarios.jsonl` contains 263 histories with 5612 views, recorded from corosync's
+//! own votequorum and checked against live clusters. The format is one JSON object per line.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -55,6 +55,7 @@ fn options(json: &Value) -> Options {
         votes: number(&device["votes"]),
         timeout: number(&device["timeout"]),
         sync_timeout: number(&device["sync_timeout"]),
+        ..DeviceOptions::default()
     });
     let known = [
         "nodes",
@@ -75,6 +76,7 @@ fn options(json: &Value) -> Options {
         "unsupported option in the recording"
     );
     Options {
+        counts_own_list: false,
         nodes: list(&json["nodes"], |node| {
             (id(&node["id"]), number(&node["votes"]).unwrap_or(1))
         }),

@@ -239,8 +239,8 @@ impl Config {
         self.nodes.iter().map(|node| u64::from(node.votes)).sum()
     }
 
-    /// Returns true if corosync uses the `expected_votes` of the file. With `expected_votes_tracking` or `allow_downscale`, a value
-    /// stored on disk overrides it.
+    /// Returns true if corosync uses the `expected_votes` of the file. With
+    /// `expected_votes_tracking` or `allow_downscale`, a value stored on disk overrides it.
     pub(super) fn reads_expected_votes(&self) -> bool {
         self.unsupported_quorum_keys().next().is_none()
     }

@@ -37,7 +37,7 @@ fn any_config() -> impl Strategy<Value = Config> {
             device: Some(DeviceOptions {
                 votes,
                 timeout: votes,
-                sync_timeout: None,
+                ..DeviceOptions::default()
             }),
             auto_tie_breaker_node: votes.map(|votes| votes.to_string()),
             ..Options::new([1, 2])

@@ -4,7 +4,8 @@
 use core::time::Duration;
 
 use ringwright_cib::Cib;
-use ringwright_cib::options::LEASE;
+use ringwright_cib::options::{ACCEPT_TWO_HOLDERS, LEASE};
+use ringwright_cib::primitive::has_device;
 use ringwright_cib::value::{Strictness, parse_bool, parse_duration};
 
 /// The parsed values of frequently used cluster options.
@@ -17,6 +18,10 @@ pub(crate) struct FrequentOptions {
     pub(crate) lease: Option<Duration>,
     /// True if `no-quorum-policy` is `ignore`.
     pub(crate) ignores_quorum: bool,
+    /// The value of `ringwright-accept-two-holders`.
+    pub(crate) accepts_two_holders: bool,
+    /// True if fencing is enabled, and a fence device is configured.
+    pub(crate) has_fence_device: bool,
     /// The value of `maintenance-mode`.
     pub(super) is_in_maintenance: bool,
     /// The value of `stonith-enabled`.
@@ -29,6 +34,7 @@ impl FrequentOptions {
     pub(super) fn new(cib: &Cib) -> Self {
         let lease = cib.option(LEASE);
         let switch = lease.and_then(parse_bool);
+        let is_fencing_enabled = cib.setting("stonith-enabled").is_on();
         Self {
             has_leases: switch != Some(false),
             lease: lease
@@ -36,7 +42,9 @@ impl FrequentOptions {
                 .and_then(|text| parse_duration(text, Strictness::Lenient)),
             ignores_quorum: cib.option("no-quorum-policy") == Some("ignore"),
             is_in_maintenance: cib.setting("maintenance-mode").is_on(),
-            is_fencing_enabled: cib.setting("stonith-enabled").is_on(),
+            accepts_two_holders: cib.setting(ACCEPT_TWO_HOLDERS).is_on(),
+            has_fence_device: is_fencing_enabled && has_device(cib),
+            is_fencing_enabled,
             watchdog_timeout: cib.setting("stonith-watchdog-timeout").time(),
         }
     }

@@ -11,6 +11,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use ringwright_cib::primitive;
 use ringwright_totem::group;
+use ringwright_totem::quorum::DeviceVote;
 use ringwright_totem::ring::{Configuration, Ring};
 use ringwright_totem::wire::service::cpg::Reason;
 
@@ -62,13 +63,17 @@ impl Manager {
     }
 
     /// Takes note of the token's latest visit, which is this node's evidence that the ring is alive. Call this after every input to the
-    /// ring.
-    pub fn on_visits(&mut self, now: Instant, ring: &Ring) {
+    /// ring. `vote` is the vote of this node's quorum device, if any.
+    pub fn on_visits(&mut self, now: Instant, ring: &Ring, vote: Option<DeviceVote>) {
         let Some(visits) = ring.visits() else {
             return;
         };
         self.cx.now = now;
-        let is_news = self.leases.on_visits(visits);
+        let protection = self.lease_quorum.protection(&self.shared.config);
+        let leases = &mut self.leases;
+        let is_news = self
+            .lease_quorum
+            .on_visits(visits, vote, protection, leases);
         if is_news {
             let members = || ring.members_of(visits.ring_id).map(<[_]>::to_vec);
             self.peer_leases
@@ -115,14 +120,14 @@ impl Manager {
             .filter(|node| **node != self.cx.me)
             .copied()
             .collect();
-        self.leases.on_ring(*ring_id);
-        let is_majority = |nodes: &[NodeId]| self.lease_acks.is_majority(nodes);
-        self.peer_leases
-            .on_ring(now, *ring_id, (members, &joined), is_majority);
+        self.lease_quorum.on_ring(
+            now,
+            (*ring_id, members, &joined),
+            &mut self.leases,
+            &mut self.peer_leases,
+            &self.lease_acks,
+        );
         self.network_checks.cancel_all(&mut self.out);
-        if self.lease_acks.is_majority(members) {
-            self.leases.on_majority();
-        }
         // A node that joins may come from a quorate ring that has taken over this node's expired resources.
         if !joined.is_empty() {
             self.revocation_nonces.on_joined(now);
@@ -335,7 +340,7 @@ impl Manager {
             config_digest: self.shared.config.rank().2,
             digest: self.shared.digest(),
             quorate: self.cx.ring.quorate,
-            has_unmanaged_joiner: blind,
+            may_miss_holders: blind || self.lease_quorum.may_miss_holders,
             now: self.cx.unix_seconds(),
             lease: self.lease_policy.announced.clone(),
             lease_min: self.lease_policy.lengths.fast,
@@ -445,8 +450,15 @@ impl Manager {
             return;
         };
         view.settled = true;
-        // A node without a manager has joined the ring. It may come from a quorate ring in which absent nodes took any resource.
-        if view.hellos[&owner].has_unmanaged_joiner {
+        let hellos = view.hellos.iter();
+        let restarted = hellos.filter(|(_, hello)| hello.last_quorate_ring == 0);
+        let restarted: Vec<_> = restarted.map(|(node, _)| *node).collect();
+        let (now, peers) = (self.cx.now, &mut self.peer_leases);
+        let may_be_outdated = self
+            .lease_quorum
+            .on_settled(now, (owner, &restarted), peers);
+        // Absent nodes may have taken any resource, on a quorate ring that this state has missed.
+        if may_be_outdated || view.hellos[&owner].may_miss_holders {
             self.shared
                 .possible_holders
                 .assume_all_except(BTreeSet::new());

@@ -83,6 +83,7 @@ impl Manager {
             local: &self.local,
             peer_leases: &self.peer_leases,
             lease_acks: &self.lease_acks,
+            lease_quorum: &self.lease_quorum,
             suspended: &self.suspended,
             in_transition: self.planning.transition.is_some(),
             leases: &mut self.leases,

@@ -1,6 +1,7 @@
 //! The read-only methods of [`Manager`], which the daemon uses for `status`, metrics and its shutdown.
 
 use alloc::collections::BTreeMap;
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -8,7 +9,7 @@ use core::time::Duration;
 use ringwright_cib::Cib;
 use ringwright_totem::wire::service::cpg::GroupName;
 
-use crate::config::{addresses, options};
+use crate::config::{addresses, intent, options};
 use crate::fencing::served::unserved_nodes;
 use crate::fencing::{self, PastFencing};
 use crate::graph::{Step, Transition};
@@ -173,7 +174,8 @@ impl Manager {
     /// Returns the longest lease that any member may hold; `None` if leases are off. See also [`Manager::own_lease_length`].
     #[must_use]
     pub fn longest_lease_length(&self) -> Option<Duration> {
-        self.shared.members_lease()
+        let least = self.lease_policy.lengths.vote_delay;
+        self.shared.members_lease().map(|lease| lease.max(least))
     }
 
     /// Returns the length that this node gives to its own leases; `None` if leases are off.
@@ -222,6 +224,17 @@ impl Manager {
         !self.planning.reported_waits.is_empty()
     }
 
+    /// Says why this quorate partition doesn't start a leased resource, if its quorum isn't
+    /// exclusive. Returns `None` if the partition may start the resource, or only has to wait.
+    pub(super) fn lease_refusal(&self, resource: &str) -> Option<String> {
+        let is_due = self.cx.is_quorate()
+            && self.shared.needs_lease(resource)
+            && intent::is_enabled(&self.shared.config, resource)
+            && (!self.shared.is_held(resource) || self.suspended.contains(resource));
+        let refusal = is_due.then(|| self.lease_quorum.refusal(&self.shared, resource));
+        Some(format!("{resource} can't run here: {}", refusal.flatten()?))
+    }
+
     /// Returns true if a start on this node waits because the host has no carrier or receives nothing.
     #[must_use]
     pub fn waits_for_network(&self) -> bool {
@@ -265,6 +278,8 @@ impl Manager {
         ));
         warnings.extend(self.departure().warning());
         warnings.extend(self.network_checks.warning(&self.own, &self.local));
+        let leased = self.shared.config.resource_kinds().leased.iter();
+        warnings.extend(leased.filter_map(|resource| self.lease_refusal(resource)));
         warnings.extend(self.shared.duplicate_name_warnings());
         warnings.extend(unplugged::warnings(&self.shared));
         warnings.extend(self.storage.warning(&self.cx, &self.shared));
@@ -291,7 +306,7 @@ impl Manager {
             .then_some(self.fencing.corosync_detection_time);
         warnings.extend(short_lease(
             &self.shared.config,
-            self.shared.members_lease(),
+            self.longest_lease_length(),
             pause,
         ));
         warnings

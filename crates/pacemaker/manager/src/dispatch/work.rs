@@ -260,6 +260,13 @@ impl Manager {
                     self.shared.note_handover(*node, &action.resource);
                 }
                 if *node == self.cx.me {
+                    // A fence device ends the wait by itself. Otherwise an operator has to act.
+                    if action.operation == Operation::Start
+                        && !self.shared.config.frequent().has_fence_device
+                        && let Some(why) = self.lease_refusal(&action.resource)
+                    {
+                        self.out.event(Event::NotPlaced(why));
+                    }
                     let leased = &self.shared.config.resource_kinds().leased;
                     let leased = leased.contains(base_id(&action.resource));
                     let job = Job {
@@ -292,6 +299,7 @@ impl Manager {
             shared: &self.shared,
             retries: &self.retries,
             leases: &self.leases,
+            lease_quorum: &self.lease_quorum,
             lease_policy: &self.lease_policy,
             peer_leases: &self.peer_leases,
             network_checks: &self.network_checks,

@@ -115,12 +115,8 @@ impl Watchdog {
             return Some(Instant::ZERO);
         }
         let lease = kept?.saturating_sub(timeout? * 2);
-        Some(
-            leases
-                .lease_end(lease)
-                .max(since.map(|at| at + lease))
-                .unwrap_or(Instant::ZERO),
-        )
+        let last = leases.last_quorum().max(since);
+        Some(last.map_or(Instant::ZERO, |at| at + lease))
     }
 
     /// Returns true if this job may start a service now. It may not once the feeding of the watchdog would have to end.

@@ -14,6 +14,7 @@ use core::time::Duration;
 use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
 
+use ringwright_totem::quorum::Exclusivity;
 use ringwright_totem::tuning::{ACK_REQUESTS_MAX, LEASE_RESERVE};
 
 use super::Leases;
@@ -77,7 +78,7 @@ pub fn datagram_name(bytes: &[u8]) -> Option<&'static str> {
 }
 
 /// A request for acknowledgements that this node has sent.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Request {
     /// The request's serial number.
     number: u32,
@@ -88,7 +89,7 @@ struct Request {
 }
 
 /// This node's requests for lease acknowledgements, and its answers to the requests of other members.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct LeaseAcks {
     /// The votes of each node. Empty if more than half of these votes wouldn't rule out another quorate ring.
     votes: BTreeMap<NodeId, u32>,
@@ -104,15 +105,17 @@ pub(crate) struct LeaseAcks {
 }
 
 impl LeaseAcks {
-    pub(crate) fn new(votes: BTreeMap<NodeId, u32>) -> Self {
-        Self {
-            votes,
-            ..Self::default()
-        }
+    pub(crate) fn new(quorum: &Exclusivity) -> Self {
+        let mut acks = Self::default();
+        acks.reconfigure(quorum);
+        acks
     }
 
-    pub(crate) fn reconfigure(&mut self, votes: BTreeMap<NodeId, u32>) {
-        self.votes = votes;
+    pub(crate) fn reconfigure(&mut self, quorum: &Exclusivity) {
+        self.votes.clear();
+        if quorum.majority_excludes_others() {
+            self.votes.extend(quorum.votes.iter().copied());
+        }
     }
 
     /// Returns true if a majority of the votes rules out any other quorate ring, so that acknowledgements count as evidence.
@@ -258,6 +261,8 @@ fn token_overdue_at(leases: &Leases, lease: Duration) -> Instant {
 
 #[cfg(test)]
 mod tests {
+    use ringwright_totem::quorum::Options;
+
     use super::*;
 
     #[test]
@@ -285,8 +290,7 @@ mod tests {
 
     #[test]
     fn half_of_the_votes_is_no_majority() {
-        let votes = [(1, 1), (2, 1), (3, 1), (4, 1)].map(|(node, votes)| (NodeId(node), votes));
-        let lease_acks = LeaseAcks::new(votes.into());
+        let lease_acks = LeaseAcks::new(&Options::new(1..=4).exclusivity());
         assert!(!lease_acks.is_majority(&[1, 2].map(NodeId)));
         assert!(
             !lease_acks.is_majority(&[1, 2, 9].map(NodeId)),

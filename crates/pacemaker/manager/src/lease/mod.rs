@@ -2,20 +2,25 @@
 //!
 //! A node may hold a leased resource only for a fixed time after its last *evidence of quorum*, which is normally a visit of the token on a
 //! quorate ring. Other nodes wait for that time before they take over. This file tracks the leases that this node holds, and its evidence.
-//! `peers` works out how long to wait for other nodes' leases, `policy` announces the length of this node's leases, and `plan::gate`
+//! `quorum` judges whether a ring's quorum is exclusive, `peers` works out how long to wait for
+//! other nodes' leases, `policy` announces the length of this node's leases, and `plan::gate`
 //! decides when a start may begin.
 //!
 //! The chapter `docs/internals/leases.md` explains the whole scheme.
 
 pub(crate) mod acks;
+#[cfg(test)]
+mod exhaustive;
 pub(crate) mod network_check;
 pub(crate) mod option;
 pub(crate) mod peers;
 pub(crate) mod policy;
+pub(crate) mod quorum;
 pub(crate) mod revocation;
 pub(crate) mod superseded;
 pub(crate) mod timers;
 pub(crate) mod unleased;
+mod vote;
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -65,7 +70,7 @@ impl HeldLease {
 }
 
 /// The leases that this node holds, and the evidence of quorum that they rest on.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Leases {
     /// The last time at which a majority was known to be with this node, by their acknowledgements or by a token on a ring whose quorum
     /// isn't known yet. This evidence can renew a lease, but can't start a new lease.
@@ -80,6 +85,10 @@ pub(crate) struct Leases {
     last_token: Option<(RingId, Instant)>,
     /// The last evidence of quorum from a token: the ring, and the time of the token's previous visit.
     evidence: Option<(RingId, Instant)>,
+    /// The last such evidence on a ring that may hold leases.
+    lease_evidence: Option<(RingId, Instant)>,
+    /// The longest lease that may rest on that evidence, if it came from a quorum device.
+    length_max: Option<Duration>,
     /// The resources that are held on a lease or are being started.
     held: BTreeMap<String, HeldLease>,
     /// Resources that no longer count as held but may still be on this host, with the latest end of their leases. The end is `None` for a
@@ -93,19 +102,33 @@ pub(crate) struct Leases {
 
 impl Leases {
     /// Processes the token's last visits. Call this after every input to the ring. Returns true if they may extend a lease.
-    pub(crate) fn on_visits(&mut self, visits: Visits) -> bool {
-        let before = (self.last_token, self.evidence);
+    ///
+    /// `judge` gets the time of the evidence on a quorate ring. It returns the time that counts for
+    /// leases, which is no later, with a limit for their length. It returns `None` if the ring may
+    /// not hold leases.
+    pub(crate) fn on_visits(
+        &mut self,
+        visits: Visits,
+        judge: impl FnOnce(Instant) -> Option<(Instant, Option<Duration>)>,
+    ) -> bool {
+        let before = (self.last_token, self.evidence, self.lease_evidence);
         self.last_token = Some((visits.ring_id, visits.accepted));
         // The evidence is dated at the token's previous visit: between the two visits, every member has had the token.
         match visits
             .previous
             .filter(|_| self.ring == Some(visits.ring_id))
         {
-            Some(at) if self.quorate => self.evidence = Some((visits.ring_id, at)),
+            Some(at) if self.quorate => {
+                self.evidence = Some((visits.ring_id, at));
+                if let Some((at, length_max)) = judge(at) {
+                    self.lease_evidence = Some((visits.ring_id, at));
+                    self.length_max = length_max;
+                }
+            }
             Some(at) if self.is_majority => self.on_majority_seen(at),
             _ => {}
         }
-        before != (self.last_token, self.evidence)
+        before != (self.last_token, self.evidence, self.lease_evidence)
     }
 
     /// Handles the installation of a ring, whose quorum isn't known yet.
@@ -129,16 +152,25 @@ impl Leases {
         self.majority_seen_at = self.majority_seen_at.max(Some(at));
     }
 
-    /// Returns the time of the last evidence from a token of a quorate ring.
+    /// Returns the time of the last evidence from a token of a ring that may hold leases.
     pub(crate) fn token_evidence(&self) -> Option<Instant> {
-        self.evidence.map(|(_, at)| at)
+        self.lease_evidence.map(|(_, at)| at)
+    }
+
+    /// Returns the last time at which this node had quorum, whether or not that was exclusive.
+    pub(crate) fn last_quorum(&self) -> Option<Instant> {
+        self.evidence.map(|(_, at)| at).max(self.majority_seen_at)
     }
 
     /// Returns until when a resource may be held, given the last evidence and leases of this length. Returns `None` without any evidence.
     pub(crate) fn lease_end(&self, lease: Duration) -> Option<Instant> {
-        self.token_evidence()
-            .max(self.majority_seen_at)
-            .map(|at| at + lease)
+        let by_token = self.token_evidence().map(|at| at + self.limited(lease));
+        by_token.max(self.majority_seen_at.map(|at| at + lease))
+    }
+
+    /// Shortens a lease to the length that the last token's evidence supports.
+    fn limited(&self, lease: Duration) -> Duration {
+        self.length_max.map_or(lease, |max| lease.min(max))
     }
 
     /// Returns the last known time at which all members took part in this ring.
@@ -146,6 +178,30 @@ impl Leases {
         let on_it = self.last_token.is_some_and(|(last, _)| last == ring);
         let evidence = self.evidence.filter(|(of, _)| *of == ring && on_it);
         evidence.map(|(_, at)| at)
+    }
+
+    /// Returns the evidence on which a lease of this length may begin on `ring`, and the lease's
+    /// end. The ring must have been alive at the time `after`, or later.
+    pub(crate) fn first_lease(
+        &self,
+        now: Instant,
+        ring: RingId,
+        after: Option<Instant>,
+        lease: Duration,
+    ) -> Option<(Instant, Instant)> {
+        let (alive, (of, since)) = (self.evidence_of(ring)?, self.lease_evidence?);
+        let until = since + self.limited(lease);
+        let may_begin = of == ring && Some(alive) >= after && until > now + self.reserve(lease);
+        may_begin.then_some((since, until))
+    }
+
+    /// Returns how much of a lease must be left when a resource starts.
+    fn reserve(&self, lease: Duration) -> Duration {
+        match self.length_max {
+            // A device's poll may be most of a lease old, although the next poll is on time.
+            Some(_) => self.limited(lease) / 4,
+            None => lease / 2,
+        }
     }
 
     /// Notes that the executor was asked to start a resource with a lease that ends at `until`. The lease is renewed from now on.
@@ -185,9 +241,10 @@ impl Leases {
         self.held.values().all(is_within) && self.released.values().all(has_ended)
     }
 
-    /// Returns true if a lease of this length from the last evidence has more than half of its time left.
+    /// Returns true if a lease of this length from the last evidence has enough time left to start
+    /// a resource.
     pub(crate) fn is_fresh(&self, now: Instant, length: Duration) -> bool {
-        self.lease_end(length / 2) > Some(now)
+        self.lease_end(length) > Some(now + self.reserve(length))
     }
 
     /// Returns true if anything is held on a lease or being started.
@@ -240,9 +297,9 @@ impl Leases {
         else {
             return Vec::new();
         };
-        let mut renewals = Vec::new();
+        let (length, mut renewals) = (self.limited(lease), Vec::new());
         for (resource, held) in &mut self.held {
-            if held.is_due(now, until, lease) {
+            if held.is_due(now, until, length) {
                 (held.renewing, held.requested_until) =
                     (true, held.requested_until.max(Some(until)));
                 renewals.push((resource.clone(), until));
@@ -257,7 +314,9 @@ impl Leases {
     /// Returns when leases may be renewed again: at once if their length has changed.
     fn renew_at(&self, lease: Duration) -> Instant {
         let last = self.renewed_at.filter(|(_, length)| *length == lease);
-        last.map_or(Instant::ZERO, |(at, _)| at + lease / timers::RENEWALS)
+        last.map_or(Instant::ZERO, |(at, _)| {
+            at + self.limited(lease) / timers::RENEWALS
+        })
     }
 
     /// Records the executor's answer to a renewal. `until` is `None` if the renewal failed.
@@ -294,7 +353,7 @@ impl Leases {
         let renewal = lease.filter(|_| !self.held.is_empty()).and_then(|lease| {
             // Without newer evidence there is nothing to renew.
             let until = self.lease_end(lease)?;
-            let is_due = |held: &HeldLease| held.is_due(now, until, lease);
+            let is_due = |held: &HeldLease| held.is_due(now, until, self.limited(lease));
             self.held.values().any(is_due).then(|| self.renew_at(lease))
         });
         [ends, renewal].into_iter().flatten().min()
@@ -320,6 +379,11 @@ mod tests {
         Instant::from_nanos(ms * 1_000_000)
     }
 
+    #[expect(clippy::unnecessary_wraps, reason = "the signature of a judge")]
+    fn counts(at: Instant) -> Option<(Instant, Option<Duration>)> {
+        Some((at, None))
+    }
+
     fn ring(seq: u64) -> RingId {
         RingId::new(NodeId(1), seq)
     }
@@ -338,7 +402,7 @@ mod tests {
         let mut leases = Leases::default();
         leases.on_ring(ring(4));
         leases.on_quorum(true);
-        leases.on_visits(visits(4, Some(900), 1000));
+        leases.on_visits(visits(4, Some(900), 1000), counts);
         leases
     }
 
@@ -347,14 +411,14 @@ mod tests {
         let mut leases = on_a_ring();
         assert_eq!(leases.lease_end(LEASE), Some(at(5900)));
         leases.on_quorum(false);
-        leases.on_visits(visits(4, Some(1000), 1100));
+        leases.on_visits(visits(4, Some(1000), 1100), counts);
         assert_eq!(
             leases.lease_end(LEASE),
             Some(at(5900)),
             "no quorum, no evidence"
         );
         leases.on_quorum(true);
-        leases.on_visits(visits(8, None, 1200));
+        leases.on_visits(visits(8, None, 1200), counts);
         assert_eq!(
             leases.lease_end(LEASE),
             Some(at(5900)),
@@ -366,7 +430,7 @@ mod tests {
     fn unrenewed_lease_lapses() {
         let mut leases = on_a_ring();
         leases.hold("ClusterIP", leases.lease_end(LEASE));
-        leases.on_visits(visits(4, Some(2000), 2100));
+        leases.on_visits(visits(4, Some(2000), 2100), counts);
         let renewals = leases.renewals(at(2100), LEASE);
         assert_eq!(renewals, vec![("ClusterIP".to_string(), at(7000))]);
         assert_eq!(
@@ -386,7 +450,7 @@ mod tests {
     fn slow_start_is_renewed() {
         let mut leases = on_a_ring();
         leases.begin("ClusterIP", at(5900));
-        leases.on_visits(visits(4, Some(2000), 2100));
+        leases.on_visits(visits(4, Some(2000), 2100), counts);
         let renewals = leases.renewals(at(2100), LEASE);
         assert_eq!(renewals, vec![("ClusterIP".to_string(), at(7000))]);
         leases.on_renewed("ClusterIP", Some(at(7000)));

@@ -8,6 +8,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use ringwright_totem::quorum::Exclusivity;
 use ringwright_totem::ring::timing::Timing;
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +44,9 @@ struct PeerLease {
     /// A time after which the node has had no evidence from a token. It is only meaningful while the node is absent, or after its process
     /// has restarted.
     no_evidence_after: Instant,
+    /// Until when the absent node may have had evidence on a ring that the shared state knows
+    /// nothing about. It may hold any resource then, whatever that state says.
+    suspected_until: Option<Instant>,
     /// True if the node's limit for leases is part of the shared state.
     is_known: bool,
     /// The node's last announcement. It is `None` if the node may have replaced it on a ring without this node.
@@ -53,7 +57,7 @@ struct PeerLease {
 }
 
 /// What is known about the leases of all nodes that are or were in the nodelist. A removed node may still have a lease.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PeerLeases {
     /// When this process started. It knows nothing about earlier times.
     start: Instant,
@@ -80,7 +84,7 @@ fn ago(now: Instant, age: Duration) -> Instant {
 
 impl PeerLeases {
     /// `timing` determines the longest lease assumed for nodes that no member knows.
-    pub(crate) fn new(nodes: impl Iterator<Item = NodeId>, timing: &Timing, now: Instant) -> Self {
+    pub(crate) fn new(quorum: &Exclusivity, timing: &Timing, now: Instant) -> Self {
         let mut peers = Self {
             start: now,
             unknown_node_wait: Duration::ZERO,
@@ -91,18 +95,18 @@ impl PeerLeases {
             last_token: None,
             nodes: BTreeMap::new(),
         };
-        peers.reconfigure(nodes, timing);
+        peers.reconfigure(quorum, timing);
         peers
     }
 
     /// Applies a changed nodelist or changed timers. Nodes that haven't received the change may still use the old timers for their leases,
     /// and the old nodelist for their majority.
-    pub(crate) fn reconfigure(&mut self, nodes: impl Iterator<Item = NodeId>, timing: &Timing) {
-        for node in nodes {
-            self.node(node);
+    pub(crate) fn reconfigure(&mut self, quorum: &Exclusivity, timing: &Timing) {
+        for (node, _) in &quorum.votes {
+            self.node(*node);
         }
         self.distrust_earlier_majorities();
-        let limit = LeaseDurations::new(timing, false).limit;
+        let limit = LeaseDurations::new(timing, quorum, false).limit;
         self.unknown_node_wait = self.unknown_node_wait.max(wait_of(limit));
     }
 
@@ -191,7 +195,17 @@ impl PeerLeases {
                 .filter(|announced| announced.learnt > majority_since);
             if other.joined.is_none() {
                 other.no_evidence_after = other.last_shared_token.max(majority_since);
+            } else {
+                other.suspected_until = None;
             }
+        }
+    }
+
+    /// Notes that the absent nodes may have taken any resource, and renewed its lease until now.
+    pub(crate) fn suspect_absent(&mut self, now: Instant) {
+        let nodes = self.nodes.values_mut();
+        for other in nodes.filter(|other| other.joined.is_none()) {
+            other.suspected_until = Some(now);
         }
     }
 
@@ -332,11 +346,14 @@ impl PeerLeases {
         longest: Duration,
     ) -> Option<Instant> {
         let free = |node: &NodeId| self.expiry_of(*node, longest);
+        let suspects = self.nodes.values().filter_map(|node| node.suspected_until);
+        let suspected = suspects.max();
+        let suspected = suspected.map(|until| until + wait_of(longest).max(self.unknown_node_wait));
         if let Some(holders) = holders {
-            return holders.iter().map(free).max();
+            return holders.iter().map(free).max().max(suspected);
         }
         let absent = self.nodes.keys().filter(|node| !members.contains(node));
-        absent.map(free).max()
+        absent.map(free).max().max(suspected)
     }
 
     /// Returns absent nodes whose hosts haven't been asked to release their leases: those in `holders`, or all if it is empty.
@@ -367,6 +384,8 @@ impl PeerLeases {
 
 #[cfg(test)]
 mod tests {
+    use ringwright_totem::quorum::Options;
+
     use super::*;
 
     const LONGEST: Duration = Duration::from_secs(30);
@@ -401,7 +420,7 @@ mod tests {
     }
 
     fn new(ms: u64) -> PeerLeases {
-        PeerLeases::new((1..=5).map(NodeId), &Timing::new(5), at(ms))
+        PeerLeases::new(&Options::new(1..=5).exclusivity(), &Timing::new(5), at(ms))
     }
 
     /// Node 1 of five. Node 4 has announced short leases, and its last token came at 1,000 ms.
@@ -491,7 +510,7 @@ mod tests {
 
     #[test]
     fn the_first_wait_counts_from_the_start_and_assumes_whole_seconds() {
-        let by_seconds = LeaseDurations::new(&Timing::new(5), false).limit;
+        let by_seconds = LeaseDurations::new(&Timing::new(5), &Exclusivity::default(), false).limit;
         let free = new(50).expiry_of_all(None, &ids(&[1]), SHORT);
         assert_eq!(free, Some(at(50) + wait_of(by_seconds)));
     }

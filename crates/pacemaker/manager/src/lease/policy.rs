@@ -18,6 +18,7 @@ use super::Leases;
 use super::acks::LeaseAcks;
 use super::option::configured_lease;
 use super::peers::PeerLeases;
+use super::quorum::LeaseQuorum;
 use super::timers::LeaseDurations;
 use crate::config::options::has_leases;
 use crate::graph::{Graph, Work};
@@ -213,6 +214,8 @@ pub(crate) struct LeasePolicyHandler<'a> {
     pub(crate) peer_leases: &'a PeerLeases,
     /// The lease acknowledgements, which tell whether the other members can acknowledge this node's renewals.
     pub(crate) lease_acks: &'a LeaseAcks,
+    /// The ring's quorum, which tells whether a successor would learn of a looser policy.
+    pub(crate) lease_quorum: &'a LeaseQuorum,
     /// Resources that will be started on a lease again.
     pub(crate) suspended: &'a BTreeSet<String>,
     /// True while a transition is being carried out.
@@ -228,10 +231,21 @@ pub(crate) struct LeasePolicyHandler<'a> {
 impl LeasePolicyHandler<'_> {
     /// Returns the length that this node's leases should have now.
     fn needed_length(&self) -> Duration {
+        let wanted = self.wanted_length();
+        if self.lease_quorum.reaches_successors(&self.shared.config) {
+            wanted
+        } else {
+            // The other side would still wait for the old length.
+            wanted.min(self.lease_policy.current_length)
+        }
+    }
+
+    /// Returns the length that the option sets, or that the ring needs.
+    fn wanted_length(&self) -> Duration {
         if let Some(configured) =
             configured_lease(&self.shared.config).and(self.shared.members_lease())
         {
-            return rounded_up(configured);
+            return rounded_up(configured.max(self.lease_policy.lengths.vote_delay));
         }
         let OwnLeasePolicy {
             lengths,
@@ -247,7 +261,7 @@ impl LeasePolicyHandler<'_> {
         };
         let on_ring = others(&self.cx.ring.members);
         // With a tie breaker, the others may take over without a majority.
-        let is_needed_for_majority = !self.cx.listed.has_tie_breaker
+        let is_needed_for_majority = self.lease_quorum.options().tie_breaker.is_none()
             && self.lease_acks.is_majority_required()
             && !self.lease_acks.is_majority(&on_ring);
         if on_ring.is_empty() || is_needed_for_majority {

@@ -5,6 +5,7 @@
 
 use core::time::Duration;
 
+use ringwright_totem::quorum::Exclusivity;
 use ringwright_totem::ring::Conditions;
 use ringwright_totem::ring::timing::Timing;
 use ringwright_totem::tuning::{
@@ -35,6 +36,8 @@ pub(crate) struct LeaseDurations {
     with_corosync: Duration,
     /// The upper limit for all default lengths.
     pub(crate) limit: Duration,
+    /// How long the vote of a quorum device may take; zero without a device. No lease is shorter.
+    pub(crate) vote_delay: Duration,
 }
 
 impl LeaseDurations {
@@ -42,7 +45,10 @@ impl LeaseDurations {
     ///
     /// `exact` is false if the kernel may remove an address up to two seconds early, because it counts lifetimes in whole seconds and its
     /// timer may be a second late.
-    pub(crate) fn new(timing: &Timing, exact: bool) -> Self {
+    pub(crate) fn new(timing: &Timing, quorum: &Exclusivity, exact: bool) -> Self {
+        // A new ring only has quorum once the device has voted, and the device's server first waits
+        // for the lost node. That wait runs beside the ring's own timeouts.
+        let vote_delay = quorum.device.map_or(Duration::ZERO, |device| device.delay);
         let detection = timing.detection();
         let forming = timing.join() * 3 + TIMER_ERROR_MAX;
         let for_kernel = |lease: Duration| {
@@ -53,9 +59,9 @@ impl LeaseDurations {
             let started = u64::from(lease.subsec_nanos() > 0);
             Duration::from_secs(lease.as_secs() + started).max(LEASE_MIN)
         };
-        let kept = timing.outage() + forming;
+        let kept = timing.outage().max(vote_delay) + forming;
         let fast = for_kernel(kept + timing.hold_time().max(kept / (RENEWALS - 1)));
-        let kept = timing.token() + timing.consensus() + forming;
+        let kept = (timing.token() + timing.consensus()).max(vote_delay) + forming;
         let patient = |rest| kept + kept / (RENEWALS - 1) + rest;
         let limit = for_kernel(patient(timing.hold()) + LEASE_EXTENSION_MAX);
         // On an idle ring, the evidence is up to two token hold times old. It must not be older than half of a lease.
@@ -68,6 +74,7 @@ impl LeaseDurations {
             patient: for_kernel(patient(timing.hold_time())),
             with_corosync: for_kernel(patient(timing.hold())),
             limit,
+            vote_delay,
         }
     }
 
@@ -104,7 +111,7 @@ mod tests {
 
     #[test]
     fn lengths_follow_the_mode_and_the_delay() {
-        let lengths = LeaseDurations::new(&Timing::new(3), true);
+        let lengths = LeaseDurations::new(&Timing::new(3), &Exclusivity::default(), true);
         let millis = |is_patient, has_corosync, can_get_acks, delay| {
             let conditions = Conditions {
                 is_patient,
@@ -128,7 +135,8 @@ mod tests {
             ..TimingKeys::default()
         };
         let timing = Timing::resolve(&keys, 2).unwrap();
-        let [exact, by_seconds] = [true, false].map(|exact| LeaseDurations::new(&timing, exact));
+        let [exact, by_seconds] =
+            [true, false].map(|exact| LeaseDurations::new(&timing, &Exclusivity::default(), exact));
         assert!(exact.fast > timing.outage() + timing.hold_time());
         assert!(exact.patient > timing.token() + timing.consensus() + timing.hold_time());
         assert!(by_seconds.fast >= exact.fast + Duration::from_secs(2));

@@ -118,6 +118,8 @@ impl LeasePolicyHandler<'_> {
         }
         let config = &self.shared.config;
         let held = self.leases.held().map(|(id, _)| id);
+        // Nodes that don't hear of the change would still expect the leases to expire.
+        let held = held.filter(|_| self.lease_quorum.reaches_successors(config));
         // A deleted resource keeps its lease until it is stopped.
         let to_keep =
             held.filter(|id| !self.shared.needs_lease(id) && config.primitive(id).is_some());

@@ -14,6 +14,7 @@ use crate::lease::acks::LeaseAcks;
 use crate::lease::network_check::{NetworkChecks, is_contested};
 use crate::lease::peers::PeerLeases;
 use crate::lease::policy::OwnLeasePolicy;
+use crate::lease::quorum::LeaseQuorum;
 use crate::lease::revocation::RevocationNonces;
 use crate::local::retry::Retries;
 use crate::local::{Gate, Job, JobQueue};
@@ -50,6 +51,8 @@ pub(crate) struct Gatekeeper<'a> {
     pub(crate) retries: &'a Retries,
     /// This node's evidence of quorum.
     pub(crate) leases: &'a Leases,
+    /// The ring's quorum, which tells whether a takeover needs fencing.
+    pub(crate) lease_quorum: &'a LeaseQuorum,
     /// What the members know that this node may hold.
     pub(crate) lease_policy: &'a OwnLeasePolicy,
     /// What is known about the other nodes' leases, which tells when the leases of other nodes have expired.
@@ -124,6 +127,11 @@ impl Gatekeeper<'_> {
             return Gate::Shut;
         }
         let holders = self.shared.possible_holders.holders(resource);
+        // A lost node that may be quorate goes on renewing its leases, so no wait is long enough.
+        let unfenced = self.lease_quorum.unfenced(self.shared, holders.as_ref());
+        if unfenced.count() > 0 {
+            return Gate::Shut;
+        }
         // Members report what they hold, and fenced nodes hold nothing. Only the remaining nodes are waited for.
         let nodes = self.shared.nodes.iter();
         let fenced = nodes.filter(|(_, status)| status.presence == Presence::Fenced);
@@ -132,6 +140,8 @@ impl Gatekeeper<'_> {
         let free =
             self.peer_leases
                 .expiry_of_all(holders.as_ref(), &certain, self.shared.longest_lease());
+        let protection = self.lease_quorum.protection(&self.shared.config);
+        let free = self.lease_quorum.leases_end(protection, free);
         if let Some(free) = free.filter(|free| *free > self.cx.now) {
             blockers
                 .leases
@@ -141,9 +151,8 @@ impl Gatekeeper<'_> {
         // The evidence must be dated after the other leases expired. All members were then on this ring, so no other ring can have renewed
         // those leases. After a late start, the evidence must also be newer than that start.
         let after = free.max(self.retries.last_late_start(resource));
-        let evidence = self.leases.evidence_of(self.cx.ring.id);
-        let since = evidence.filter(|at| after.is_none_or(|after| *at >= after));
-        let Some(since) = since.filter(|since| *since + lease > self.cx.now + lease / 2) else {
+        let (now, ring) = (self.cx.now, self.cx.ring.id);
+        let Some((since, until)) = self.leases.first_lease(now, ring, after, lease) else {
             blockers.evidence.push(resource.clone());
             return Gate::Shut;
         };
@@ -161,7 +170,7 @@ impl Gatekeeper<'_> {
         Gate::Open {
             lease: Some(Lease {
                 since,
-                until: since + lease,
+                until,
                 // In a contested partition, the old holder may be quorate too. It then still has the address, and answers an ARP probe.
                 inherited: was_held && !is_contested(self.cx, self.shared, self.lease_acks),
             }),

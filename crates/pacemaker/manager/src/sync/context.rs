@@ -49,9 +49,6 @@ pub(crate) struct ListedNodes {
     pub(crate) names: BTreeMap<NodeId, String>,
     /// The nodes' own addresses, each with its node's name.
     pub(crate) hosts: BTreeMap<IpAddr, String>,
-    /// True if half of the votes may have quorum, by `auto_tie_breaker`.
-    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
-    pub(crate) has_tie_breaker: bool,
 }
 
 impl Context {

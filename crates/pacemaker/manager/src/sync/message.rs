@@ -77,9 +77,10 @@ pub(crate) struct Hello {
     pub(crate) digest: u64,
     /// True if the member is quorate.
     pub(crate) quorate: bool,
-    /// True if a node has joined the member's ring without joining the managers' group. Resources may then be held by nodes that the
-    /// members don't know about.
-    pub(crate) has_unmanaged_joiner: bool,
+    /// True if resources may be held by nodes that the member's state doesn't know about: a node
+    /// has joined the member's ring without joining the managers' group, or the member has been
+    /// quorate beside another side.
+    pub(crate) may_miss_holders: bool,
     /// The member's clock, in seconds since 1970.
     pub(crate) now: u64,
     /// The member's lease policy.
@@ -295,7 +296,7 @@ mod tests {
             config_digest: 5,
             digest: 6,
             quorate: true,
-            has_unmanaged_joiner: false,
+            may_miss_holders: false,
             now: 1_700_000_000,
             lease: policy(),
             lease_min: Duration::from_secs(2),

@@ -53,7 +53,9 @@ enum Command {
     ///
     /// Names and values are checked like in pcs. In addition to Pacemaker's options there is `ringwright-lease`, the time for which a node
     /// may keep a floating address without quorum: `true` (derived from the ring's timeouts), a time such as 10s, or `false` for addresses
-    /// that stay when their node dies, like Pacemaker's.
+    /// that stay when their node dies, like Pacemaker's. `ringwright-accept-two-holders=true` lets
+    /// every quorate side take addresses over without fencing, even if the other side may be
+    /// quorate too.
     #[command(after_help = "Example:\n  ringwright property set stonith-enabled=false")]
     Set {
         /// Options to set

@@ -275,6 +275,7 @@ impl From<RawConfig> for Options {
             votes: raw.votes,
             two_node: raw.two_node,
             two_node_semantics: TwoNode::Corosync,
+            counts_own_list: false,
             wait_for_all: raw.wait_for_all,
             auto_tie_breaker: raw.auto_tie_breaker,
             auto_tie_breaker_node: raw.auto_tie_breaker_node,
@@ -284,6 +285,7 @@ impl From<RawConfig> for Options {
                 votes: device.votes,
                 timeout: device.timeout,
                 sync_timeout: device.sync_timeout,
+                ..DeviceOptions::default()
             }),
         }
     }

@@ -44,7 +44,8 @@ impl Gather {
         Self
     }
 
-    /// Handles a JOIN: restarts the phase if our own JOIN has changed, and otherwise checks for consensus.
+    /// Handles a JOIN: restarts the phase if our own JOIN has changed, and otherwise checks for
+    /// consensus.
     pub(super) fn on_join(cx: &mut Context, join: &Join) -> Option<Phase> {
         let skip = cx.has_unannounced_skip().then_some(GatherReason::Join);
         if let Some(reason) = merge_join(cx, join).or(skip) {

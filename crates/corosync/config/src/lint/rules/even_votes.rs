@@ -10,7 +10,7 @@ pub(super) const RULE: Rule = Rule {
     summary: "an even number of votes without a tie breaker",
     explanation: "After a split into two halves, neither has a majority: the whole cluster stops although every node is healthy. \
         With `two_node: 1`, both nodes keep running alone, and only fencing prevents a service from running on both.",
-    remedy: "for two nodes, write `two_node: 1` and set up fencing; for more, `auto_tie_breaker: 1` or a quorum device",
+    remedy: "for two nodes, write `two_node: 1` and set up fencing; for more, `auto_tie_breaker: 1` with one `auto_tie_breaker_node`, or a quorum device",
     check: Check::Cluster(check),
     fix: None,
 };

@@ -8,7 +8,8 @@ pub(super) const RULE: Rule = Rule {
     concerns: "corosync 2 and 3",
     summary: "`expected_votes` so low that nodes that start apart are quorate on both sides",
     explanation: "`expected_votes` replaces the sum of the nodelist until all nodes have met. If two parts start without reaching \
-        each other, both run all resources, and fence each other.",
+        each other, both run all resources, and fence each other. ringwright's leases then need a majority of the \
+        nodelist, fencing, or consent to two holders.",
     remedy: "remove `expected_votes`: the votes follow from the nodelist",
     check: Check::Cluster(check),
     fix: None,

@@ -12,7 +12,7 @@ pub(super) const RULE: Rule = Rule {
         neither has a majority, so the last node stops: only `auto_tie_breaker` lets one of them continue, by default the one \
         with the lowest id. And without `wait_for_all`, lost nodes that restart together can be quorate beside the remaining \
         ones.",
-    remedy: "write `auto_tie_breaker: 1` and `wait_for_all: 1` beside it",
+    remedy: "write `auto_tie_breaker: 1` and `wait_for_all: 1` beside it, and set up fencing",
     check: Check::Cluster(check),
     fix: None,
 };

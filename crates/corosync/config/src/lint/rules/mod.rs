@@ -63,6 +63,7 @@ mod token_short;
 mod transport_differs;
 mod two_node;
 mod two_node_start;
+mod two_sides;
 mod udpu;
 mod unencrypted;
 mod unresolved_address;
@@ -84,6 +85,7 @@ pub(super) const ALL: &[Rule] = &[
     expected_votes_low::RULE,
     heavy_node::RULE,
     tie_breaker_node::RULE,
+    two_sides::RULE,
     last_man_standing::RULE,
     device_refused::RULE,
     device_votes::RULE,

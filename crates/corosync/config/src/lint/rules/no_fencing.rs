@@ -11,7 +11,8 @@ pub(super) const RULE: Rule = Rule {
     explanation: "corosync knows who is a member, not who has stopped: a node that hangs or is cut off may still hold the \
         floating address or write to shared storage when the others take over. Fencing prevents that. It is configured in the \
         resource manager (Pacemaker's stonith) and not in corosync.conf, so this rule only looks for the word. \
-        `no-quorum-policy=ignore` is no substitute.",
+        `no-quorum-policy=ignore` is no substitute. Of two ringwright nodes without fencing, neither takes over the other's leased \
+        addresses, unless the cluster option `ringwright-accept-two-holders` is set.",
     remedy: "set up fencing in the resource manager, and say so in a comment: `# fencing: …`",
     check: Check::Cluster(check),
     fix: None,
@@ -23,7 +24,12 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         // Without `two_node`, only one partition can be quorate, so the file gives no reason to ask about fencing.
         if config.has_two_node() && !mentions_fencing(&cluster.files()[file].document) {
-            let message = "with `two_node`, only fencing keeps both sides of a split from acting";
+            // With more nodes, ringwright ignores the option.
+            let message = if config.nodes.len() == 2 {
+                "with `two_node`, both sides of a split can be quorate: leases then need fencing, or consent to two holders"
+            } else {
+                "with `two_node`, only fencing keeps both sides of a split from acting"
+            };
             found
                 .add_at(file, config.span_of("quorum.two_node"), message)
                 .label("both sides stay quorate");
@@ -32,7 +38,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
 }
 
 /// Returns true if a comment in the file mentions fencing.
-fn mentions_fencing(document: &Document) -> bool {
+pub(super) fn mentions_fencing(document: &Document) -> bool {
     let comments = document
         .lines()
         .iter()

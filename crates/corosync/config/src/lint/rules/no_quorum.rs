@@ -9,7 +9,8 @@ pub(super) const RULE: Rule = Rule {
     concerns: "corosync 2 and 3",
     summary: "several nodes without `provider: corosync_votequorum`",
     explanation: "Without a provider every node is always quorate, and the keys of section `quorum` have no effect: every part of \
-        a split cluster continues as if it were the whole.",
+        a split cluster continues as if it were the whole. ringwright's leases then need a majority of the nodelist, fencing, \
+        or consent to two holders.",
     remedy: "write `provider: corosync_votequorum` in section `quorum`; `--fix` does",
     check: Check::Cluster(check),
     fix: Some(edits),

@@ -88,7 +88,7 @@ fn warnings(results: &Results<'_>, has_device: bool) -> Vec<String> {
         warnings.push(
             "The cluster never had quorum, even with all nodes running; check its votes.".into(),
         );
-    } else if !config.quorum_options().is_plain_majority() {
+    } else if !config.quorum_options().exclusivity().is_plain() {
         warnings.push("With these quorum options, both sides of a cut may keep quorum.".into());
     }
     for variant in results.file.as_written() {
