@@ -97,6 +97,10 @@ PARTS = [
     Part("exhaustive", "every sequence of 4 faults, and of 2 faults with an interruption",
          f'cargo build --locked {SHARED} -p ringwright-model --bin ringwright-model --test simulations && '
          '"$CARGO_TARGET_DIR/sim/ringwright-model" {}', ("crates/core", "sims/model"), ("2 1", "4 0")),
+    Part("quorums", "every state of votequorum within the large bounds, under all options",
+         f"{TEST} {SHARED} -p ringwright-model --test votequorum {LONG} --nocapture", ("crates/core/totem", "sims/model")),
+    Part("holders", "every sequence of up to 4 faults on leases, under each kind of quorum",
+         f"{TEST} {SHARED} -p ringwright-manager --lib {LONG} --nocapture", ("crates/core/totem", "crates/pacemaker/manager")),
     Part("mutants", "each deliberate fault is found", "xtask/mutants {}", (*LIBRARY, "sims", "xtask/mutants"), names("sims/mutants/*.patch")),
     Part("fuzz", "each fuzzer for five minutes", "xtask/fuzz 300 {}", ("crates", "sims/step", "fuzz", "xtask/fuzz"), names("fuzz/corpus/*")),
     Part("unstable", "the search under `tokio_unstable`",

@@ -104,7 +104,7 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("step", "map totem knet stack config settings faults"),
         ("pages", "stack term step"),
         ("run", "cib stack config term step pages"),
-        ("model", "stack step"),
+        ("model", "totem stack step"),
         ("web", "step run pages config settings term"),
         (
             "benches",

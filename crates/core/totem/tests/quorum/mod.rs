@@ -1,7 +1,6 @@
 //! Tests votequorum against recordings and tables of corosync 3.1.7, and checks invariants for all histories.
 
 mod calls;
-mod every_state;
 mod histories;
 mod inputs;
 mod options;

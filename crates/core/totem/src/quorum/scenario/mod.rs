@@ -5,6 +5,7 @@
 //! [`TwoNode::Corosync`](super::TwoNode::Corosync).
 
 mod cluster;
+mod fingerprint;
 mod view;
 
 use alloc::collections::BTreeMap;
