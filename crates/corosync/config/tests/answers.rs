@@ -162,7 +162,8 @@ fn links_in_the_same_network_are_reported() {
 
 #[test]
 fn last_man_standing_needs_a_tie_breaker() {
-    let with = |keys: &str| file("", &format!("{QUORUM}last_man_standing: 1\n{keys}"), THREE);
+    let quorum = format!("{QUORUM}last_man_standing: 1\n# fencing: sbd\n");
+    let with = |keys: &str| file("", &format!("{quorum}{keys}"), THREE);
     let alone = answer(&[&with("wait_for_all: 1\n")]);
     assert!(
         alone.contains("down to two nodes") && alone.contains("the last one stops"),
@@ -176,8 +177,9 @@ fn last_man_standing_needs_a_tie_breaker() {
         answer(&[&with("")]).ends_with("`auto_tie_breaker: 1` and `wait_for_all: 1` beside it")
     );
     let complete = with("wait_for_all: 1\nauto_tie_breaker: 1\n");
-    assert_eq!(summaries(&[&complete]), ["warning two-sides 7"]);
-    assert_eq!(summaries(&[&format!("# fencing: sbd\n{complete}")]), FINE);
+    assert_eq!(summaries(&[&complete]), FINE);
+    let unfenced = complete.replace("# fencing: sbd", "");
+    assert_eq!(summaries(&[&unfenced]), ["warning two-sides 7"]);
     let heavy = with("").replace("name: n2", "name: n2\nquorum_votes: 2");
     assert!(findings(&[&heavy])[0].message.contains("is disabled"));
 }
