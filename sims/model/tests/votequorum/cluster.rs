@@ -264,7 +264,7 @@ impl Cluster {
         Some(())
     }
 
-    /// Delivers all messages that can be delivered, those of lower ids first.
+    /// Delivers all messages that can be delivered, starting with the lowest node id.
     pub(crate) fn settle(&mut self) {
         let next = |cluster: &Self| {
             let sender = cluster.running().find(|(_, host)| host.can_deliver());

@@ -95,7 +95,7 @@ fn options(count: u32, choices: &str) -> Options {
     options
 }
 
-/// Returns all combinations of choices that a node accepts, except for those that have no effect.
+/// Returns all combinations of choices that a node accepts, leaving out choices without an effect.
 fn combinations(count: u32) -> Vec<String> {
     let mut all = vec![Vec::new()];
     for choices in CHOICES {

@@ -8,7 +8,7 @@ use stateright::{Checker, HasDiscoveries, Model, Property};
 
 use crate::cluster::{Action, Cluster, Host, Set, id, ids, indices, names};
 
-/// Two disjoint rings are quorate, and nothing will end that.
+/// Two disjoint rings are quorate, and both stay quorate unless another fault happens.
 const SPLIT: &str = "two quorate sides";
 /// Two disjoint rings are quorate, but only because both count the vote of `ffsplit`, whose server
 /// has taken the vote from one of them.

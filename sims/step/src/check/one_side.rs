@@ -92,7 +92,7 @@ struct DeviceTimes {
 struct Overlaps<'a> {
     /// The history that is being checked.
     history: &'a History,
-    /// The times of the quorum device; `None` without one.
+    /// The times of the quorum device; `None` if the cluster has no device.
     device: Option<DeviceTimes>,
     /// The largest error of a clock, in parts per million.
     clock_error: u32,

@@ -1,5 +1,5 @@
-//! All members of a ring deliver a prefix of the same sequence of messages, even those that crash
-//! or are cut off, and each message is delivered in only one ring.
+//! All members of a ring deliver a prefix of the same sequence of messages, even members that
+//! crash or are cut off, and each message is delivered in only one ring.
 //!
 //! [`super::virtual_synchrony`] only compares nodes that stay together. Totem promises a lost node
 //! less: it may have delivered fewer messages than the survivors, or more, because agreed delivery
@@ -28,7 +28,7 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
     for (incarnation, entries) in history.by_incarnation() {
         let (mut ring, mut is_transitional) = (None, false);
         let mut local: BTreeSet<&GroupName> = BTreeSet::new();
-        // The last message in each group, if this node has to deliver the one that follows.
+        // The last message in each group, if this node has to deliver the group's next message.
         let mut last: BTreeMap<&GroupName, Option<MessageId>> = BTreeMap::new();
         for (at, kind) in entries {
             match kind {

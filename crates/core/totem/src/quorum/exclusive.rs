@@ -171,8 +171,8 @@ impl Options {
         let settings = Settings::in_force(self);
         let extremes = lowest_and_highest(self.nodes.iter().map(|(node, _)| *node));
         let votes_of = |id: NodeId| sum(self.nodes.iter().filter(|(node, _)| *node == id));
-        // The lowest and the highest node are those of the last majority. So they only stay the
-        // same if there is no majority without them.
+        // A tie breaker of `lowest` or `highest` is chosen among the members of the last majority.
+        // So the tie breaker moves to another node if a majority can form without it.
         let extreme = |node| (Some(node), votes_of(node) * 2 < sum(&self.nodes));
         let (tie_breaker, moves) = match (&settings.tie_breaker, extremes) {
             (TieBreaker::Lowest, Some((lowest, _))) => extreme(lowest),

@@ -9,13 +9,11 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
-use ringwright_cib::primitive;
 use ringwright_totem::group;
 use ringwright_totem::quorum::DeviceVote;
 use ringwright_totem::ring::{Configuration, Ring};
 use ringwright_totem::wire::service::cpg::Reason;
 
-use crate::config::options;
 use crate::config::stored_cib::CibVersion;
 use crate::io::Event;
 use crate::lease::acks::Datagram;
@@ -54,9 +52,7 @@ impl Manager {
             Some(self.cx.clock.started + wait)
         } else {
             // With an armed watchdog, the services have to stop at once, or the host is reset.
-            let is_fenced = options::is_fencing_enabled(config)
-                && primitive::has_device(config.document())
-                && !self.watchdog.is_armed();
+            let is_fenced = config.frequent().has_fence_device && !self.watchdog.is_armed();
             is_fenced.then(|| self.cx.ring.since + self.fencing.corosync_detection_time / 2)
         };
         until.filter(|until| self.cx.now < *until)

@@ -41,10 +41,10 @@ pub(super) struct Vote {
 
 impl Vote {
     /// Handles the installation of a ring.
-    pub(super) fn on_ring(&mut self, now: Instant, has_other_members: bool) {
+    pub(super) fn on_ring(&mut self, now: Instant, have_members_changed: bool) {
         self.ring_since = now;
         self.polls.clear();
-        if has_other_members {
+        if have_members_changed {
             self.arrived = None;
         }
     }

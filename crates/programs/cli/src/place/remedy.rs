@@ -314,7 +314,8 @@ fn of_resource(cib: &Cib, before: &Overview, outer: &Resource) -> Vec<Remedy> {
             resource::set_managed(cib, &id, true, false)
         }));
     }
-    // A remedy is only proposed if it helps, so one that depends on the date does no harm.
+    // Every date expression counts as true here. A remedy is only proposed if it helps, so a
+    // candidate from a rule that doesn't apply today does no harm.
     let meta = MetaAttributes::new(cib, Dates::All(true));
     let migrates =
         |primitive: &&Primitive| is_true(meta.get(primitive.attrs.id(), "allow-migrate"));
