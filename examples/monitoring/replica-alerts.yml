@@ -44,7 +44,3 @@ groups:
         expr: ringwright_replica_differing_members > 0 or ringwright_replica_in_doubt == 1
         labels: {severity: critical}
         annotations: {summary: "The states of {{ $labels.replica }} differ: `ringwright admin compare` shows where"}
-      - alert: ReplicaNamesRunOut
-        expr: ringwright_replica_names_free < 400
-        labels: {severity: warning}
-        annotations: {summary: "The cluster has room for {{ $value }} more replicas: delete the replicas that have ended"}

@@ -8,19 +8,18 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use ringwright_cluster::{ReplicaKind, Role};
-use ringwright_runtime::control::admin::{
-    BLANK_DISK, Member, Overview, Peer, Replica, Request, Step,
-};
+use ringwright_cluster::Role;
+use ringwright_runtime::control::admin::{Member, Overview, Peer, Replica, Request, Step};
 use ringwright_runtime::control::{self, Answer, Client, Listener};
 use ringwright_runtime::{files, host, private_files};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{Instrument, info};
 
+use crate::cluster::needed_disks;
 use crate::error::list;
 use crate::replica::{ApplyError, LogCondition, Remote, Status, log_path};
-use crate::{BuildError, Node, ReadinessError, Refusal};
+use crate::{BuildError, Node, ReadinessError};
 
 /// The most clients that are served at the same time. Further clients wait.
 const CLIENTS_MAX: usize = 16;
@@ -32,8 +31,6 @@ const REQUEST_TIME: Duration = Duration::from_secs(10);
 const WORK_TIME: Duration = Duration::from_mins(10);
 /// How long the other nodes' digests may take, besides twice the time of this node's digest.
 const DIGEST_TIME: Duration = Duration::from_secs(5);
-/// How long the other voters get to report that they are healthy, after a drained node has handed its roles over.
-const HANDOVER_TIME: Duration = Duration::from_secs(5);
 /// The pause before a condition is checked again.
 const PAUSE: Duration = Duration::from_millis(25);
 /// How often a locked socket is tried. An earlier node that is just ending may still have it.
@@ -173,7 +170,7 @@ async fn serve_client(mut client: Client, node: Weak<Node>) -> io::Result<()> {
             let removed = node.remove_peer(id).await.map_err(text);
             report(&mut client, removed.map(|()| done)).await;
         }
-        Request::Recover(nodes) => recover_all(&mut client, &node, &nodes).await,
+        Request::Recover(nodes) => recover(&mut client, &node, nodes).await,
     }
     client.answer(&Answer::Ok(None::<Step>)).await
 }
@@ -183,29 +180,16 @@ fn text(error: impl std::error::Error) -> String {
 }
 
 async fn report(client: &mut Client, step: Step) {
-    // The work goes on if the client is gone, so that a recovery never stops halfway.
+    // The work goes on if the client is gone, so that a backup never stops halfway.
     let _ = client.answer(&Answer::Ok(Some(step))).await;
 }
 
 /// Drains the node. Fails if the other healthy voters of some replica are no majority.
 async fn drain(node: &Node) -> Step {
     node.drain().await.map_err(text)?;
-    let (me, deadline) = (node.me(), Instant::now() + HANDOVER_TIME);
-    let is_needed = |mut status: Status| {
-        status.healthy_voters.remove(&me);
-        status.failures_tolerated().is_none()
-    };
-    for replica in node.all_replicas() {
-        while replica.status().await.is_ok_and(is_needed) {
-            if Instant::now() >= deadline {
-                return Err(format!(
-                    "node {me} is drained, but without it replica {} has no majority",
-                    replica.name
-                ));
-            }
-            sleep(PAUSE).await;
-        }
-    }
+    let me = node.me();
+    let confirmed = node.confirm_majority_without(me, false).await;
+    confirmed.map_err(|why| format!("node {me} is drained, but don't stop it: {why}"))?;
     Ok(format!(
         "node {me} is drained: it owns nothing, and may be stopped"
     ))
@@ -222,17 +206,18 @@ async fn lost_majority(node: &Node) -> ApplyError {
     }
 }
 
-/// Does some work on each of the program's replicas. A stored replica that isn't open here counts as a failure.
+/// Does some work on each of the program's replicas. A stored replica that isn't declared here
+/// counts as a failure.
 async fn for_each_replica<F: Future<Output = Step>>(
     client: &mut Client,
     node: &Node,
     work: impl Fn(Remote) -> F,
 ) {
-    let (open, closed) = (node.replicas.all(), closed_replicas(node).await);
-    if open.is_empty() && closed.is_empty() {
+    let (declared, undeclared) = (node.replicas.all(), undeclared_replicas(node).await);
+    if declared.is_empty() && undeclared.is_empty() {
         report(client, Ok("the program has no replica".into())).await;
     }
-    for replica in open {
+    for replica in declared {
         let named = |line| format!("{}: {line}", replica.name);
         report(
             client,
@@ -240,27 +225,22 @@ async fn for_each_replica<F: Future<Output = Step>>(
         )
         .await;
     }
-    for name in closed {
+    for name in undeclared {
         report(
             client,
             Err(format!(
-                "{name}: isn't open on this node; repeat this command where it is open"
+                "{name}: this node's program doesn't declare it; its files are left as they are"
             )),
         )
         .await;
     }
 }
 
-async fn closed_replicas(node: &Node) -> Vec<String> {
-    let (view, open) = (node.view().await.unwrap_or_default(), node.replicas.all());
-    let stored = view
-        .registry
-        .replicas()
-        .iter()
-        .filter(|it| it.1.kind != ReplicaKind::InMemory)
-        .map(|it| it.0);
+async fn undeclared_replicas(node: &Node) -> Vec<String> {
+    let view = node.view().await.unwrap_or_default();
+    let stored = view.registry.replicas().stored().map(|(name, _)| name);
     stored
-        .filter(|name| open.binary_search_by_key(name, |it| &it.name).is_err())
+        .filter(|name| !view.declared.contains(*name))
         .map(Into::into)
         .collect()
 }
@@ -346,71 +326,24 @@ async fn compare(replica: Remote) -> Step {
     }
 }
 
-/// Returns true if this node has never had the cluster's state, or the state of any of its open stored replicas.
-async fn is_blank(node: &Node) -> bool {
-    let status = node.all_replicas().swap_remove(0).status().await;
-    if status.is_ok_and(|it| it.log_condition == LogCondition::Blank) {
-        return true;
-    }
-    // A new disk gets the cluster's small state long before a large replica.
-    let (view, mut stored) = (node.view().await.unwrap_or_default(), node.replicas.all());
-    stored.retain(|it| {
-        view.registry
-            .replicas()
-            .get(&it.name)
-            .is_some_and(|it| it.kind != ReplicaKind::InMemory)
-    });
-    let is_empty = |it: Status| {
-        it.log_condition == LogCondition::Blank && it.commands == 0 && it.unavailability.is_some()
+/// Lets the cluster go on with these nodes, and reports what that has cost.
+async fn recover(client: &mut Client, node: &Node, nodes: BTreeSet<u32>) {
+    let recovered = match node.recover(nodes.clone()).await {
+        Ok(recovered) => recovered,
+        Err(error) => return report(client, Err(text(error))).await,
     };
-    for replica in &stored {
-        if !replica.status().await.is_ok_and(is_empty) {
-            return false;
-        }
+    let mut lines = vec![format!("the cluster goes on with node {}", list(&nodes))];
+    lines.extend(recovered.commands.iter().map(|(name, commands)| {
+        format!("{name}: goes on from command {commands}; any later command is lost")
+    }));
+    if !recovered.given_up.is_empty() {
+        let nodes = list(&recovered.given_up);
+        lines.push(format!(
+            "given up: the earlier disk of node {nodes}; keep it, but don't start it"
+        ));
     }
-    !stored.is_empty()
-}
-
-/// Forces the cluster and then each replica to go on with these nodes.
-async fn recover_all(client: &mut Client, node: &Node, nodes: &BTreeSet<u32>) {
-    if is_blank(node).await {
-        return report(client, Err(BLANK_DISK.into())).await;
-    }
-    let step = recover(node.all_replicas().swap_remove(0), nodes, true).await;
-    // If the cluster refuses these nodes, no replica may be forced either.
-    let may_go_on = step.is_ok();
-    let named = |line| format!("the cluster: {line}");
-    report(client, step.map(named).map_err(named)).await;
-    if may_go_on {
-        for_each_replica(client, node, |it| recover(it, nodes, false)).await;
-    }
-}
-
-/// Forces a replica to go on with these nodes, unless it has a majority.
-async fn recover(replica: Remote, nodes: &BTreeSet<u32>, is_registry: bool) -> Step {
-    let status = replica.status().await.map_err(text)?;
-    // A replica with voters of its own needn't run on every survivor. But a surviving voter may have commands that no other node has.
-    let voters = if is_registry {
-        nodes.clone()
-    } else {
-        nodes & &(&status.members | &status.voters)
-    };
-    match replica.force(voters.clone()).await {
-        Ok(_) if is_registry => Ok(format!("goes on with node {}", list(&voters))),
-        Ok((commands, _)) => Ok(format!(
-            "goes on from command {commands}; any later command is lost"
-        )),
-        Err(ApplyError::Refused(Refusal::HasMajority)) => {
-            Ok("has a majority, and is left as it is".into())
-        }
-        Err(ApplyError::Refused(Refusal::Absent(nodes))) => Err(format!(
-            "isn't running on node {}; start it there, which may bring the majority back",
-            list(&nodes)
-        )),
-        Err(ApplyError::Unknown(_)) => {
-            Err("the nodes haven't agreed in time: run the command again".into())
-        }
-        Err(error) => Err(error.to_string()),
+    for line in lines {
+        report(client, Ok(line)).await;
     }
 }
 
@@ -418,11 +351,13 @@ async fn overview(node: &Node) -> Overview {
     let mut overview = Overview {
         node: node.me(),
         not_ready: node.readiness().await.err().map(text),
-        closed: closed_replicas(node).await,
+        undeclared: undeclared_replicas(node).await,
         ..Overview::default()
     };
     let view = node.view().await.unwrap_or_default();
-    overview.is_blank = is_blank(node).await;
+    overview.needed_disks = needed_disks(&view, node.me(), &view.members);
+    let recovery = node.replicas_to_recover(view.members.clone()).await;
+    overview.not_recoverable = recovery.err().map(text);
     for id in view
         .registry
         .peers()
@@ -439,9 +374,8 @@ async fn overview(node: &Node) -> Overview {
         }
         .to_owned();
         if let Some(name) = view
-            .registry
-            .awaited_replicas(*id)
-            .first()
+            .replicas_lacked_by(*id)
+            .next()
             .filter(|_| peer.is_some())
         {
             role = format!("{role}, waits for replica {name}");

@@ -30,7 +30,7 @@ use crate::address::{Address, ParsedAddress};
 use crate::cluster::{self, DATA_MAX};
 use crate::directory::{Keys, PeerDirectory};
 use crate::error::Ended;
-use crate::heartbeat::{HANG_TIMEOUT, HangTimeout};
+use crate::heartbeat::{HANG_TIMEOUT, HANG_TIMEOUT_MIN};
 use crate::replica::OpenError;
 use crate::secret::Secret;
 
@@ -383,6 +383,7 @@ impl Builder {
             };
             #[cfg(feature = "admin")]
             let admin_socket = self.admin_socket.clone();
+            let hang_timeout = self.hang_timeout;
             let (runtime, launch) = (event_loop.thread.runtime(), self.launch(event_loop, places));
             #[cfg(feature = "admin")]
             let launch = crate::admin::with_socket(admin_socket, Box::pin(launch));
@@ -393,7 +394,8 @@ impl Builder {
                 let task = runtime.spawn(launch.in_current_span());
                 task.await.expect("the node's thread has panicked")?
             };
-            node.heartbeat.start(node.coordination.clone());
+            node.heartbeat
+                .start(node.coordination.clone(), hang_timeout);
             Ok(node)
         };
         Box::pin(start.instrument(span))
@@ -406,8 +408,12 @@ impl Builder {
         places: VecMap<u32, ParsedAddress>,
     ) -> Result<Node, BuildError> {
         let socket = self.claim_socket().await.map_err(BuildError::Invalid)?;
-        let hang_timeout = HangTimeout::new(self.hang_timeout);
-        let hang_timeout = hang_timeout.map_err(|why| BuildError::Invalid(why.to_string()))?;
+        if self.hang_timeout < HANG_TIMEOUT_MIN {
+            return Err(BuildError::Invalid(format!(
+                "the hang timeout is {:?}, and must be at least {HANG_TIMEOUT_MIN:?}",
+                self.hang_timeout
+            )));
+        }
         let (keys, votequorum) = (
             self.keys()?,
             self.votequorum().map_err(BuildError::Invalid)?,
@@ -461,11 +467,14 @@ impl Builder {
         } else {
             event_loop.start(config, transport, MemoryStore::default())
         };
-        let node = node.map_err(|error| BuildError::of_start(error, path))?;
-        node.heartbeat.set_timeout(hang_timeout);
-        let cluster = cluster::start(&node, prepared, profile, Some(directory));
-        // Setting the handle can't fail, because no other code has the node yet.
-        let _ = node.cluster.set(cluster);
+        let mut node = node.map_err(|error| BuildError::of_start(error, path))?;
+        cluster::start(
+            &mut node,
+            prepared,
+            profile,
+            self.hang_timeout,
+            Some(directory),
+        );
         Ok(node)
     }
 

@@ -12,7 +12,7 @@ use ringwright_replica::format::FORMAT;
 use ringwright_runtime::host;
 use ringwright_runtime::{BoxFuture, CoordinationRunner};
 use ringwright_stack::coordination::{
-    ClusterInput, Coordinator, Input, Output, ReplicaId, ReplicaInput,
+    ClusterInput, Coordinator, Input, Output, ReplicaId, ReplicaInput, Start,
 };
 use ringwright_stack::{Node, Rejected};
 use tokio::sync::{mpsc, oneshot};
@@ -31,8 +31,9 @@ type OpenReply = oneshot::Sender<Result<(), Rejected>>;
 
 /// A request from the program to the event loop, or the result of work that another task has done.
 pub(crate) enum Request {
-    /// Starts the cluster. It carries the publisher, the replica that holds the registry, and the input for the core.
-    Start(Box<Publisher>, Box<HostedReplica>, Input),
+    /// Starts the cluster. It carries the replica that holds the registry, and the input for the
+    /// core.
+    Start(Box<HostedReplica>, Box<Start>),
     /// Opens one of the program's replicas. It carries the replica's id, its I/O half, the input for the core, and the channel for the
     /// answer.
     Open(ReplicaId, Box<HostedReplica>, Input, OpenReply),
@@ -70,8 +71,8 @@ pub(crate) struct Coordination {
     touched: BTreeSet<ReplicaId>,
     /// The caller that waits for a replica to be opened.
     opening: Option<(ReplicaId, OpenReply)>,
-    /// Shows the cluster to the program, while the cluster runs.
-    publisher: Option<Box<Publisher>>,
+    /// Shows the members and the cluster to the program, until the cluster or the node has ended.
+    publisher: Option<Publisher>,
     /// The barriers to release at the end of this turn; see [`Request::Flush`].
     flushes: Vec<oneshot::Sender<()>>,
     /// The tasks of stopped replicas that are still writing the reason to disk.
@@ -83,7 +84,7 @@ pub(crate) struct Coordination {
 }
 
 impl Coordination {
-    pub(crate) fn new(queue: mpsc::UnboundedReceiver<Request>) -> Self {
+    pub(crate) fn new(queue: mpsc::UnboundedReceiver<Request>, publisher: Publisher) -> Self {
         Self {
             queue,
             taken: VecDeque::new(),
@@ -91,7 +92,7 @@ impl Coordination {
             replicas: VecMap::new(),
             touched: BTreeSet::new(),
             opening: None,
-            publisher: None,
+            publisher: Some(publisher),
             flushes: Vec::new(),
             stopping: Vec::new(),
             exclusion: None,
@@ -103,10 +104,12 @@ impl Coordination {
     fn handle_requests(&mut self, core: Option<&Coordinator>) {
         while let Some(request) = self.taken.pop_front() {
             match request {
-                Request::Start(publisher, hosted, input) => {
-                    self.publisher = Some(publisher);
+                Request::Start(hosted, start) => {
+                    if let Some(publisher) = &mut self.publisher {
+                        publisher.set_key(start.profile.key);
+                    }
                     self.replicas.insert(ReplicaId::REGISTRY, hosted);
-                    self.inputs.push_back(input);
+                    self.inputs.push_back(Input::Start(start));
                     break;
                 }
                 Request::Open(id, hosted, input, reply) => {
@@ -122,7 +125,13 @@ impl Coordination {
                         self.end_if(id, flow);
                     }
                 }
-                Request::Cluster(input) => self.inputs.push_back(Input::Cluster(input)),
+                Request::Cluster(input) => {
+                    if let (ClusterInput::Key(key), Some(publisher)) = (&input, &mut self.publisher)
+                    {
+                        publisher.set_key(*key);
+                    }
+                    self.inputs.push_back(Input::Cluster(input));
+                }
                 Request::Flush(sender) => self.flushes.push(sender),
             }
         }
@@ -133,7 +142,8 @@ impl Coordination {
         }
     }
 
-    /// Closes a replica if `flow` is `Break`, which carries the reason unless the program has simply dropped the replica.
+    /// Closes a replica if `flow` is `Break`, which carries the reason unless the program has
+    /// cancelled the opening.
     fn end_if(&mut self, id: ReplicaId, flow: ControlFlow<Option<Ended>>) {
         let Break(why) = flow else {
             return;

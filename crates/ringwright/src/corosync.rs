@@ -11,9 +11,9 @@
 //! # }
 //! ```
 //!
-//! Such a node has members, process groups, leaders, shards and replicas, but no resources.
+//! Such a node has members, quorum and process groups. It has no resources, leaders, shards or
+//! replicas.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use ringwright_runtime::from_conf::{self, Settings};
@@ -22,8 +22,7 @@ use ringwright_stack::{Event, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::watch;
 
-use crate::heartbeat::HangTimeout;
-use crate::{BuildError, ClusterError, Ended, Node, Refusal};
+use crate::{BuildError, Ended, Node};
 
 /// Why a corosync.conf can't be read or applied. The text names the file or the setting. Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -145,43 +144,5 @@ impl Peer {
             .map_err(ConfError::new)?;
         self.transport = transport;
         Ok(())
-    }
-
-    /// Sets how long the program may hang before this node gives up its leaderships and shards; see
-    /// [`Builder::hang_timeout`](crate::Builder::hang_timeout). Default: 10 s.
-    ///
-    /// The node watches the tokio runtime from which the program made its first
-    /// call about leaders, shards or replicas: the program hangs while that runtime runs no task.
-    ///
-    /// # Errors
-    /// [`Refusal::HangTimeoutTooShort`] for less than 100 ms.
-    pub fn set_hang_timeout(&self, timeout: std::time::Duration) -> Result<(), Refusal> {
-        self.node.heartbeat.set_timeout(HangTimeout::new(timeout)?);
-        Ok(())
-    }
-
-    /// Names the first voters for leaders, shards and replicas. Default: all nodes in the nodelist.
-    ///
-    /// This is needed if some nodes in the file don't run this program. Call it on every voter, before [`Node::lead`], [`Node::replica`]
-    /// and similar calls, and also on voters that make no such calls.
-    ///
-    /// Cancel safe: if the future is dropped, the node has no voters yet, and the call may be repeated.
-    ///
-    /// # Errors
-    ///
-    /// [`Refusal::HasVoters`] if the node has its voters already; [`Refusal::NoVoter`] for an empty list; [`ClusterError::Store`] if its
-    /// directory can't be used.
-    pub async fn vote_among(
-        &self,
-        voters: impl IntoIterator<Item = u32>,
-    ) -> Result<(), ClusterError> {
-        let voters: BTreeSet<u32> = voters.into_iter().collect();
-        if self.node.cluster.initialized() {
-            return Err(Refusal::HasVoters.into());
-        }
-        if voters.is_empty() {
-            return Err(Refusal::NoVoter.into());
-        }
-        self.node.join_cluster(Some(voters)).await.map(drop)
     }
 }

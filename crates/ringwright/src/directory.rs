@@ -20,7 +20,7 @@ use ringwright_knet::{self as knet, Credentials, LinkStatus, NODES_MAX};
 use ringwright_map::VecMap;
 use ringwright_replica::Identity;
 use ringwright_replica::format::FORMAT;
-use ringwright_runtime::{BoundKnet, Contact, Knet, files, host, watch};
+use ringwright_runtime::{BoundKnet, Contact, Knet, files, host};
 use ringwright_stack::coordination::{ClusterInput, Topic, View};
 use ringwright_stack::ring::timing::{Timing, TimingKeys};
 use ringwright_stack::{Config, NodeId, quorum};
@@ -415,15 +415,9 @@ impl PeerDirectory {
         }
     }
 
-    /// Runs the task until the node ends or the program drops its last handle. The fingerprint of the node's newest key is published
-    /// through `key`.
-    pub(crate) async fn run(
-        mut self,
-        node: Node,
-        mut view: watch::Receiver<View>,
-        mut key_changes: mpsc::Receiver<KeyChange>,
-        key: watch::Sender<u32>,
-    ) {
+    /// Runs the task until the node ends or the program drops its last handle.
+    pub(crate) async fn run(mut self, node: Node, mut key_changes: mpsc::Receiver<KeyChange>) {
+        let mut view = node.published.view.clone();
         let (mut due, mut introductions) =
             (Instant::now(), node.runtime.listen(CONTACTS_MAX).await);
         loop {
@@ -456,7 +450,6 @@ impl PeerDirectory {
             self.apply(&node).await;
             if let Some((reply, result)) = accepted {
                 // The other nodes are only told about the key now that this node's links accept it.
-                key.send_replace(self.keys.fingerprint());
                 node.coordinate(ClusterInput::Key(self.keys.fingerprint()).into());
                 // The caller may be gone.
                 let _ = reply.send(result);

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
-use std::time::Duration;
 
-use ringwright_replica::{CommandExcerpt, Status, Stop, UnavailabilityReason};
+use ringwright_replica::{CommandExcerpt, NotReady, Status, Stop, UnavailabilityReason};
+use ringwright_stack::coordination;
 
 /// Whether a call that has failed has changed anything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,15 +30,12 @@ pub enum Refusal {
     /// The name of a process group or a replica is too long.
     #[error("the name is too long")]
     NameTooLong,
-    /// This node already has an open replica of that name.
+    /// This node has already declared a replica of that name.
     #[error("this node already runs a replica of that name")]
     AlreadyOpen,
     /// The node has 4096 sessions and replicas already.
     #[error("a node has at most 4096 sessions and replicas")]
     TooManyGroups,
-    /// The cluster has 4096 replicas already. A stored replica counts until it is deleted, and a replica in memory while it is open.
-    #[error("{}", UnavailabilityReason::TooMany)]
-    TooManyReplicas,
     /// The node was started without resources.
     #[error("this node has no resources")]
     NoResources,
@@ -72,15 +69,23 @@ pub enum Refusal {
     /// The peer with this id already has the address.
     #[error("node {0} already has this address")]
     AddressTaken(u32),
-    /// This node has a fixed list of nodes, which lacks the node with this id. The list comes from a corosync.conf, or from a builder with
-    /// a [quorum](crate::Builder::quorum) or resources.
-    #[error(
-        "node {0} isn't in this node's fixed list of nodes: add it to corosync.conf or to `peers` first"
-    )]
+    /// This node has a fixed list of nodes, which lacks the node with this id. The list comes from
+    /// a builder with a [quorum](crate::Builder::quorum) or resources.
+    #[error("node {0} isn't in this node's fixed list of nodes: add it to `peers` first")]
     NotInNodelist(u32),
-    /// The node with this id can't be removed, because the remaining running voters wouldn't be a majority.
-    #[error("node {0} can't be removed: without it, no majority of the voters would be running")]
+    /// Without the node with this id, the [healthy voters](Status::healthy_voters) wouldn't be a
+    /// majority.
+    #[error("node {0} is needed: without it, too few voters would be running and ready")]
     Needed(u32),
+    /// The node with this id may have the only copy of commands of the replica with this name,
+    /// which the caller's node hasn't declared.
+    #[error(
+        "node {0} may have the only copy of replica {1}: run a release that declares the replica, or stop node {0} and run `recover` to give its disk up"
+    )]
+    OnlyCopy(u32, String),
+    /// For 5 s, other calls have kept changing the peers that this call had checked.
+    #[error("the peers have changed meanwhile: look at them again, and repeat the call")]
+    PeersChanged,
     /// The node with this id was started with an old list of peers, and the nodes on that list would no longer be a majority of the
     /// cluster. If they lost their disks, they could found a second cluster.
     #[error(
@@ -92,32 +97,27 @@ pub enum Refusal {
         "this node belongs to a cluster already: `found` is only for the very first start, never for each start"
     )]
     AlreadyFounded,
-    /// `corosync::Peer::vote_among` was called after the node had joined its cluster.
-    #[error(
-        "`vote_among` must come before the node's first call about leaders, shards, replicas or members"
-    )]
-    HasVoters,
     /// There would be no voter.
     #[error("at least one voter is needed")]
     NoVoter,
-    /// The replica's voters can't be changed, because it uses the cluster's voters.
+    /// A majority of the voters is present, so nothing has to be recovered.
     #[error(
-        "this replica has the cluster's voters: change them with `Node::add_peer` and `Node::remove_peer`"
-    )]
-    FollowsCluster,
-    /// A majority of the voters is present, so nothing has to be forced.
-    #[error(
-        "nothing has to be forced: a majority of the voters is present. If nodes have only just stopped, try again"
+        "nothing has to be recovered: a majority of the voters is present. If nodes have only just stopped, try again"
     )]
     HasMajority,
-    /// No present node has any data of the replica, so forcing it would replace its state by an empty state.
+    /// No present node has any data of the replica with this name, so a recovery would leave it
+    /// empty.
     #[error(
-        "no present node has this replica's data: bring a disk back, restore a backup, or call `Node::delete_replica` to begin anew"
+        "no present node has the data of replica {0}: start a node that has its files, restore a \
+         backup, or run a release that doesn't declare it"
     )]
-    NoData,
+    NoData(String),
     /// These nodes were named as the new voters, but aren't running the replica on this ring.
     #[error("the new voters must run their replicas on this ring, but these don't: {}", list(.0))]
     Absent(BTreeSet<u32>),
+    /// These nodes are present, but weren't named as the new voters.
+    #[error("node {} is present too: name it as well, or stop it first", list(.0))]
+    Unnamed(BTreeSet<u32>),
     /// The command with this index can't be skipped, because this node doesn't wait in front of it after a panic.
     #[error(
         "this node hasn't panicked at command {0}: `status().stall` names the command that it can't apply"
@@ -126,18 +126,35 @@ pub enum Refusal {
     /// The command can't be skipped, because these nodes have applied it, and may have acknowledged it.
     #[error("node {} has applied the command: go back to that node's release, or stop that node to skip the command anyway", list(.0))]
     AppliedBy(BTreeSet<u32>),
-    /// This hang timeout is less than 100 ms.
-    #[error("the hang timeout is {0:?}, and must be at least 100ms")]
-    HangTimeoutTooShort(Duration),
     /// The key has only this many bytes.
     #[error("the key has {0} bytes, and needs at least 16")]
     KeyTooShort(usize),
     /// The encoded command has this many bytes.
     #[error("the command has {0} bytes, and may have at most 16 MiB")]
     CommandTooLong(usize),
-    /// The node has its key from a corosync.conf.
-    #[error("this node has its key from a corosync.conf: change it there, and reload")]
-    KeyFromConf,
+    /// This node's state of the replica is [wrong](NotReady::WrongState). Call another node.
+    #[error("{}", NotReady::WrongState)]
+    WrongState,
+    /// The node is from a corosync.conf, which has its key and its nodes.
+    #[error(
+        "this node is from a corosync.conf: it has no leaders, shards or replicas, and its key and nodes are changed in that file"
+    )]
+    FromConf,
+}
+
+impl Refusal {
+    /// Converts the sans-IO node's refusal of an operator's call.
+    pub(crate) fn of_core(refusal: coordination::Refusal) -> Self {
+        match refusal {
+            coordination::Refusal::NoVoter => Self::NoVoter,
+            coordination::Refusal::HasMajority => Self::HasMajority,
+            coordination::Refusal::NoData(name) => Self::NoData(name),
+            coordination::Refusal::Absent(nodes) => Self::Absent(nodes),
+            coordination::Refusal::Unnamed(nodes) => Self::Unnamed(nodes),
+            coordination::Refusal::NotPanicked(index) => Self::NotPanicked(index),
+            coordination::Refusal::AppliedBy(nodes) => Self::AppliedBy(nodes),
+        }
+    }
 }
 
 /// Why a node or a replica has ended. A replica ends with its node, and then has the node's reason.
@@ -149,13 +166,13 @@ pub enum Ended {
     Left,
     /// Another disk was started with this node's id, and the voters have permanently retired this node's disk.
     #[error(
-        "{}. Leave this machine off. If it is to take over again, stop its successor, and start it with an empty directory",
+        "{}. Leave this machine off. If it is to take over again, stop its successor, move this directory away but keep it, and start it with an empty directory",
         Stop::Retired
     )]
     Retired,
     /// The other nodes were forced to go on without this node's disk.
     #[error(
-        "{}. To join them, move its files away (all of the node's files after `force_peers`), but keep them: they may have commands that the others lack",
+        "{}. To join them, move the node's directory away, but keep it: it may have commands that the others lack",
         Stop::ShutOut
     )]
     ShutOut,
@@ -171,9 +188,6 @@ pub enum Ended {
         "its store has commands that the other nodes lack. To join them, move the store and the replica's files away, but keep them"
     )]
     Diverged,
-    /// A program has called [`Node::delete_replica`](crate::Node::delete_replica). Opening the name again creates a new replica.
-    #[error("it was deleted")]
-    Deleted,
     /// Any other reason, which the text gives. For example, a state can't be loaded or saved, or its runtime is gone. All files are kept.
     #[error("{0}")]
     Failed(String),
@@ -201,7 +215,6 @@ impl Ended {
             Stop::Retired => Self::Retired,
             Stop::ShutOut => Self::ShutOut,
             Stop::Outdated(version) => Self::Outdated(version),
-            Stop::Deleted(_) => Self::Deleted,
         }
     }
 }
@@ -220,7 +233,7 @@ pub struct Waiting {
     pub disk_error: Option<io::ErrorKind>,
     /// The index of the command that this node can't apply, as in [`Status::stall`].
     pub stall: Option<u64>,
-    /// The replicas that hold up a change of the peers, as in [`Members::awaited_replicas`](crate::Members::awaited_replicas).
+    /// The replicas that hold up a change of the peers.
     pub replicas: BTreeSet<String>,
 }
 
@@ -258,7 +271,7 @@ impl fmt::Display for Waiting {
         if !self.replicas.is_empty() {
             write!(
                 f,
-                "; the replicas {:?} must be open on their old and new voters until these have caught up",
+                "; the replicas {:?} must run on their old and new voters until these have caught up",
                 self.replicas
             )?;
         }

@@ -3,7 +3,6 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use ringwright_cluster::REPLICAS_MAX;
 use ringwright_stack::coordination::{ClusterInput, View};
 use tokio::time::timeout;
 
@@ -29,17 +28,24 @@ pub enum ReadinessError {
     /// The cluster's own state, which has the peers, leaders and shards, isn't available on this node.
     #[error("{0}")]
     Cluster(NotReady),
+    /// This node has a new disk, and the replica with this name would lack a majority of its disks
+    /// without the earlier disk. The new disk gets no vote, so the earlier disk can still return.
+    #[error(
+        "replica {0} needs this node's earlier disk: start the node with that directory, or run `recover` on this node to give the disk up"
+    )]
+    NeedsEarlierDisk(String),
     /// The replica with this name can't serve on this node.
     #[error("replica {0}: {1}")]
     Replica(String, NotReady),
-    /// The replica with this name has ended, and the program still has a handle to it.
+    /// The replica with this name has ended.
     #[error("replica {0} has ended: {1}")]
     ReplicaEnded(String, Ended),
 }
 
 impl Node {
-    /// Checks whether this node can serve clients now: a majority answers it within 0.8 s, it isn't drained, and each of its open replicas
-    /// has caught up and keeps up. Use this for a load balancer's check, or for a readiness probe. Cancel safe.
+    /// Checks whether this node can serve clients now: a majority answers it within 0.8 s, it isn't
+    /// drained, and each of its replicas has caught up, keeps up, and isn't known to be wrong. Use
+    /// this for a load balancer's check, or for a readiness probe. Cancel safe.
     ///
     /// The check costs one round trip, and writes nothing. So a full disk only shows once a command has waited for it, for half of the
     /// replica's timeout (2 to 30 s). A node that refuses commands for overload is still ready.
@@ -55,7 +61,7 @@ impl Node {
         if view.is_drained {
             return Err(ReadinessError::Drained);
         }
-        if let Some(cluster) = self.cluster.get() {
+        if let Some(cluster) = &self.cluster {
             // This also waits for an election that is about to end.
             let is_confirmed =
                 timeout(MAJORITY_TIME, cluster.registry.barrier()).await == Ok(Ok(()));
@@ -70,18 +76,15 @@ impl Node {
                 .not_ready
                 .or(silence)
                 .map_or(Ok(()), |why| Err(ReadinessError::Cluster(why)))?;
+            let view = self.view().await.map_err(ReadinessError::Ended)?;
+            if let Some(name) = view.replica_needing_earlier_disk(self.me()) {
+                return Err(ReadinessError::NeedsEarlierDisk(name.into()));
+            }
         }
         for replica in self.replicas.all() {
             match replica.status().await.map(|it| it.not_ready) {
                 Ok(None) => {}
                 Ok(Some(why)) => return Err(ReadinessError::Replica(replica.name, why)),
-                // The program has closed the replica meanwhile.
-                Err(_)
-                    if !self
-                        .replicas
-                        .all()
-                        .iter()
-                        .any(|it| it.name == replica.name && it.end().is_some()) => {}
                 Err(_) => {
                     return Err(ReadinessError::ReplicaEnded(
                         replica.name.clone(),
@@ -110,17 +113,12 @@ impl Node {
             (
                 "ready",
                 "1 if this node can serve clients now.",
-                is_ready.into(),
+                u8::from(is_ready),
             ),
             (
                 "drained",
                 "1 if this node is drained.",
                 view.is_drained.into(),
-            ),
-            (
-                "replica_names_free",
-                "How many more replicas the cluster can have.",
-                REPLICAS_MAX.saturating_sub(view.registry.replicas().iter().count()),
             ),
         ] {
             let _ = writeln!(
@@ -141,7 +139,7 @@ impl Node {
     ///
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn drain(&self) -> Result<(), ClusterError> {
-        self.cluster().await?;
+        self.cluster()?;
         self.coordinate(ClusterInput::Drain(true).into());
         self.flush().await;
         let me = self.me();
@@ -180,9 +178,8 @@ impl Node {
     /// Returns the replica of the cluster's own state, and the program's replicas.
     pub(crate) fn all_replicas(&self) -> Vec<Remote> {
         self.cluster
-            .get()
-            .map(|it| Remote::clone(&it.registry))
-            .into_iter()
+            .iter()
+            .map(|cluster| Remote::clone(&cluster.registry))
             .chain(self.replicas.all())
             .collect()
     }

@@ -8,35 +8,16 @@ use std::time::Duration;
 
 use ringwright_runtime::host;
 use ringwright_stack::coordination::{ClusterInput, HEARTBEATS};
-use tokio::sync::{mpsc, watch};
-use tokio::time::timeout;
+use tokio::sync::mpsc;
+use tokio::time::sleep;
 
-use crate::{CoordinationRequest, Refusal, StateProgress};
+use crate::{CoordinationRequest, StateProgress};
 
 /// The default of [`Builder::hang_timeout`](crate::Builder::hang_timeout).
 pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The shortest hang timeout. A busy but healthy runtime may take this long to run a task.
-const HANG_TIMEOUT_MIN: Duration = Duration::from_millis(100);
-
-/// A hang timeout that has been checked against the minimum.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct HangTimeout(Duration);
-
-impl HangTimeout {
-    pub(crate) fn new(timeout: Duration) -> Result<Self, Refusal> {
-        if timeout < HANG_TIMEOUT_MIN {
-            return Err(Refusal::HangTimeoutTooShort(timeout));
-        }
-        Ok(Self(timeout))
-    }
-}
-
-impl Default for HangTimeout {
-    fn default() -> Self {
-        Self(HANG_TIMEOUT)
-    }
-}
+pub(crate) const HANG_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 
 /// The progress counter of a replica's state, and the number of the call into that state that was running at the last heartbeat.
 type WatchedState = (Weak<StateProgress>, Option<u64>);
@@ -46,8 +27,6 @@ type WatchedState = (Weak<StateProgress>, Option<u64>);
 pub(crate) struct Heartbeat {
     /// The states of the program's replicas.
     states: Arc<Mutex<Vec<WatchedState>>>,
-    /// The time without a heartbeat after which the program counts as hanging.
-    timeout: watch::Sender<HangTimeout>,
 }
 
 impl Heartbeat {
@@ -70,27 +49,20 @@ impl Heartbeat {
         })
     }
 
-    pub(crate) fn timeout(&self) -> Duration {
-        self.timeout.borrow().0
-    }
-
-    pub(crate) fn set_timeout(&self, timeout: HangTimeout) {
-        self.timeout.send_replace(timeout);
-    }
-
     /// Sends heartbeats from the current runtime, until the node has ended.
-    pub(crate) fn start(&self, node: mpsc::UnboundedSender<CoordinationRequest>) {
-        let (this, mut changes) = (self.clone(), self.timeout.subscribe());
+    pub(crate) fn start(
+        &self,
+        node: mpsc::UnboundedSender<CoordinationRequest>,
+        hang_timeout: Duration,
+    ) {
+        let this = self.clone();
         host::spawn(async move {
             while !node.is_closed() {
-                let hang_timeout = changes.borrow_and_update().0;
                 if !this.is_stuck() {
                     let _ = node.send(ClusterInput::Alive(hang_timeout).into());
                 }
                 // The period is limited, so that the task ends soon after the node, however long the timeout is.
-                let period = (hang_timeout / HEARTBEATS).min(HANG_TIMEOUT);
-                // The wait ends early when the timeout changes, so that the node learns the new timeout at once.
-                let _ = timeout(period, changes.changed()).await;
+                sleep((hang_timeout / HEARTBEATS).min(HANG_TIMEOUT)).await;
             }
         });
     }

@@ -27,7 +27,7 @@
 //! | one leader | [`Node::lead`], [`Node::leader`], [`LeaseGuard`] |
 //! | work that is spread over the nodes | [`Node::assign`] |
 //! | state that loses no acknowledged command | [`Node::replica`] |
-//! | founding, growing, shrinking, replacing | [`Node::found`], [`Node::add_peer`], [`Node::remove_peer`], [`Node::force_peers`] |
+//! | founding, growing, shrinking, replacing | [`Node::found`], [`Node::add_peer`], [`Node::remove_peer`], [`Node::recover`] |
 //! | running it in production | [`Node::readiness`], [`Node::metrics`], [`Node::drain`] |
 //! | messages in one order | [`Node::join`] |
 //!
@@ -98,10 +98,10 @@ pub mod watch {
 
 pub use address::Address;
 pub use builder::{BuildError, Builder};
-use cluster::Handle as ClusterHandle;
 pub use cluster::{
-    Assigning, Assignment, ClusterError, Leader, Leadership, LeaseGuard, Members, Owner,
+    Assigning, Assignment, ClusterError, Leader, Leadership, LeaseGuard, Members, Owner, Recovered,
 };
+use cluster::{Handle as ClusterHandle, PublishedChannels, Publisher};
 use coordination::Request as CoordinationRequest;
 pub use error::{Effect, Ended, Refusal};
 pub use health::ReadinessError;
@@ -141,6 +141,30 @@ pub mod internal {
     /// Returns the program's handle for an event loop that has just started, with any transport and store.
     pub fn adopt(runtime: ringwright_runtime::NodeHandle) -> crate::Node {
         crate::Node::new(runtime)
+    }
+
+    /// Like [`adopt`], and starts a cluster of the configured nodes for leaders, shards and
+    /// replicas. Tests use this where a [`Builder`](crate::Builder) can't start the node, as with a
+    /// journal.
+    ///
+    /// # Errors
+    /// If the node has ended, or its directory can't be used.
+    pub async fn adopt_with_cluster(
+        runtime: ringwright_runtime::NodeHandle,
+    ) -> Result<crate::Node, Box<dyn std::error::Error + Send + Sync>> {
+        let (listed, mut node) = (runtime.nodelist().await?, adopt(runtime));
+        let voters = listed.iter().map(|id| (*id, String::new())).collect();
+        let directory = node.runtime.directory().map(Into::into);
+        let prepared = crate::cluster::prepare(voters, directory).await?;
+        let profile = ringwright_cluster::Profile {
+            listed,
+            founds_by_itself: true,
+            ..Default::default()
+        };
+        let timeout = crate::heartbeat::HANG_TIMEOUT;
+        crate::cluster::start(&mut node, prepared, profile, timeout, None);
+        node.heartbeat.start(node.coordination.clone(), timeout);
+        Ok(node)
     }
 
     /// Returns the handle to a node's event loop.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use ringwright_runtime::NodeHandle;
-use tokio::sync::{OnceCell, mpsc};
+use tokio::sync::mpsc;
 
 use crate::coordination::Coordination;
 use crate::heartbeat::Heartbeat;
@@ -21,8 +21,10 @@ use crate::{Builder, Ended};
 pub struct Node {
     /// The handle to the event loop.
     pub(crate) runtime: NodeHandle,
-    /// The handle for leaders, shards and peers. A node from a corosync.conf creates it at the first such call.
-    pub(crate) cluster: Arc<OnceCell<crate::ClusterHandle>>,
+    /// The handle for leaders, shards and peers. A node from a corosync.conf has none.
+    pub(crate) cluster: Option<Arc<crate::ClusterHandle>>,
+    /// The channels through which the event loop publishes the members and the cluster's state.
+    pub(crate) published: crate::PublishedChannels,
     /// The channel for requests about replicas, leaders and shards.
     pub(crate) coordination: mpsc::UnboundedSender<crate::CoordinationRequest>,
     /// The handle for resources; `None` on a node without resources.
@@ -72,10 +74,12 @@ impl Node {
     /// Wraps an event loop that has just started, and gives the loop its part for replicas, leaders and shards.
     pub(crate) fn new(runtime: NodeHandle) -> Self {
         let (coordination, requests) = mpsc::unbounded_channel();
-        runtime.attach(Box::new(Coordination::new(requests)));
+        let (publisher, channels) = crate::Publisher::new(&runtime, coordination.clone());
+        runtime.attach(Box::new(Coordination::new(requests, publisher)));
         Self {
             runtime,
-            cluster: Arc::default(),
+            cluster: None,
+            published: channels,
             coordination,
             #[cfg(feature = "resources")]
             resources: None,
@@ -90,24 +94,6 @@ impl Node {
     /// Sends a request about replicas, leaders or shards. If the node has ended, the request is dropped, with any sender of a reply.
     pub(crate) fn coordinate(&self, request: crate::CoordinationRequest) {
         let _ = self.coordination.send(request);
-    }
-
-    /// Returns true if the node is from a [`Builder`].
-    pub(crate) fn is_built(&self) -> bool {
-        self.cluster
-            .get()
-            .is_some_and(crate::ClusterHandle::is_built)
-    }
-
-    /// Returns a handle for the peer directory's task. It lacks the handle to the cluster, because that task must not keep the cluster
-    /// alive.
-    pub(crate) fn without_cluster(&self) -> Self {
-        Self {
-            cluster: Arc::default(),
-            #[cfg(feature = "admin")]
-            admin: None,
-            ..self.clone()
-        }
     }
 
     /// Returns the node's id.

@@ -227,7 +227,8 @@ async fn a_peer_takes_a_new_node_from_a_changed_file() {
     let mut members = first.node().watch_members().await.unwrap();
     first.reconfigure(conf(2, 2).await).await.unwrap_err();
     first.reconfigure(conf(1, 2).await).await.unwrap();
-    // Like corosync, the second node knows nothing of leaders. It is a member all the same.
+    let refused = first.node().lead("indexer").await.unwrap_err();
+    assert_eq!(refused, ringwright::Refusal::FromConf.into());
     let joined = members.wait_for(|it| it.is_quorate && it.present.len() == 2);
     tokio::time::timeout(TIME_LIMIT, joined)
         .await

@@ -5,6 +5,8 @@ use std::process::Stdio;
 use std::sync::mpsc;
 use std::time::Duration;
 
+#[cfg(unix)]
+use ringwright::replica::NotReady;
 use ringwright::{Builder, Node, ReadinessError, State};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -83,11 +85,16 @@ async fn a_node_is_not_ready_while_a_read_hangs() {
 async fn a_node_without_data_refuses_to_recover() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("admin");
-    let _node = first_of(3, directory.path())
+    let node = first_of(3, directory.path())
         .admin_socket(&path)
         .start()
         .await
         .unwrap();
+    let is_stuck = |why| matches!(why, ReadinessError::Cluster(NotReady::Unavailable(_)));
+    until("stuck", async || {
+        node.readiness().await.is_err_and(is_stuck)
+    })
+    .await;
     assert_refuses_to_recover(&path).await;
 }
 
@@ -133,10 +140,7 @@ async fn assert_refuses_to_recover(path: &Path) {
     );
     client.write_all(b"{\"recover\":[1]}\n").await.unwrap();
     client.read_to_string(&mut answer).await.unwrap();
-    assert!(
-        answer.contains(ringwright_runtime::control::admin::BLANK_DISK),
-        "{answer}"
-    );
+    assert!(answer.contains("no present node has the data"), "{answer}");
 }
 
 async fn serve_metrics(listener: TcpListener, node: Node) {
@@ -240,22 +244,4 @@ async fn commands_at_twice_the_speed_of_apply_fire_an_alert() {
         }
     });
     prometheus.until_firing("ReplicaOverloaded").await;
-}
-
-#[tokio::test]
-#[ignore = "needs Prometheus, and creates thousands of replicas"]
-async fn long_an_alert_fires_before_the_names_of_replicas_run_out() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = first_of(1, directory.path()).start().await.unwrap();
-    node.found().await.unwrap();
-    let prometheus = Prometheus::start(&node, directory.path()).await;
-    for tenant in 0..3700 {
-        let replica = node
-            .replica(&tenant.to_string(), Slow)
-            .timeout(TIME_LIMIT)
-            .await
-            .unwrap();
-        replica.apply(Duration::ZERO).await.unwrap();
-    }
-    prometheus.until_firing("ReplicaNamesRunOut").await;
 }

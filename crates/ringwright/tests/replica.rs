@@ -1,17 +1,16 @@
 //! Replicas on three nodes of this process.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
-use ringwright::internal::adopt;
 use ringwright::replica::{ApplyError, OpenError};
 use ringwright::{Node, Replica, State};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::common::{LoopbackCluster, lacks_addresses, localhost};
+use crate::common::localhost;
 
 /// Numbers in the order in which they were committed.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -51,12 +50,12 @@ async fn start_at<S: State + Default>(base: u8, me: u32, directory: &Path) -> (N
         .key([7; 32])
         .peers((1..=3).map(|id| (u32::from(id), address(id))))
         .token_timeout(Duration::from_secs(1))
+        .store(directory.join(me.to_string()))
         .start()
         .await
         .unwrap();
     let replica = node
         .replica("list", S::default())
-        .store(directory.join(me.to_string()))
         .timeout(Duration::from_secs(30));
     let replica = replica.await.unwrap();
     (node, replica)
@@ -157,23 +156,22 @@ async fn commands_fail_without_a_majority() {
 }
 
 #[tokio::test]
-async fn a_directory_serves_one_process_at_a_time() {
+async fn a_replica_waits_for_the_last_writes_of_its_predecessor() {
     let directory = tempfile::tempdir().unwrap();
-    let (one, other) = (lone_node(170).await, lone_node(180).await);
-    let first = alone(&one, List::default(), directory.path())
-        .await
-        .unwrap();
+    let node = lone_node(170, directory.path()).await;
+    node.found().await.unwrap();
+    let first = alone(&node, List::default()).await.unwrap();
     first.apply(7).await.unwrap();
-    let second = alone(&other, List::default(), directory.path()).await;
-    assert!(matches!(second, Err(OpenError::Locked(_))));
-    drop(first);
+    node.leave().await;
+    drop((first, node));
 
-    // A dropped replica may still be finishing its writes. Holding the lock file simulates that until two attempts to open the replica were
-    // refused.
-    let writes = std::fs::File::open(directory.path().join("1/replica-alone.busy")).unwrap();
+    // An ended replica may still be finishing its writes. Holding the lock file simulates that
+    // until two attempts to open the replica were refused.
+    let writes = std::fs::File::open(directory.path().join("replica-alone.busy")).unwrap();
     let writes = tokio::task::spawn_blocking(|| writes.lock().map(|()| writes));
     let writes = writes.await.unwrap().unwrap();
-    let open = || Box::pin(alone(&other, List::default(), directory.path()));
+    let node = lone_node(170, directory.path()).await;
+    let open = || Box::pin(alone(&node, List::default()));
     let (mut left, mut right) = (open(), open());
     let (refused, mut waiting) = tokio::select! {
         refused = &mut left => (refused, right),
@@ -190,20 +188,20 @@ async fn a_directory_serves_one_process_at_a_time() {
 }
 
 /// Starts a cluster of one node, with the host number after `base`.
-async fn lone_node(base: u8) -> Node {
+async fn lone_node(base: u8, directory: &Path) -> Node {
     let address = localhost(768 + u16::from(base + 1));
     let builder = Node::builder(1).key([7; 32]).peers([(1, address)]);
     builder
         .token_timeout(Duration::from_secs(1))
+        .store(directory)
         .start()
         .await
         .unwrap()
 }
 
-/// Opens a replica that only its own node stores.
-async fn alone<S: State>(node: &Node, state: S, directory: &Path) -> Result<Replica<S>, OpenError> {
-    let replica = node.replica("alone", state).among([node.me()]);
-    let replica = replica.store(directory.join(node.me().to_string()));
+/// Declares the replica of a [`lone_node`].
+async fn alone<S: State>(node: &Node, state: S) -> Result<Replica<S>, OpenError> {
+    let replica = node.replica("alone", state);
     replica.timeout(Duration::from_secs(30)).await
 }
 
@@ -232,12 +230,11 @@ async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
         note,
         text: "x".repeat(len),
     };
-    let node = lone_node(150).await;
-    let refused = alone(&node, value(None, 0), directory.path()).await;
+    let node = lone_node(150, directory.path()).await;
+    node.found().await.unwrap();
+    let refused = alone(&node, value(None, 0)).await;
     assert!(matches!(refused, Err(OpenError::Unencodable)));
-    let replica = alone(&node, value(Some(1), 0), directory.path())
-        .await
-        .unwrap();
+    let replica = alone(&node, value(Some(1), 0)).await.unwrap();
     assert_eq!(
         replica.apply(value(None, 0)).await,
         Err(ApplyError::UnencodableCommand)
@@ -249,13 +246,11 @@ async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
     for _ in 0..3 {
         replica.apply(value(Some(1), 1 << 20)).await.unwrap();
     }
-    drop(replica);
     node.leave().await;
+    drop((replica, node));
 
-    let node = lone_node(150).await;
-    let replica = alone(&node, value(Some(1), 0), directory.path())
-        .await
-        .unwrap();
+    let node = lone_node(150, directory.path()).await;
+    let replica = alone(&node, value(Some(1), 0)).await.unwrap();
     assert_eq!(replica.read(|it| it.text.len()).await, Ok(3 << 20));
 }
 
@@ -278,39 +273,24 @@ impl State for Blocking {
     }
 }
 
-/// Starts one of two voters, from a builder or from a corosync.conf in a directory. Its program may hang for 2 s.
-async fn start_voter(me: u8, directory: Option<PathBuf>) -> Node {
-    let hang_timeout = Duration::from_secs(2);
-    let Some(directory) = directory else {
-        let peers = (1..=2).map(|id| (u32::from(id), localhost(768 + 160 + id)));
-        let builder = Node::builder(me.into()).key([7; 32]).peers(peers);
-        let builder = builder.token_timeout(Duration::from_secs(1));
-        return builder.hang_timeout(hang_timeout).start().await.unwrap();
-    };
-    let peer = LoopbackCluster::of_test(48)
-        .conf(&directory, me, 3)
-        .await
+/// Starts one of two voters. Its program may hang for 2 s.
+async fn start_voter(me: u32) -> Node {
+    let peers = (1..=2).map(|id| (u32::from(id), localhost(768 + 160 + id)));
+    let builder = Node::builder(me).key([7; 32]).peers(peers);
+    let builder = builder.token_timeout(Duration::from_secs(1));
+    builder
+        .hang_timeout(Duration::from_secs(2))
         .start()
-        .unwrap();
-    peer.vote_among([1, 2]).await.unwrap();
-    peer.set_hang_timeout(hang_timeout).unwrap();
-    peer.node().clone()
+        .await
+        .unwrap()
 }
 
+/// Node 1 leads, and its program has one thread, which `apply` blocks. Node 2 can only commit
+/// together with node 1.
 #[tokio::test]
 async fn a_program_that_hangs_still_votes_and_loses_its_leadership() {
-    // The two cases share the gate.
-    hang(None).await;
-    if !lacks_addresses() {
-        let directory = tempfile::tempdir().unwrap();
-        hang(Some(directory.path().into())).await;
-    }
-}
-
-/// Node 1 leads, and its program has one thread, which `apply` blocks. Node 2 can only commit together with node 1.
-async fn hang(directory: Option<PathBuf>) {
-    let start = async |me, directory| {
-        let node = start_voter(me, directory).await;
+    let start = async |me| {
+        let node = start_voter(me).await;
         let replica = node
             .replica("blocking", Blocking)
             .in_memory()
@@ -320,9 +300,8 @@ async fn hang(directory: Option<PathBuf>) {
     let ((open, gate), (leads, first_token)) = (mpsc::channel(), oneshot::channel());
     let (done, is_done) = oneshot::channel::<()>();
     *GATE.lock().unwrap() = Some(gate);
-    let same = directory.clone();
     let program = async move {
-        let (_replica, node) = start(1, same).await;
+        let (_replica, node) = start(1).await;
         let guard = node.lead("indexer").await.unwrap().won().await.unwrap();
         leads.send(guard.token()).unwrap();
         is_done.await.unwrap();
@@ -336,7 +315,7 @@ async fn hang(directory: Option<PathBuf>) {
         runtime.unwrap().block_on(program)
     });
 
-    let (replica, node) = start(2, directory).await;
+    let (replica, node) = start(2).await;
     let first_token = first_token.await.unwrap();
     let candidacy = node.lead("indexer").await.unwrap();
     for _ in 0..20 {
@@ -349,40 +328,9 @@ async fn hang(directory: Option<PathBuf>) {
 }
 
 #[tokio::test]
-async fn a_majority_of_nodes_from_a_nodelist_creates_a_replica() {
-    let cluster = LoopbackCluster::of_test(49);
-    let nodes = [1, 2, 3].map(|me| adopt(cluster.start(me)));
-    let open = async |at: usize, name| {
-        let replica = nodes[at].replica(name, List::default()).in_memory();
-        replica.timeout(Duration::from_secs(30)).await.unwrap()
-    };
-    let old = [
-        open(0, "old").await,
-        open(1, "old").await,
-        open(2, "old").await,
-    ];
-    assert_eq!(old[0].apply(7).await, Ok(1));
-    nodes[2].leave().await;
-    let new = [open(0, "new").await, open(1, "new").await];
-    assert_eq!(new[1].apply(7).await, Ok(1));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_replica_in_memory_can_be_reopened_while_its_commands_are_under_way() {
-    let node = lone_node(248).await;
-    for round in 0..200 {
-        let open = node
-            .replica("again", List::default())
-            .in_memory()
-            .timeout(Duration::from_secs(30));
-        let replica = open.await.unwrap();
-        if round % 2 == 0 {
-            replica.apply(0).await.unwrap();
-        }
-        for number in 0..50 {
-            tokio::select! { biased; _ = replica.apply(number) => {} () = async {} => {} }
-        }
-    }
+async fn handles_show_little_when_they_are_debugged() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = lone_node(248, directory.path()).await;
     let shown = format!(
         "{:?}",
         (

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_stack::GroupName;
-use ringwright_stack::coordination::registry::Command;
+use ringwright_stack::coordination::registry::PeerChange;
 use ringwright_stack::coordination::{ClusterInput, Coordinator, Output, RingRequest};
 use ringwright_step::coordination::{HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine};
 
@@ -243,14 +243,15 @@ impl World {
             }
             Fault::ChangeVoters => {
                 self.is_removed ^= true;
-                let command = if self.is_removed {
-                    Command::RemovePeer(REMOVED_VOTER)
+                let change = if self.is_removed {
+                    PeerChange::Remove(REMOVED_VOTER)
                 } else {
-                    Command::AddPeer(REMOVED_VOTER, String::new())
+                    PeerChange::Add(REMOVED_VOTER, String::new())
                 };
-                Arc::make_mut(&mut self.hosts[1])
-                    .machine
-                    .issue_operator_command(&command);
+                let host = Arc::make_mut(&mut self.hosts[1]);
+                if let Some(view) = host.coordinator.view() {
+                    host.machine.change_peers(view, change);
+                }
             }
             Fault::Pause(_)
             | Fault::Isolate(_)

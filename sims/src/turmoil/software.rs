@@ -84,16 +84,13 @@ pub(super) async fn run(slot: Slot) -> ::turmoil::Result {
     };
     let observed = observe(node.feed(), &node, &reporter);
     if let Some(application) = parameters.application {
-        let node = ringwright::internal::adopt(node.clone());
-        if parameters.boot.config.resources().is_none() {
-            // This call makes the node vote on leaders, even if its own application never leads.
-            let voter = node.clone();
-            ringwright::spawn(async move { voter.watch_members().await });
-        }
-        tokio::spawn(in_process(application(
-            reporter.incarnation.node,
-            node.clone(),
-        )));
+        let (me, runtime) = (reporter.incarnation.node, node.clone());
+        tokio::spawn(in_process(async move {
+            // A node that ends at once, or can't use its disk, runs no application.
+            if let Ok(node) = ringwright::internal::adopt_with_cluster(runtime).await {
+                application(me, node).await;
+            }
+        }));
     }
     let client = serve_requests(parameters.orders, node.clone(), transport, reporter.clone());
     tokio::spawn(in_process(client));

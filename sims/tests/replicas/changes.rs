@@ -65,13 +65,13 @@ fn a_node_that_has_fetched_a_snapshot_does_not_skip_changes_silently() {
 }
 
 #[test]
-fn a_reader_gets_the_last_changes_of_a_closed_replica_and_then_its_end() {
+fn a_reader_gets_the_last_changes_of_an_ended_replica_and_then_its_end() {
     let mut lab = Lab::single(1);
     let [list] = lab.lists();
     lab.add(&list, "a").unwrap();
     let mut changes = list.1.changes(0);
-    drop(list);
-    let read = async move |_| {
+    let read = async move |node: ringwright::Node| {
+        node.leave().await;
         (
             changes.next().await.map(|it| it.reply),
             changes.next().await.err(),

@@ -160,7 +160,7 @@ fn a_cluster_grows_by_agreement_and_not_by_restarts() {
     lab.pass(Duration::from_secs(3));
     assert!(!lab.leads(1, &candidacies[0]) && !lab.leads(2, &candidacies[1]));
     assert!(!lab.members(1).is_quorate);
-    lab.on(1, async |node| node.force_peers([1, 2]).await.unwrap());
+    lab.on(1, async |node| node.recover([1, 2]).await.unwrap());
     lab.until(|lab| lab.leads(1, &candidacies[0]) || lab.leads(2, &candidacies[1]));
 }
 

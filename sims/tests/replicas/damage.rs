@@ -34,10 +34,6 @@ fn promise(disks: [Damage; 3]) -> &'static str {
         "all"
     } else if count(&[Wiped]) == 3 {
         "empty"
-    } else if count(&[Backup, Wiped]) == 3 {
-        "backup"
-    } else if count(&[Foreign, Wiped]) == 3 {
-        "foreign"
     } else {
         "refuses"
     }
@@ -114,14 +110,15 @@ fn outcome(disks: [Damage; 3], foreign_disks: &[Files]) -> &'static str {
         return "refuses";
     };
     for (read, damage) in reads.iter().zip(disks) {
-        let stops = damage == Foreign && list[0] == "own";
-        assert_eq!(read.as_ref(), Some(list).filter(|_| !stops), "{disks:?}");
+        assert_eq!(
+            read.as_ref(),
+            Some(list).filter(|_| damage != Foreign),
+            "{disks:?}"
+        );
     }
     match (list.len(), list.first().map(String::as_str)) {
         (0, _) => "empty",
-        (2, Some("own")) => "backup",
         (5, Some("own")) => "all",
-        (5, _) => "foreign",
         _ => panic!("{disks:?}: {list:?}"),
     }
 }

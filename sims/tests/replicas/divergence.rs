@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use ringwright::State;
-use ringwright::replica::WithStorage;
+use ringwright::replica::{ApplyError, NotReady, WithStorage};
+use ringwright::{ReadinessError, Refusal, State};
 use serde::{Deserialize, Serialize};
 
 use super::own_store::{Database, text};
@@ -49,6 +49,43 @@ fn a_store_that_the_others_outnumber_gives_no_snapshot_and_no_backup() {
         new
     });
     assert!(lab.status(&good).differences.is_empty());
+}
+
+#[test]
+fn an_outvoted_node_answers_nothing_owns_nothing_and_counts_as_no_healthy_voter() {
+    let databases = <[Database; 3]>::default();
+    let mut lab = Lab::new(3, 1);
+    let [mut bad, good, third] = with_damaged_sequencer(&mut lab, &databases);
+    let candidacy = lab.lead(bad.0);
+    lab.add(&good, "b").unwrap();
+    lab.pass(Duration::from_secs(16));
+    assert!(!lab.leads(bad.0, &candidacy));
+    for _ in 0..2 {
+        let why = ReadinessError::Replica("list".into(), NotReady::WrongState);
+        assert_eq!(
+            (lab.readiness(bad.0), lab.readiness(good.0)),
+            (Err(why), Ok(()))
+        );
+        let errors = lab.call(&bad, async |replica| {
+            [
+                replica.read(|_| 0).await,
+                replica.peek(|_| 0).await,
+                replica.apply("c".into()).await,
+            ]
+        });
+        assert_eq!(
+            errors,
+            [const { Err(ApplyError::Refused(Refusal::WrongState)) }; 3]
+        );
+        assert_eq!(
+            lab.remove_peer(good.0, third.0),
+            Err(Refusal::Needed(third.0).into())
+        );
+        lab.reboot(bad.0);
+        bad = lab.open(bad.0, WithStorage(databases[bad.0 as usize - 1].clone()));
+        lab.pass(Duration::from_secs(3));
+    }
+    lab.remove_peer(good.0, bad.0).unwrap();
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! Tests with recorded files: every release must read the files in `format-1`, and must leave files that it can't read as they are.
+//! Tests with recorded files: every release must read the files in `format-2`, and must leave files
+//! that it can't read as they are.
 //!
 //! Never record a released format again. For a new format, `RINGWRIGHT_RECORD=1` writes a new directory.
 
@@ -24,7 +25,7 @@ fn used_node() -> Lab {
     let [list] = lab.lists();
     let _leadership = lab.lead(1);
     lab.add(&list, "a").unwrap();
-    lab.call(&list, async |it| it.backup("/data/backup").await)
+    lab.call(&list, async |it| it.backup("/backup").await)
         .unwrap();
     lab.add(&list, "boom").unwrap_err();
     lab.skip(&list, 2).unwrap();
@@ -43,26 +44,30 @@ fn the_recorded_files_of_each_format_are_read() {
             std::fs::write(recordings(FORMAT).join(path.file_name().unwrap()), bytes).unwrap();
         }
     }
-    for format in 1..=FORMAT {
+    // Format 1 was never released.
+    for format in 2..=FORMAT {
         let mut lab = Lab::new(1, 2);
         for file in std::fs::read_dir(recordings(format))
             .unwrap()
             .map(Result::unwrap)
         {
             let bytes = std::fs::read(file.path()).unwrap();
+            let directory = if file.file_name() == "backup" {
+                "/"
+            } else {
+                "/data"
+            };
             lab.hosts
                 .disk("n1")
-                .write(&Path::new("/data").join(file.file_name()), 0, &bytes)
+                .write(&Path::new(directory).join(file.file_name()), 0, &bytes)
                 .unwrap();
         }
+        lab.hosts.disk("n1").flush();
         let [list] = lab.lists();
+        lab.recover(1, [1]).unwrap();
         assert_eq!(lab.add_once(&list, RequestId::new(1, 7), "b"), Ok(2));
         assert_eq!(lab.read(&list).unwrap(), ["a", "b"]);
-        lab.on(1, async |node| node.delete_replica("list").await)
-            .unwrap();
-        let restored = lab
-            .open_with(1, List::default(), |it| it.restore("/data/backup"))
-            .unwrap();
+        let restored = lab.restore_alone(List::default());
         assert_eq!(lab.read(&restored).unwrap(), ["a"]);
     }
 }
@@ -81,7 +86,7 @@ fn a_log_of_another_release_is_refused_by_name_and_left_as_it_is() {
     let (disk, names) = (lab.hosts.disk("n1"), lab.files(1));
     for (at, expected) in [
         (24, "no format version"),
-        (25, "has format 65"),
+        (25, "has format 66"),
         (35, "records of another build"),
     ] {
         disk.corrupt(LOG, |log| change_first_batch(log, at, 64));
@@ -108,7 +113,7 @@ fn a_backup_of_another_replica_or_format_is_refused() {
     let restore = |lab: &mut Lab| {
         let opened = lab.on(1, async |node| {
             node.replica("other", List::default())
-                .restore("/data/backup")
+                .restore("/backup")
                 .await
         });
         assert!(matches!(opened, Err(OpenError::Store(..))));
@@ -116,15 +121,15 @@ fn a_backup_of_another_replica_or_format_is_refused() {
     };
     assert!(restore(&mut lab).contains("holds the replica \"list\" of cluster "));
     let header = [
-        &b"rwbackup\x02"[..],
-        &xxh3_64(b"rwbackup\x02").to_le_bytes()[..7],
+        &b"rwbackup\x01"[..],
+        &xxh3_64(b"rwbackup\x01").to_le_bytes()[..7],
     ]
     .concat();
     lab.hosts
         .disk("n1")
-        .write("/data/backup".as_ref(), 0, &header)
+        .write("/backup".as_ref(), 0, &header)
         .unwrap();
-    assert!(restore(&mut lab).contains("has format 2"));
+    assert!(restore(&mut lab).contains("has format 1"));
 }
 
 #[test]

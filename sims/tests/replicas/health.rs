@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use ringwright::replica::{ApplyError, NotReady};
-use ringwright::{ReadinessError, State};
+use ringwright::{ReadinessError, Refusal, State};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
@@ -22,6 +22,20 @@ impl State for Count {
     type Command = String;
     type Reply = usize;
     fn apply(&mut self, _: String) -> usize {
+        self.0 += 1;
+        self.0
+    }
+}
+
+/// A release of [`Count`] that panics at the text `boom`.
+#[derive(Serialize, Deserialize)]
+struct Buggy(usize);
+
+impl State for Buggy {
+    type Command = String;
+    type Reply = usize;
+    fn apply(&mut self, text: String) -> usize {
+        assert!(text != "boom", "a bug");
         self.0 += 1;
         self.0
     }
@@ -65,7 +79,7 @@ impl Scraped {
     }
 
     fn readiness(&mut self, id: u32) -> Result<(), ReadinessError> {
-        self.lab.on(id, async |node| node.readiness().await)
+        self.lab.readiness(id)
     }
 
     fn assert_not_ready(&mut self, id: u32, why: NotReady) {
@@ -273,6 +287,11 @@ fn a_drained_node_hands_over_its_leadership_and_its_sequencers_role() {
     assert_eq!(cluster.readiness(id), Err(ReadinessError::Drained));
     cluster.write(id, 1, 1);
     assert_ne!(cluster.lab.status(&cluster.replicas[0]).sequencer, Some(id));
+    let other = id % 3 + 1;
+    assert_eq!(
+        cluster.lab.remove_peer(id, other),
+        Err(Refusal::Needed(other).into())
+    );
     cluster.lab.on(id, async |node| node.undrain().await);
     cluster.lab.pass(SECOND);
     assert!(cluster.lab.leads(id, &candidacy) && cluster.readiness(id).is_ok());
@@ -313,25 +332,23 @@ fn commands_beyond_what_the_disks_store_are_refused_without_effect() {
     overloaded_disks();
 }
 
+/// With two stalled nodes, the third node goes on answering commands that those two store.
 #[test]
-fn replicas_in_memory_free_their_names_when_they_are_closed() {
-    let mut lab = Lab::single(1);
-    let page = lab.on(1, async |node| {
-        for tenant in 0..200 {
-            let replica = node
-                .replica(&tenant.to_string(), Count::default())
-                .in_memory()
-                .await
-                .unwrap();
-            assert_eq!(replica.apply(String::new()).await, Ok(1));
+fn stalled_nodes_keep_a_bounded_log_and_catch_up_by_a_snapshot() {
+    for stalled in [1, 2] {
+        let mut lab = Lab::new(3, 1);
+        let good: Vec<_> = (1..=3 - stalled).map(|id| lab.open(id, Count(0))).collect();
+        let buggy: Vec<_> = (4 - stalled..=3).map(|id| lab.open(id, Buggy(0))).collect();
+        let (first, megabyte) = (&good[0], "x".repeat(1 << 20));
+        lab.add(first, "boom").unwrap();
+        lab.until(|lab| lab.status(&buggy[0]).stall.is_some());
+        assert_eq!(lab.remove_peer(1, 1), Err(Refusal::Needed(1).into()));
+        for _ in 0..66 {
+            lab.add(first, &megabyte).unwrap();
+            assert!(lab.status(&buggy[0]).log_bytes < 64 << 20);
         }
-        node.metrics().await
-    });
-    let free = page
-        .lines()
-        .find_map(|it| it.strip_prefix("ringwright_replica_names_free "))
-        .unwrap();
-    assert!(free.parse::<u32>().unwrap() > 4000, "{free}");
+        lab.until(|lab| lab.status(&buggy[0]).serves);
+    }
 }
 
 #[test]
@@ -366,14 +383,6 @@ fn each_fault_fires_an_alert() {
         cluster.scrape(1);
     }
     cluster.assert_fires(&["ReplicaKeepsFetching"]);
-
-    // Creating thousands of stored replicas would take minutes, so this sample is made up. A long test of `ringwright` creates them.
-    let mut cluster = Scraped::new();
-    cluster.series.insert(
-        "ringwright_replica_names_free".into(),
-        [(8, "0".into())].into(),
-    );
-    cluster.assert_fires(&["ReplicaNamesRunOut"]);
 }
 
 #[test]

@@ -103,6 +103,8 @@ fn a_disk_from_a_clone_of_the_cluster_disables_no_healthy_node() {
         clone.reboot(id);
     }
     let copies = clone.lists::<3>();
+    clone.add(&copies[2], "early").unwrap_err();
+    clone.recover(1, [1, 2, 3]).unwrap();
     assert_eq!(clone.add(&copies[2], "clone"), Ok(2));
     clone.pass(SECOND);
 
@@ -116,7 +118,7 @@ fn a_disk_from_a_clone_of_the_cluster_disables_no_healthy_node() {
 }
 
 #[test]
-fn a_wiped_founder_founds_nothing_and_rejoins_its_pair() {
+fn a_wiped_founder_founds_nothing_and_rejoins_its_pair_after_a_recovery() {
     let mut lab = Lab::with([builder(1, 1), builder(2, 2)], 1);
     let lists = lab.lists::<2>();
     let waits = |lab: &mut Lab, on| {
@@ -137,8 +139,32 @@ fn a_wiped_founder_founds_nothing_and_rejoins_its_pair() {
     let first = lab.open(1, List::default());
     assert!(waits(&mut lab, &first));
     lab.set_cut(1, &[2], false);
-    lab.until_quorate(1, 2);
+    assert_eq!(lab.recover(1, [1, 2]).unwrap().commands["list"], 1);
     assert_eq!(lab.add(&first, "b"), Ok(2));
+}
+
+#[test]
+fn a_removed_machine_does_not_revive_voters_that_lack_their_volumes() {
+    let mut lab = Lab::with([1, 2, 3, 4].map(|me| builder(me, me.max(3))), 1);
+    let lists = lab.lists::<4>();
+    lab.until_quorate(1, 4);
+    lab.add(&lists[0], "a").unwrap();
+    lab.on(1, async |node| node.replace_peer(3, 4, "n4").await.unwrap());
+    lab.pass(SECOND);
+    lab.sim.crash("n3");
+    lab.add(&lists[0], "b").unwrap();
+    lab.reboot(3);
+    for (directory, expected) in [("/unmounted", None), ("/data", Some(2))] {
+        for id in [1, 2, 4] {
+            lab.reboot_in(id, directory);
+        }
+        let lists = [1, 2, 4].map(|id| lab.open(id, List::default()));
+        let _removed = lab.open_with(3, List::default(), |it| it);
+        lab.pass(SECOND * 20);
+        assert_eq!(lab.read(&lists[0]).ok().map(|list| list.len()), expected);
+        let refusal = expected.map_or(Refusal::Unnamed([3].into()), |_| Refusal::HasMajority);
+        assert_eq!(lab.recover(1, [1, 2, 4]), Err(refusal.into()));
+    }
 }
 
 #[test]
@@ -158,7 +184,7 @@ fn founders_with_their_first_list_stay_a_majority_and_listen_for_the_others() {
     }
     lab.pass(SECOND * 40);
     assert!((1..=5).all(|id| !lab.members(id).is_quorate));
-    lab.on(4, async |node| node.force_peers(1..=5).await.unwrap());
+    lab.on(4, async |node| node.recover(1..=5).await.unwrap());
     lab.until_quorate(1, 5);
 }
 

@@ -26,7 +26,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::replica::{ApplyError, Machine, OpenError, Replication, RequestId, Status};
-use ringwright::{Builder, Node, Replica, State};
+use ringwright::{Builder, ClusterError, Node, ReadinessError, Recovered, Replica, State};
+use ringwright_runtime::host::Disk;
 use ringwright_turmoil::Files;
 use ringwright_turmoil::SimHosts;
 use serde::{Deserialize, Serialize};
@@ -208,12 +209,49 @@ impl Lab {
         self.call(on, async move |it| it.skip(index).await)
     }
 
-    /// Deletes the replica of a single node, and creates it again from `/backup`.
+    /// Recovers the cluster on a host once it has stood still for a while, with these nodes.
+    fn recover<const N: usize>(
+        &mut self,
+        id: u32,
+        nodes: [u32; N],
+    ) -> Result<Recovered, ClusterError> {
+        self.pass(Duration::from_secs(10));
+        self.on(id, async move |node| node.recover(nodes).await)
+    }
+
+    /// Reboots a host without the files of the replica `list`.
+    fn remove_list_files(&mut self, id: u32) {
+        self.sim.crash(name(id));
+        let disk = self.hosts.disk(&name(id));
+        for ending in self.files(id) {
+            Disk::remove(&*disk, format!("/data/replica-list.{ending}").as_ref()).unwrap();
+        }
+        disk.flush();
+        self.reboot(id);
+    }
+
+    /// Creates the replica of a single node again from `/backup`.
     fn restore_alone<S: Machine>(&mut self, state: S) -> HostReplica<S> {
-        self.on(1, async |node| node.delete_replica("list").await)
-            .unwrap();
-        self.open_with(1, state, |it| it.restore("/backup"))
-            .unwrap()
+        self.remove_list_files(1);
+        let restored = self.open_with(1, state, |it| it.restore("/backup"));
+        self.pass(Duration::from_secs(1));
+        self.on(1, async |node| node.recover([1]).await).unwrap();
+        restored.unwrap()
+    }
+
+    /// Reboots a host with its data in this directory.
+    fn reboot_in(&mut self, id: u32, directory: &str) {
+        let builder = self.builders.borrow()[&id].clone().store(directory);
+        self.builders.borrow_mut().insert(id, builder);
+        self.reboot(id);
+    }
+
+    fn readiness(&mut self, id: u32) -> Result<(), ReadinessError> {
+        self.on(id, async |node| node.readiness().await)
+    }
+
+    fn remove_peer(&mut self, caller: u32, id: u32) -> Result<(), ClusterError> {
+        self.on(caller, async move |node| node.remove_peer(id).await)
     }
 
     /// Returns the names of the files that the replica `list` has on a host, without their common beginning.

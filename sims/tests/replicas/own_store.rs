@@ -4,7 +4,7 @@ use std::io::{self, Read, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, Checkpoint, Storage, WithStorage};
+use ringwright::replica::{ApplyError, Checkpoint, NotReady, Storage, WithStorage};
 
 use super::{HostReplica, Lab};
 
@@ -194,10 +194,11 @@ fn a_backup_is_only_restored_into_an_empty_store_which_then_survives_restarts() 
     lab.call(&store, async |it| it.backup("/backup").await)
         .unwrap();
     lab.add(&store, "b").unwrap();
-    let refused = lab.restore_alone(WithStorage(used.clone()));
+    lab.remove_list_files(1);
+    let refused = lab.open_with(1, WithStorage(used.clone()), |it| it.restore("/backup"));
+    let refused = refused.unwrap();
     lab.add(&refused, "c").unwrap_err();
     assert_eq!(used.0.lock().unwrap().current.1, "ab");
-    drop(refused);
     let restored = lab.restore_alone(WithStorage(empty.clone()));
     // This snapshot is in the new epoch, of which the store has no command yet.
     lab.call(&restored, async |it| it.backup("/backup").await)
@@ -205,6 +206,32 @@ fn a_backup_is_only_restored_into_an_empty_store_which_then_survives_restarts() 
     lab.reboot(1);
     let again = lab.open(1, WithStorage(empty));
     assert_eq!(lab.add(&again, "c"), Ok(2));
+}
+
+#[test]
+fn a_store_that_is_ahead_of_its_log_stays_out_of_service_until_it_is_replaced() {
+    let (mut lab, databases) = (Lab::new(3, 1), [(); 3].map(|()| Database::default()));
+    let open =
+        |lab: &mut Lab, id: u32| lab.open(id, WithStorage(databases[id as usize - 1].clone()));
+    let [first, _second, third] = [1, 2, 3].map(|id| open(&mut lab, id));
+    lab.add(&third, "a").unwrap();
+    lab.pass(Duration::from_secs(1));
+    databases[2].0.lock().unwrap().current = (3, "xyz".into());
+    // The log overtakes the store in the first round, so only the stored finding shows the fault.
+    for _ in 0..2 {
+        lab.reboot(3);
+        let third = open(&mut lab, 3);
+        lab.pass(Duration::from_secs(3));
+        for _ in 0..3 {
+            lab.add(&first, "b").unwrap();
+        }
+        lab.pass(Duration::from_secs(1));
+        assert_eq!(lab.status(&third).not_ready, Some(NotReady::WrongState));
+    }
+    lab.remove_list_files(3);
+    let third = lab.open(3, WithStorage(Database::default()));
+    lab.until(|lab| lab.readiness(3).is_ok());
+    assert_eq!(text(&mut lab, &third), "abbbbbb");
 }
 
 #[test]
@@ -234,6 +261,7 @@ fn a_restarted_store_gives_a_snapshot_to_the_voter_that_its_term_needs() {
     lab.wipe(2);
     let _first = lab.open(1, WithStorage(kept));
     let second = lab.open(2, WithStorage(Database::default()));
+    lab.recover(1, [1, 2]).unwrap();
     assert_eq!(text(&mut lab, &second), "aaaaaa");
 }
 

@@ -6,7 +6,7 @@ use std::io;
 use std::time::Duration;
 
 use ringwright::replica::{ApplyError, Earlier, LogCondition, OpenError, UnavailabilityReason};
-use ringwright::{Ended, Refusal, State};
+use ringwright::{ClusterError, Ended, FailureDetection, Node, Refusal, State};
 use serde::{Deserialize, Serialize};
 
 use super::{Lab, List, builder, name};
@@ -248,11 +248,9 @@ fn a_node_that_is_ahead_for_long_takes_the_others_snapshots_and_can_still_go_bac
 
 #[test]
 fn a_node_without_a_vote_that_has_missed_an_upgrade_takes_the_voters_state() {
-    let mut lab = Lab::new(3, 1);
-    let lists = [1, 2, 3].map(|id| {
-        lab.open_with(id, List::default(), |it| it.among([1, 2]))
-            .unwrap()
-    });
+    let mut lab = Lab::with([builder(1, 2), builder(2, 2), builder(3, 3)], 1);
+    let lists = lab.lists::<3>();
+    lab.until_quorate(3, 3);
     lab.add(&lists[2], "a").unwrap();
     lab.sim.crash("n3");
     for _ in 0..30 {
@@ -261,8 +259,7 @@ fn a_node_without_a_vote_that_has_missed_an_upgrade_takes_the_voters_state() {
     let upgraded = [1, 2, 3].map(|id| {
         lab.pass(Duration::from_secs(5));
         lab.reboot(id);
-        lab.open_with(id, Counted::default(), |it| it.among([1, 2]))
-            .unwrap()
+        lab.open(id, Counted::default())
     });
     assert_eq!(lab.status(&upgraded[0]).version, 1);
     assert_eq!(lab.add(&upgraded[2], "b"), Ok(32));
@@ -301,10 +298,7 @@ fn a_survivor_goes_on_when_it_is_forced_and_shuts_the_others_out() {
     let mut lab = Lab::new(3, 1);
     let [first, ..] = &lab.lists::<3>();
     lab.add(first, "a").unwrap();
-    assert!(matches!(
-        lab.call(first, async |it| it.force([1]).await),
-        Err(ApplyError::Refused(_))
-    ));
+    assert_eq!(lab.recover(1, [1]), Err(Refusal::HasMajority.into()));
     lab.sim.crash("n2");
     lab.sim.crash("n3");
     lab.pass(Duration::from_secs(10));
@@ -321,18 +315,65 @@ fn a_survivor_goes_on_when_it_is_forced_and_shuts_the_others_out() {
 
     lab.call(first, async |it| it.backup("/backup").await)
         .unwrap_err();
-    let forced = lab.call(first, async |it| it.force([1]).await).unwrap();
-    assert_eq!((forced.commands, forced.shut_out), (1, [2, 3].into()));
+    let recovered = lab.recover(1, [1]).unwrap();
+    assert_eq!(
+        (recovered.commands["list"], recovered.given_up),
+        (1, [2, 3].into())
+    );
     assert!(lab.status(first).epoch > 1 << 40);
     assert_eq!(lab.add(first, "b"), Ok(2));
     lab.reboot(2);
-    let old = lab.open(2, List::default());
-    let error = lab.add(&old, "c").unwrap_err().to_string();
-    assert!(error.contains("forced other nodes to go on"), "{error}");
+    assert_eq!(lab.on(2, async |node| node.ended().await), Ended::ShutOut);
     lab.wipe(2);
     let new = lab.open(2, List::default());
-    lab.call(first, async |it| it.add(2).await).unwrap();
+    lab.on(1, async |node| node.add_peer(2, "n2").await)
+        .unwrap();
     assert_eq!(lab.read(&new).unwrap(), ["a", "b"]);
+}
+
+/// Each replica notices the loss by itself, and an idle replica notices it last.
+#[test]
+fn a_recovery_soon_after_the_loss_covers_all_replicas() {
+    for delay in (0..10).map(|step| Duration::from_millis(500) * step) {
+        let mut lab = Lab::new(3, 1);
+        let [busy, ..] = &lab.lists::<3>();
+        for id in 1..=3 {
+            let declare = async |node: Node| node.replica("idle", List::default()).await;
+            lab.on(id, declare).unwrap();
+        }
+        lab.until(|lab| lab.readiness(1).is_ok());
+        lab.pass(Duration::from_secs(5));
+        lab.add(busy, "a").unwrap();
+        lab.set_cut(1, &[2, 3], true);
+        lab.pass(delay);
+        let recovered = lab.recover(1, [1]).unwrap();
+        assert!(recovered.commands.keys().eq(["idle", "list"]), "{delay:?}");
+        lab.until(|lab| lab.readiness(1).is_ok());
+        assert_eq!(lab.members(1).voters, [1].into(), "{delay:?}");
+    }
+}
+
+/// The ring's timeout is so long that the cut changes no membership.
+#[test]
+fn a_recovery_that_has_timed_out_does_not_take_effect_later() {
+    for (caller, other) in [(1, 2), (2, 1)] {
+        let patient = |me| {
+            let builder = builder(me, 5).failure_detection(FailureDetection::Patient);
+            builder.token_timeout(Duration::from_secs(20))
+        };
+        let mut lab = Lab::with((1..=5).map(patient), 1);
+        let lists = lab.lists::<5>();
+        lab.until_quorate(1, 5);
+        lab.add(&lists[0], "a").unwrap();
+        (3..=5).for_each(|id| lab.sim.crash(name(id)));
+        lab.pass(Duration::from_mins(1));
+        lab.set_cut(caller, &[other], true);
+        let late = lab.on(caller, async |node| node.recover([1, 2]).await);
+        assert!(matches!(late, Err(ClusterError::Unknown(_))), "{late:?}");
+        lab.set_cut(caller, &[other], false);
+        lab.pass(Duration::from_mins(1));
+        assert!(!lab.members(1).has_majority);
+    }
 }
 
 #[test]
@@ -346,11 +387,9 @@ fn a_survivor_without_data_is_not_forced() {
     lab.sim.crash("n1");
     lab.sim.crash("n2");
     let empty = lab.open(3, List::default());
-    lab.pass(Duration::from_secs(10));
     assert_eq!(
-        lab.call(&empty, async |it| it.force([3]).await)
-            .unwrap_err(),
-        ApplyError::Refused(Refusal::NoData)
+        lab.recover(3, [3]),
+        Err(Refusal::NoData("list".into()).into())
     );
     lab.reboot(1);
     lab.reboot(2);
@@ -364,8 +403,7 @@ fn nodes_that_are_shut_out_of_the_cluster_stop_all_their_replicas() {
     let [first, ..] = &lab.lists::<3>();
     lab.add(first, "a").unwrap();
     lab.set_cut(3, &[1, 2], true);
-    lab.pass(Duration::from_secs(10));
-    lab.on(3, async |node| node.force_peers([3]).await.unwrap());
+    lab.recover(3, [3]).unwrap();
     lab.set_cut(3, &[1, 2], false);
     lab.pass(Duration::from_secs(10));
     assert_eq!(lab.add(first, "b"), Err(ApplyError::Ended(Ended::ShutOut)));

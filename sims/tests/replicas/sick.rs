@@ -235,11 +235,9 @@ fn a_node_that_is_cut_off_suspects_no_disk() {
 #[test]
 fn a_node_without_a_vote_delays_nothing() {
     let mut lab = Lab::new(3, 1);
-    let lists = [1, 2, 3].map(|id| {
-        lab.open_with(id, List::default(), |it| it.among([1, 2, 3]))
-            .unwrap()
-    });
-    lab.call(&lists[1], async |it| it.remove(1).await).unwrap();
+    let lists = lab.lists::<3>();
+    lab.add(&lists[1], "a").unwrap();
+    lab.remove_peer(2, 1).unwrap();
     let times = [0, 1].map(|at| lab.keep_calling(&lists[at]));
     lab.pass(ms(1000));
     assert_ne!(lab.sequencer(&lists[1]), Some(1));

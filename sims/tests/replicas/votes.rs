@@ -1,74 +1,150 @@
-//! Tests that votes follow the data of all replicas, open or not, and that only an explicit call deletes a replica.
+//! Tests that the cluster gives up no vote that a replica needs, whether the program declares the
+//! replica or not, and that an operator's late call undoes nothing.
 
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, UnavailabilityReason};
-use ringwright::{ClusterError, Ended, Refusal};
-use tokio::time::timeout;
+use ringwright::replica::{ApplyError, OpenError, UnavailabilityReason};
+use ringwright::{ClusterError, Node, ReadinessError, Refusal};
+use ringwright_runtime::host::Disk;
 
 use super::{Lab, List, builder};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Commits a command on hosts 1 to 3, and closes the replica.
-fn write_and_close(lab: &mut Lab) {
+/// Commits a command on hosts 1 to 3, and restarts them without declaring the replica.
+fn write_and_undeclare(lab: &mut Lab) {
     let lists = lab.lists::<3>();
     lab.add(&lists[0], "a").unwrap();
     lab.pass(SECOND);
+    (1..=3).for_each(|id| lab.reboot(id));
+    lab.until(|lab| lab.readiness(1).is_ok());
 }
 
 #[test]
-fn a_closed_replica_holds_up_a_replacement_and_is_named() {
-    let mut lab = Lab::with([1, 2, 3, 4].map(|me| builder(me, me.max(3))), 1);
-    write_and_close(&mut lab);
-    let replace = |lab: &mut Lab| lab.on(1, async |node| node.replace_peer(3, 4, "n4").await);
-    assert!(
-        matches!(replace(&mut lab), Err(ClusterError::Unknown(it)) if it.replicas.contains("list"))
-    );
-    assert_eq!(lab.members(1).voters, [1, 2, 3].into());
-    let lists = lab.lists::<4>();
-    replace(&mut lab).unwrap();
-    lab.sim.crash("n3");
-    lab.sim.crash("n1");
-    assert_eq!(lab.add(&lists[3], "b"), Ok(2));
-}
-
-#[test]
-fn a_new_disk_is_no_voter_until_it_has_the_closed_replicas() {
+fn a_replica_runs_without_a_handle_and_is_declared_once() {
     let mut lab = Lab::new(3, 1);
-    write_and_close(&mut lab);
+    let [first, ..] = lab.lists::<3>();
+    assert_eq!(lab.add(&first, "a"), Ok(1));
+    let again = lab.open_with(2, List::default(), |it| it);
+    assert!(matches!(
+        again,
+        Err(OpenError::Refused(Refusal::AlreadyOpen))
+    ));
+}
+
+/// Declares a second replica, which every release has.
+fn declare_other(lab: &mut Lab, id: u32) {
+    let declare = async |node: Node| node.replica("other", List::default()).await;
+    lab.on(id, declare).unwrap();
+}
+
+/// Gives hosts 1 and 2 wrong directories, as a rollout would. Only the first disk may be retired.
+fn with_two_wrong_directories() -> Lab {
+    let mut lab = Lab::new(3, 1);
+    write_and_undeclare(&mut lab);
+    (1..=3).for_each(|id| declare_other(&mut lab, id));
+    for id in [1, 2] {
+        lab.until(|lab| lab.readiness(1).is_ok());
+        lab.pass(SECOND);
+        lab.reboot_in(id, "/wrong");
+        declare_other(&mut lab, id);
+    }
+    lab.pass(SECOND * 10);
+    assert_eq!(
+        lab.readiness(2),
+        Err(ReadinessError::NeedsEarlierDisk("list".into()))
+    );
+    lab
+}
+
+#[test]
+fn a_disk_that_an_undeclared_replica_needs_is_not_retired() {
+    let mut lab = with_two_wrong_directories();
+    lab.reboot_in(2, "/data");
+    declare_other(&mut lab, 2);
+    let [first, ..] = &lab.lists::<3>();
+    lab.until(|lab| lab.read(first).is_ok_and(|list| list == ["a"]));
+    lab.until(|lab| lab.readiness(2).is_ok());
+}
+
+#[test]
+fn an_operator_gives_up_the_disk_that_an_undeclared_replica_needs() {
+    let mut lab = with_two_wrong_directories();
+    assert_eq!(lab.recover(2, [1, 2, 3]).unwrap().given_up, [2].into());
+    lab.until(|lab| lab.readiness(2).is_ok() && lab.members(1).voters.len() == 3);
+    assert!(lab.files(3).contains(&"log".into()));
+}
+
+#[test]
+fn a_peer_that_an_undeclared_replica_needs_is_only_removed_after_a_recovery() {
+    let mut lab = Lab::with([1, 2, 3, 4].map(|me| builder(me, me.max(3))), 1);
+    write_and_undeclare(&mut lab);
+    lab.on(1, async |node| node.replace_peer(3, 4, "n4").await)
+        .unwrap();
+    lab.sim.crash("n3");
+    assert_eq!(
+        lab.remove_peer(1, 2),
+        Err(Refusal::OnlyCopy(2, "list".into()).into())
+    );
+    assert_eq!(lab.recover(1, [1, 4]), Err(Refusal::HasMajority.into()));
+    lab.sim.crash("n2");
+    assert_eq!(lab.recover(1, [1, 4]).unwrap().given_up, [2].into());
+    lab.remove_peer(1, 2).unwrap();
+}
+
+#[test]
+fn a_new_disk_is_no_voter_until_it_has_the_declared_replicas() {
+    let mut lab = Lab::new(3, 1);
+    let [first, ..] = &lab.lists::<3>();
+    lab.add(first, "a").unwrap();
     lab.wipe(3);
-    let is_listed = lab.on(3, async |node| {
-        let mut members = node.watch_members().await.unwrap();
-        timeout(SECOND * 5, members.wait_for(|it| it.voters.contains(&3)))
-            .await
-            .is_ok()
-    });
-    assert!(!is_listed);
-    let members = lab.members(1);
-    assert_eq!(members.voters, [1, 2].into());
-    assert!(members.awaited_replicas[&3].contains("list"));
-    let _lists = lab.lists::<3>();
+    lab.pass(SECOND * 5);
+    assert_eq!(lab.members(1).voters, [1, 2].into());
+    lab.open(3, List::default());
     lab.until(|lab| lab.members(1).voters.len() == 3);
 }
 
 #[test]
-fn a_peer_stays_while_a_replica_with_its_own_voters_needs_it() {
+fn a_peer_stays_while_the_disk_of_another_voter_is_full() {
     let mut lab = Lab::new(3, 1);
-    let [second, third] = [2, 3].map(|id| {
-        lab.open_with(id, List::default(), |it| it.among([3]))
-            .unwrap()
-    });
-    lab.add(&third, "a").unwrap();
-    let remove = |lab: &mut Lab| {
-        lab.on(1, async |node| {
-            timeout(SECOND * 5, node.remove_peer(3)).await
-        })
-    };
-    remove(&mut lab).unwrap_err();
-    lab.call(&second, async |it| it.add(2).await.and(it.remove(3).await))
-        .unwrap();
-    assert_eq!(remove(&mut lab), Ok(Ok(())));
+    let [first, ..] = &lab.lists::<3>();
+    lab.add(first, "a").unwrap();
+    lab.hosts.disk("n2").set_full(true);
+    lab.add(first, &"x".repeat(1 << 20)).unwrap();
+    lab.pass(SECOND * 3);
+    assert_eq!(lab.remove_peer(1, 3), Err(Refusal::Needed(3).into()));
+    assert_eq!(lab.add(first, "b"), Ok(3));
+    lab.remove_peer(1, 2).unwrap();
+}
+
+/// Node 3 loses its links just as it adds or removes a peer. The operator then decides otherwise.
+#[test]
+fn a_late_change_of_the_peers_undoes_no_later_decision() {
+    for (adds, millis) in [true, false]
+        .into_iter()
+        .flat_map(|adds| (1..8).map(move |millis| (adds, millis)))
+    {
+        let mut lab = Lab::new(3, 1);
+        lab.until_quorate(3, 3);
+        let change = |lab: &Lab, caller, adds| {
+            lab.begin(caller, async move |node| match adds {
+                true => node.add_peer(4, "n4").await,
+                false => node.remove_peer(4).await,
+            })
+        };
+        let early = change(&lab, 1, !adds);
+        lab.finish(early).unwrap();
+        let _late = change(&lab, 3, adds);
+        lab.pass(Duration::from_millis(millis));
+        lab.set_cut(3, &[1, 2], true);
+        lab.pass(SECOND * 6);
+        let decision = change(&lab, 1, !adds);
+        lab.finish(decision).unwrap();
+        lab.set_cut(3, &[1, 2], false);
+        lab.until_quorate(3, 3);
+        lab.pass(SECOND);
+        assert_eq!(lab.members(1).peers.contains_key(&4), !adds, "{millis} ms");
+    }
 }
 
 /// For a while, the cluster still counts the failed node as running.
@@ -84,45 +160,57 @@ fn a_peer_stays_if_another_voter_has_just_failed() {
         } else {
             lab.sim.crash("n2");
         }
-        let removed = lab.on(caller, async |node| node.remove_peer(3).await);
+        let removed = lab.remove_peer(caller, 3);
         assert_eq!(removed, Err(ClusterError::Refused(Refusal::Needed(3))));
         assert_eq!(lab.add(&lists[0], "b"), Ok(2));
     }
 }
 
 #[test]
-fn a_replica_whose_files_are_all_missing_is_not_created_again() {
+fn a_replica_whose_files_are_all_missing_is_only_created_again_from_a_backup() {
     let mut lab = Lab::new(3, 1);
-    write_and_close(&mut lab);
-    let mistaken = [1, 2, 3].map(|id| {
-        lab.open_with(id, List::default(), |it| it.store("/other"))
-            .unwrap()
-    });
-    let refused = lab.add(&mistaken[0], "b");
+    let [first, ..] = &lab.lists::<3>();
+    lab.add(first, "a").unwrap();
+    lab.call(first, async |it| it.backup("/backup").await)
+        .unwrap();
+    lab.pass(SECOND);
+    (1..=3).for_each(|id| lab.remove_list_files(id));
+    let [first, _second, third] = &lab.lists::<3>();
+    let refused = lab.add(first, "b");
     assert!(
         matches!(refused, Err(ApplyError::Unavailable(it)) if it.unavailability == Some(UnavailabilityReason::NoLogs))
     );
-    drop(mistaken);
-    let lists = lab.lists::<3>();
-    assert_eq!(lab.add(&lists[0], "b"), Ok(2));
+    assert_eq!(
+        lab.recover(1, [1, 2, 3]),
+        Err(Refusal::NoData("list".into()).into())
+    );
+    lab.reboot(1);
+    lab.open_with(1, List::default(), |it| it.restore("/backup"))
+        .unwrap();
+    assert_eq!(lab.recover(2, [1, 2, 3]).unwrap().commands["list"], 1);
+    assert_eq!(lab.add(third, "b"), Ok(2));
 }
 
 #[test]
-fn a_deletion_reaches_open_replicas_closed_replicas_and_stopped_nodes() {
-    let mut lab = Lab::new(3, 1);
-    write_and_close(&mut lab);
-    let [open] = lab.lists();
-    lab.sim.crash("n3");
-    lab.on(2, async |node| node.delete_replica("list").await)
+fn a_damaged_replica_that_a_new_cluster_has_no_record_of_is_recovered_from_a_backup() {
+    let mut lab = Lab::single(1);
+    let [list] = &lab.lists();
+    lab.add(list, "a").unwrap();
+    lab.call(list, async |it| it.backup("/backup").await)
         .unwrap();
-    assert_eq!(lab.add(&open, "b"), Err(ApplyError::Ended(Ended::Deleted)));
-    lab.reboot(3);
-    lab.until(|lab| (1..=3).all(|id| lab.files(id).is_empty()));
-    let lists = lab.lists::<3>();
-    assert_eq!(lab.add(&lists[2], "b"), Ok(1));
-    // Each start looks for the files of the deleted replica again.
-    (1..=3).for_each(|id| lab.reboot(id));
+    lab.sim.crash("n1");
+    let disk = lab.hosts.disk("n1");
+    disk.corrupt("/data/replica-list.log", |log| log[40] ^= 1);
+    for (path, _) in disk.backup().iter() {
+        if path.to_string_lossy().contains("ringwright.cluster") {
+            Disk::remove(&*disk, path).unwrap();
+        }
+    }
+    disk.flush();
+    lab.reboot(1);
+    let restored = lab.open_with(1, List::default(), |it| it.restore("/backup"));
+    lab.on(1, async |node| node.found().await).unwrap();
     lab.pass(SECOND * 5);
-    let lists = lab.lists::<3>();
-    assert_eq!(lab.read(&lists[0]).unwrap(), ["b"]);
+    assert_eq!(lab.recover(1, [1]).unwrap().commands["list"], 1);
+    assert_eq!(lab.read(&restored.unwrap()).unwrap(), ["a"]);
 }

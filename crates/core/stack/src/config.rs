@@ -157,6 +157,11 @@ impl Config {
         self
     }
 
+    /// Returns true after [`Config::with_registry_quorum`].
+    pub fn uses_registry_quorum(&self) -> bool {
+        self.uses_registry_quorum
+    }
+
     /// Sets the settings of the resource manager, or `None` for none: the node then only votes. A running node keeps the settings it
     /// started with. Default: none. Has no effect without the feature `resources`.
     #[must_use]

@@ -8,9 +8,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Candidacy, ITEMS_MAX, Owner, Shard};
+use ringwright_cluster::{ITEMS_MAX, Owner};
 use serde::Serialize;
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::candidacy::CandidacyHandle;
 use super::error::ClusterError;
@@ -31,10 +30,8 @@ pub struct Assigning<T> {
     node: Node,
     /// The assignment's name.
     name: String,
-    /// Each item with its weight and its anti-affinity label.
-    items: Vec<(T, Shard)>,
-    /// The greatest total weight that this node takes.
-    capacity: u64,
+    /// The items.
+    items: Vec<T>,
     /// How long this node may take to release an item that is moved away.
     grace: Duration,
 }
@@ -78,51 +75,17 @@ impl Node {
         name: &str,
         items: impl IntoIterator<Item = T>,
     ) -> Assigning<T> {
-        let shard = || Shard {
-            key: Vec::new(),
-            weight: 1,
-            apart: None,
-        };
         Assigning {
             node: self.clone(),
             name: name.into(),
             // One item more than the limit is enough to report the error, even for an endless iterator.
-            items: items
-                .into_iter()
-                .take(ITEMS_MAX + 1)
-                .map(|it| (it, shard()))
-                .collect(),
-            capacity: u64::MAX / 2,
+            items: items.into_iter().take(ITEMS_MAX + 1).collect(),
             grace: Duration::from_secs(1),
         }
     }
 }
 
 impl<T: Serialize> Assigning<T> {
-    /// Sets each item's weight, which is its share of the work. A weight must be at least 1, and the same on all nodes. Default: 1.
-    pub fn weights(mut self, weight: impl Fn(&T) -> u32) -> Self {
-        self.items
-            .iter_mut()
-            .for_each(|(item, shard)| shard.weight = weight(item));
-        self
-    }
-
-    /// Keeps items with the same label on different nodes, such as the copies of a shard. Default: no labels.
-    pub fn anti_affinity<L: Serialize>(mut self, label: impl Fn(&T) -> Option<L>) -> Self {
-        for (item, shard) in &mut self.items {
-            shard.apart =
-                label(item).map(|it| xxh3_64(&postcard::to_allocvec(&it).unwrap_or_default()));
-        }
-        self
-    }
-
-    /// Sets the greatest total weight that this node takes. An item that fits on no node gets no owner; other items aren't moved to make it
-    /// fit. Default: no limit.
-    pub fn capacity(mut self, weight: u32) -> Self {
-        self.capacity = weight.into();
-        self
-    }
-
     /// Sets how long the program may take to drop an item's guards after [`LeaseGuard::ending`] has returned. After that, the item is taken
     /// away anyway. Default: 1 s.
     pub fn grace(mut self, time: Duration) -> Self {
@@ -131,32 +94,26 @@ impl<T: Serialize> Assigning<T> {
     }
 
     /// Checks and encodes the items, and makes the node a candidate.
-    async fn start(self) -> Result<Assignment<T>, ClusterError> {
+    fn start(self) -> Result<Assignment<T>, ClusterError> {
         let group = registry_name("assignment", &self.name)?;
         if self.items.len() > ITEMS_MAX {
             return Err(Refusal::TooManyItems.into());
         }
-        let (mut items, mut shards) = (BTreeMap::new(), Vec::new());
-        for (item, shard) in self.items {
+        let mut items = BTreeMap::new();
+        for item in self.items {
             let Some(key) = postcard::to_allocvec(&item)
                 .ok()
                 .filter(|it| it.len() <= KEY_MAX)
             else {
                 return Err(Refusal::ItemTooLong.into());
             };
-            if items.insert(key.clone(), item).is_some() {
+            if items.insert(key, item).is_some() {
                 return Err(Refusal::DuplicateItem.into());
             }
-            shards.push(Shard { key, ..shard });
         }
-        let (cluster, capacity) = (self.node.cluster().await?, self.capacity);
-        let candidacy = cluster.become_candidate(
-            &self.node,
-            group,
-            Candidacy { shards, capacity },
-            self.grace,
-        )?;
-        let published = cluster.published.clone();
+        let (cluster, keys) = (self.node.cluster()?, items.keys().cloned().collect());
+        let candidacy = cluster.become_candidate(&self.node, group, keys, self.grace)?;
+        let published = self.node.published.clone();
         Ok(Assignment {
             candidacy,
             items,
@@ -171,7 +128,7 @@ impl<T: Serialize + Send + 'static> IntoFuture for Assigning<T> {
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.start())
+        Box::pin(async { self.start() })
     }
 }
 
@@ -220,8 +177,7 @@ impl<T: Clone> Assignment<T> {
             }
             self.candidacy
                 .node
-                .cluster()
-                .await?
+                .cluster()?
                 .changed(&mut self.published.ownerships)
                 .await?;
         }
@@ -256,11 +212,6 @@ impl<T: Clone> Assignment<T> {
     ///
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn resign(self) -> Result<(), ClusterError> {
-        self.candidacy
-            .node
-            .cluster()
-            .await?
-            .resign(&self.candidacy)
-            .await
+        self.candidacy.node.cluster()?.resign(&self.candidacy).await
     }
 }

@@ -6,7 +6,7 @@ use ringwright_stack::Rejected;
 use ringwright_stack::group::JoinError;
 
 use crate::error::{Effect, Ended, Refusal, Waiting};
-use crate::replica::{ApplyError, OpenError};
+use crate::replica::ApplyError;
 
 /// Why a call about peers, resources, leaders, shards or groups has failed. [`ClusterError::effect`] says whether it has changed anything.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -24,9 +24,6 @@ pub enum ClusterError {
     /// The node has ended, or no longer belongs to the cluster. The change may have been made.
     #[error("this node is out of the cluster: {0}")]
     Ended(Ended),
-    /// A node from a corosync.conf can't open the cluster's files. The text says why. Nothing was changed.
-    #[error("{0}")]
-    Store(String),
 }
 
 impl ClusterError {
@@ -34,7 +31,7 @@ impl ClusterError {
     #[must_use]
     pub fn effect(&self) -> Effect {
         match self {
-            Self::Refused(_) | Self::Unavailable(_) | Self::Store(_) => Effect::None,
+            Self::Refused(_) | Self::Unavailable(_) => Effect::None,
             Self::Unknown(_) | Self::Ended(_) => Effect::Unknown,
         }
     }
@@ -67,15 +64,6 @@ impl ClusterError {
         }
     }
 
-    /// Converts an error from opening the registry's files.
-    pub(super) fn of_opening(error: OpenError) -> Self {
-        match error {
-            OpenError::Refused(refused) => Self::Refused(refused),
-            OpenError::Ended(_, why) => Self::Ended(why),
-            other => Self::Store(other.to_string()),
-        }
-    }
-
     /// Converts the registry's refusal of a command.
     pub(super) fn of_refusal(refusal: registry::Refusal) -> Self {
         Self::Refused(match refusal {
@@ -83,6 +71,7 @@ impl ClusterError {
             registry::Refusal::Needed(node) => Refusal::Needed(node),
             registry::Refusal::NoCandidate(node) => Refusal::NoCandidate(node),
             registry::Refusal::Outgrown(node) => Refusal::Outgrown(node),
+            registry::Refusal::Outdated => Refusal::PeersChanged,
         })
     }
 }

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Candidacy, Command, Owner, Registry, Shard};
+use ringwright_cluster::{Command, Owner, Registry};
 use ringwright_runtime::watch;
 
 use super::candidacy::CandidacyHandle;
@@ -68,10 +68,7 @@ impl Leadership {
     /// # Errors
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn won(&self) -> Result<LeaseGuard, ClusterError> {
-        let (cluster, mut ownerships) = (
-            self.candidacy.node.cluster().await?,
-            self.ownerships.clone(),
-        );
+        let (cluster, mut ownerships) = (self.candidacy.node.cluster()?, self.ownerships.clone());
         loop {
             if let Some(guard) = self.guard() {
                 return Ok(guard);
@@ -105,8 +102,7 @@ impl Leadership {
         let token = ownership.fence.token;
         self.candidacy
             .node
-            .cluster()
-            .await?
+            .cluster()?
             .apply(Command::HandOver { token, to })
             .await
     }
@@ -120,12 +116,7 @@ impl Leadership {
     ///
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn resign(self) -> Result<(), ClusterError> {
-        self.candidacy
-            .node
-            .cluster()
-            .await?
-            .resign(&self.candidacy)
-            .await
+        self.candidacy.node.cluster()?.resign(&self.candidacy).await
     }
 }
 
@@ -162,11 +153,7 @@ impl Leader {
             if std::mem::replace(&mut self.seen, now.map(|it| it.token)) != self.seen {
                 return Ok(now);
             }
-            self.node
-                .cluster()
-                .await?
-                .changed(&mut self.registry)
-                .await?;
+            self.node.cluster()?.changed(&mut self.registry).await?;
         }
     }
 }
@@ -199,21 +186,19 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`]; [`ClusterError::Ended`] if the node has ended.
+    /// [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`], [`Refusal::FromConf`];
+    /// [`ClusterError::Ended`] if the node has ended.
+    #[expect(
+        clippy::unused_async,
+        reason = "like the other calls that start something"
+    )]
     pub async fn lead(&self, name: &str) -> Result<Leadership, ClusterError> {
-        let (group, cluster) = (registry_name("leadership", name)?, self.cluster().await?);
-        let shards = vec![Shard {
-            key: Vec::new(),
-            weight: 1,
-            apart: None,
-        }];
-        let candidacy_request = Candidacy {
-            shards,
-            capacity: 1,
-        };
+        let (group, cluster) = (registry_name("leadership", name)?, self.cluster()?);
+        // A leadership is a group with a single item, which has an empty name.
+        let items = vec![Vec::new()];
         Ok(Leadership {
-            candidacy: cluster.become_candidate(self, group, candidacy_request, GRACE)?,
-            ownerships: cluster.published.ownerships.clone(),
+            candidacy: cluster.become_candidate(self, group, items, GRACE)?,
+            ownerships: self.published.ownerships.clone(),
         })
     }
 
@@ -222,10 +207,15 @@ impl Node {
     /// # Errors
     ///
     /// As [`Node::lead`].
+    #[expect(
+        clippy::unused_async,
+        reason = "like the other calls that start something"
+    )]
     pub async fn leader(&self, name: &str) -> Result<Leader, ClusterError> {
+        self.cluster()?;
         let (group, registry) = (
             registry_name("leadership", name)?,
-            self.cluster().await?.published.registry.clone(),
+            self.published.registry.clone(),
         );
         Ok(Leader {
             node: self.clone(),

@@ -10,33 +10,34 @@ mod guard;
 mod leadership;
 mod peers;
 mod publisher;
+mod recovery;
 mod view;
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Candidacy, Command, Profile, Registry, ReplicaChange};
+use ringwright_cluster::{Candidacy, Command, Profile, Registry};
 use ringwright_map::VecMap;
 use ringwright_runtime::{BoxFuture, host, watch};
-use ringwright_stack::coordination::{Input, ReplicaId, Start};
+use ringwright_stack::coordination::{ReplicaId, Start};
 use tokio::sync::{mpsc, oneshot};
-use tracing::Instrument;
 
 pub use assignment::{Assigning, Assignment};
 pub use error::ClusterError;
 pub use guard::LeaseGuard;
 pub use leadership::{Leader, Leadership};
-pub(crate) use publisher::Publisher;
+pub(crate) use publisher::{PublishedChannels, Publisher};
+pub use recovery::Recovered;
+#[cfg(feature = "admin")]
+pub(crate) use recovery::needed_disks;
 pub use ringwright_cluster::Owner;
 pub use view::Members;
 
 use crate::directory::{KeyChange, PeerDirectory};
 use crate::replica::{self, OpenError, Parts, PreparedReplica, RegistryState};
-use crate::{CoordinationRequest, Node};
+use crate::{CoordinationRequest, Node, Refusal};
 use candidacy::{Candidacies, CandidacyHandle};
-use publisher::PublishedChannels;
 
 /// The maximum length of a node's own data, in bytes.
 pub(crate) const DATA_MAX: usize = 1024;
@@ -48,12 +49,10 @@ const NAME: &str = "ringwright.cluster";
 pub(crate) struct Handle {
     /// The replica that holds the registry. Commands that change peers or hand over a leadership go to it.
     pub(crate) registry: replica::Handle,
-    /// The channels through which the event loop publishes the cluster's state.
-    published: PublishedChannels,
     /// The program's leaderships and assignments.
     candidacies: Candidacies,
-    /// Sends new keys to the peer directory's task, which ends when this sender is dropped. It is `None` on a node whose addresses and key
-    /// come from a corosync.conf.
+    /// Sends new keys to the peer directory's task, which ends when this sender is dropped. It is
+    /// `None` on a node without that task.
     key_changes: Option<mpsc::Sender<KeyChange>>,
 }
 
@@ -63,16 +62,17 @@ pub(crate) async fn prepare(
     directory: Option<PathBuf>,
 ) -> Result<PreparedReplica, OpenError> {
     let state = RegistryState(Arc::new(Registry::new(voters)));
-    replica::prepare(Box::new(state), NAME, directory, None, Vec::new()).await
+    replica::prepare(Box::new(state), NAME, directory, None).await
 }
 
 /// Starts the registry's replica and the peer directory on a node. The caller has to start the heartbeats, on the program's runtime.
 pub(crate) fn start(
-    node: &Node,
+    node: &mut Node,
     prepared: PreparedReplica,
     profile: Profile,
+    hang_timeout: Duration,
     directory: Option<PeerDirectory>,
-) -> Handle {
+) {
     let parts = prepared.into_parts(
         node,
         ReplicaId::REGISTRY,
@@ -85,8 +85,6 @@ pub(crate) fn start(
         open,
         registry,
     } = parts;
-    let key = watch::Sender::new(profile.key);
-    let (senders, published) = Publisher::new(node, key.subscribe());
     let start = Start {
         replica: open,
         registry: registry.expect("the state is a registry"),
@@ -95,33 +93,25 @@ pub(crate) fn start(
         listening_time: directory
             .as_ref()
             .map_or(Duration::ZERO, |it| it.listening_time(profile.listed.len())),
-        hang_timeout: node.heartbeat.timeout(),
+        hang_timeout,
         profile,
     };
-    let input = Input::Start(Box::new(start));
-    node.coordinate(CoordinationRequest::Start(Box::new(senders), hosted, input));
-    if let Some(path) = node.runtime.directory() {
-        host::spawn(replica::sweep(path.into(), published.view.clone()));
-    }
+    node.coordinate(CoordinationRequest::Start(hosted, Box::new(start)));
     let key_changes = directory.map(|directory| {
         let (sender, changes) = mpsc::channel(1);
-        host::spawn(directory.run(node.without_cluster(), published.view.clone(), changes, key));
+        // The task's clone of the node lacks the handle, because the task must not keep itself
+        // alive.
+        host::spawn(directory.run(node.clone(), changes));
         sender
     });
-    Handle {
+    node.cluster = Some(Arc::new(Handle {
         registry: handle,
-        published,
         candidacies: Candidacies::default(),
         key_changes,
-    }
+    }));
 }
 
 impl Handle {
-    /// Returns true if the node was started by a [`Builder`](crate::Builder).
-    pub(crate) fn is_built(&self) -> bool {
-        self.key_changes.is_some()
-    }
-
     fn ended(&self) -> ClusterError {
         ClusterError::Ended(self.registry.why_ended())
     }
@@ -180,50 +170,6 @@ impl Handle {
 }
 
 impl Node {
-    /// **Deletes a replica with all its data, on all nodes.** Call it on one node. Nothing happens if the cluster has no such replica.
-    ///
-    /// Open handles end with [`Ended::Deleted`](crate::Ended::Deleted), and each node removes its files as soon as it learns of the
-    /// deletion. Files outside the node's directory stay until the name is opened again. The program has to remove the database of a
-    /// [`Storage`](crate::replica::Storage) itself. Opening the name again creates a new replica, in a new epoch.
-    ///
-    /// If the future is dropped, the replica is deleted everywhere or nowhere.
-    ///
-    /// # Errors
-    ///
-    /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if the voters don't confirm the deletion within 5 s.
-    pub async fn delete_replica(&self, name: &str) -> Result<(), ClusterError> {
-        self.cluster()
-            .await?
-            .apply(Command::Replica(name.into(), ReplicaChange::Delete))
-            .await?;
-        // The program may open the name again at once, so this node's replica must have ended.
-        self.flush().await;
-        Ok(())
-    }
-
-    /// Returns false if this replica doesn't exist, and the cluster is known to have no room for another replica.
-    pub(crate) fn has_room_for_replica(&self, name: &str) -> bool {
-        self.cluster.get().is_none_or(|cluster| {
-            let view = cluster.published.view.borrow();
-            !view.registry.replicas().is_full() || view.registry.replicas().get(name).is_some()
-        })
-    }
-
-    /// Returns the histories of the deleted replicas with this name, as far as this node knows.
-    pub(crate) fn deleted_histories(&self, name: &str) -> Vec<u64> {
-        let Some(cluster) = self.cluster.get() else {
-            return Vec::new();
-        };
-        let view = cluster.published.view.borrow();
-        view.registry
-            .replicas()
-            .deleted()
-            .iter()
-            .filter(|it| it.0 == name)
-            .map(|it| it.1)
-            .collect()
-    }
-
     /// Waits until the program can see the effects of all earlier requests.
     pub(crate) async fn flush(&self) {
         let (sender, flushed) = oneshot::channel();
@@ -232,43 +178,8 @@ impl Node {
         let _ = flushed.await;
     }
 
-    /// Returns the handle to the cluster. A node from a corosync.conf joins the cluster at the first call, with its nodelist as the first
-    /// voters.
-    pub(crate) async fn cluster(&self) -> Result<&Handle, ClusterError> {
-        match self.cluster.get() {
-            Some(cluster) => Ok(cluster),
-            None => self.join_cluster(None).await,
-        }
-    }
-
-    /// Opens the registry and starts the cluster, unless another call has done so. `voters` replaces the nodelist as the first voters.
-    pub(crate) fn join_cluster(
-        &self,
-        voters: Option<BTreeSet<u32>>,
-    ) -> BoxFuture<'_, Result<&Handle, ClusterError>> {
-        let join = async move {
-            let nodelist = self
-                .runtime
-                .nodelist()
-                .await
-                .map_err(ClusterError::of_node)?;
-            let listed = voters.unwrap_or(nodelist);
-            let voters = listed.iter().map(|id| (*id, String::new())).collect();
-            let prepared = prepare(voters, self.runtime.directory().map(Into::into)).await;
-            let prepared = prepared.map_err(ClusterError::of_opening)?;
-            let profile = Profile {
-                listed,
-                founds_by_itself: true,
-                ..Profile::default()
-            };
-            // Nothing is awaited from here on, so a dropped future never leaves a cluster without its handle.
-            let handle = start(self, prepared, profile, None);
-            self.heartbeat.start(self.coordination.clone());
-            Ok(handle)
-        };
-        Box::pin(
-            self.cluster
-                .get_or_try_init(|| join.instrument(self.span.clone())),
-        )
+    /// Returns the handle to the cluster, which a node from a corosync.conf lacks.
+    pub(crate) fn cluster(&self) -> Result<&Handle, Refusal> {
+        self.cluster.as_deref().ok_or(Refusal::FromConf)
     }
 }

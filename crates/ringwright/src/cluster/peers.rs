@@ -6,13 +6,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ringwright_cluster::Command;
+use ringwright_cluster::{Command, PeerChange};
 use ringwright_replica::Voters;
 use ringwright_runtime::watch;
 use ringwright_stack::NodeId;
 use ringwright_stack::coordination::{ClusterInput, Coordinator, ReplicaId, View};
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::DATA_MAX;
 use super::error::ClusterError;
@@ -20,7 +20,7 @@ use super::view::Members;
 use crate::Node;
 use crate::address::Address;
 use crate::error::{Refusal, Waiting};
-use crate::replica::{Forced, TIMEOUT};
+use crate::replica::TIMEOUT;
 use crate::secret::Secret;
 
 /// How long a call waits for an agreed change of the peers to reach the voters of all replicas.
@@ -51,7 +51,7 @@ impl Node {
     /// [`Refusal::AlreadyFounded`] if this node belongs to a cluster, or has discovered one meanwhile. [`ClusterError::Unknown`] after a
     /// minute, with the peers that are missing.
     pub async fn found(&self) -> Result<(), ClusterError> {
-        let cluster = self.cluster().await?;
+        let cluster = self.cluster()?;
         let has_cluster = self.runtime.query(|core| {
             let view = core.coordinator().and_then(|it| it.view());
             view.is_some_and(|it| it.identity.history.is_some())
@@ -65,7 +65,7 @@ impl Node {
         if has_cluster.await.map_err(ClusterError::of_node)? {
             return Err(Refusal::AlreadyFounded.into());
         }
-        let (_request, mut view) = (FoundingRequest(self), cluster.published.view.clone());
+        let (_request, mut view) = (FoundingRequest(self), self.published.view.clone());
         self.coordinate(ClusterInput::Found(true).into());
         let is_founder = |view: &View| view.identity.generation == Some(Voters::FIRST_GENERATION);
         let served = async {
@@ -92,14 +92,19 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// Only a node from a corosync.conf fails: with [`ClusterError::Ended`] if it has ended, and with [`ClusterError::Store`] if its
-    /// directory can't be used.
+    /// Only a node from a corosync.conf fails, with [`ClusterError::Ended`] if it can't start.
     pub async fn watch_members(&self) -> Result<watch::Receiver<Members>, ClusterError> {
-        Ok(self.cluster().await?.published.members.clone())
+        if self.cluster.is_none() {
+            self.runtime
+                .until(|_| true)
+                .await
+                .map_err(ClusterError::of_node)?;
+        }
+        Ok(self.published.members.clone())
     }
 
-    /// Replaces this node's [data](crate::Builder::data). The members see it soon afterwards. Cancel safe: a dropped future has changed
-    /// nothing.
+    /// Replaces this node's [data](crate::Builder::data). The members see it soon afterwards. Once
+    /// the future has been polled, the data are replaced even if the future is dropped.
     ///
     /// # Errors
     /// [`Refusal::DataTooLong`] for more than 1024 bytes; [`ClusterError::Ended`] if the node has ended.
@@ -108,22 +113,26 @@ impl Node {
         if data.len() > DATA_MAX {
             return Err(Refusal::DataTooLong.into());
         }
-        self.cluster().await?.check()?;
+        self.cluster()?.check()?;
         self.coordinate(ClusterInput::Data(data).into());
+        self.flush().await;
         Ok(())
     }
 
     /// Adds a peer, or changes a peer's address. Call it on one node only. The change is replicated and stored, and applies to the quorum,
     /// leaders, shards and replicas alike. It doesn't change a [rule for quorum](crate::Builder::quorum), or where resources may run.
     ///
-    /// Start the new node before or after this call, with all peers in its list. It only gets its vote once it runs and has caught up, so a
-    /// wrong address can't cost the cluster its majority. If the node is already among [`Members::present`], this call waits until it
-    /// votes. Otherwise the call returns at once, and [`Members::voters`] shows when the node votes. Don't rely on its disk before that.
+    /// Start the new node before or after this call, with all peers in its list. It only gets its
+    /// vote once it runs, so a wrong address can't cost the cluster its majority. If the node is
+    /// already among [`Members::present`], this call waits until it votes. Otherwise the call
+    /// returns at once, and [`Members::voters`] shows when the node votes. Don't rely on its disk
+    /// before that.
     ///
-    /// The new node has to catch up with **every stored replica of the cluster**, so it and a majority of the voters must open each of
-    /// them. [`Members::awaited_replicas`] names the replicas that are missing.
+    /// The new node has to declare each stored replica that this node has declared, and catch up
+    /// with it.
     ///
-    /// If the future is dropped, the peer is added completely or not at all. The call may be repeated.
+    /// If the future is dropped or times out, the peer is added completely or not at all, and never
+    /// after a later change of the peers. The call may be repeated.
     ///
     /// # Errors
     ///
@@ -133,8 +142,8 @@ impl Node {
     /// the replicas haven't applied it after a minute.
     pub async fn add_peer(&self, id: u32, address: impl Into<Address>) -> Result<(), ClusterError> {
         let place = address.into().of_peer(id).map_err(Refusal::InvalidPeer)?;
-        let (mut address, cluster) = (place.to_string(), self.cluster().await?);
-        let peers = cluster.published.members.borrow().peers.clone();
+        self.cluster()?;
+        let peers = self.published.members.borrow().peers.clone();
         for other in peers
             .values()
             .filter_map(|it| Address::from(it).parse().ok())
@@ -154,71 +163,109 @@ impl Node {
         if lacks_node.await.map_err(ClusterError::of_node)? {
             return Err(Refusal::NotInNodelist(id).into());
         }
-        // On a node from a corosync.conf, the file has the addresses, and the registry only has the ids.
-        if !cluster.is_built() {
-            address.clear();
-        }
-        cluster.apply(Command::AddPeer(id, address)).await?;
+        self.change_peers(PeerChange::Add(id, place.to_string()))
+            .await?;
         let is_done = |it: &Members| {
             it.voters.contains(&id) || it.peers.contains_key(&id) && !it.present.contains_key(&id)
         };
-        self.await_change(id, true, is_done).await
+        self.await_change(id, true, |members, _| is_done(members))
+            .await
     }
 
     /// Removes a peer, which may be running or gone for good. Nothing happens if `id` isn't a peer. When this call returns, the removed
     /// node may be stopped.
     ///
-    /// The call waits until every stored replica has given up that node's vote, for which the replica must be open. A replica with voters
-    /// of its own needs [`Replica::remove`](crate::Replica::remove). [`Members::awaited_replicas`] names the replicas that are missing.
+    /// The call waits until the remaining voters have every replica that this node has declared.
     ///
     /// If the node keeps running, it has no vote and owns nothing, but it still receives all replicated state. [Change the
     /// key](Node::change_key) to lock it out.
     ///
-    /// If the future is dropped, the peer is removed completely or not at all. The call may be repeated.
+    /// If the future is dropped or times out, the peer is removed completely or not at all, and
+    /// never after a later change of the peers. The call may be repeated.
     ///
     /// # Errors
     ///
-    /// [`Refusal::Needed`] unless a majority of the other voters stores a command within 5 s. Otherwise as [`Node::add_peer`].
+    /// [`Refusal::Needed`] unless, within 5 s, a majority of the other voters is
+    /// [healthy](crate::replica::Status::healthy_voters) in every replica. [`Refusal::OnlyCopy`] if
+    /// a replica that this node hasn't declared needs the peer's disk. Otherwise as
+    /// [`Node::add_peer`].
     pub async fn remove_peer(&self, id: u32) -> Result<(), ClusterError> {
-        self.confirm_majority_without(id).await?;
-        self.cluster().await?.apply(Command::RemovePeer(id)).await?;
-        self.await_change(id, false, |it| {
-            it.has_majority && !it.peers.contains_key(&id)
+        self.change_peers(PeerChange::Remove(id)).await?;
+        self.await_change(id, false, |members, view| {
+            members.has_majority
+                && !members.peers.contains_key(&id)
+                && view.registry.staying_voters().is_subset(&members.voters)
         })
         .await
     }
 
-    /// Fails unless a majority of the voters other than `id` works now.
-    ///
-    /// The registry counts a paused or killed node as running for up to some seconds. A removal that relied on such a node could neither be
-    /// committed nor be taken back, because a change of the voters is in force as soon as it is in a log.
-    async fn confirm_majority_without(&self, id: u32) -> Result<(), ClusterError> {
-        let cluster = self.cluster().await?;
-        // Releasing no token changes nothing. The command only gives the voters a new entry to store.
-        cluster.apply(Command::Release(BTreeSet::new())).await?;
+    /// Commits a change of the peers, bound to the state on which it was checked.
+    pub(super) async fn change_peers(&self, change: PeerChange) -> Result<(), ClusterError> {
+        let (cluster, deadline) = (self.cluster()?, Instant::now() + TIMEOUT);
+        loop {
+            let barrier = cluster.registry.barrier().await;
+            barrier.map_err(ClusterError::of_registry)?;
+            let view = self.view().await.map_err(ClusterError::Ended)?;
+            if let PeerChange::Remove(id) = change {
+                self.check_removal(id, &view).await?;
+            }
+            let (seen, change) = (view.registry.peer_changes(), change.clone());
+            match cluster.apply(Command::Peers { seen, change }).await {
+                // The caller still waits, so the call may take effect after the other change.
+                Err(ClusterError::Refused(Refusal::PeersChanged)) if Instant::now() < deadline => {}
+                result => return result,
+            }
+        }
+    }
+
+    /// Fails if the cluster or a replica can't go on without the peer `id`.
+    async fn check_removal(&self, id: u32, view: &View) -> Result<(), ClusterError> {
+        // A replica that runs moves to the remaining voters first. A replica that doesn't run
+        // can't.
+        let mut needing = view.replicas_needing(id);
+        if let Some(name) = needing.find(|name| !view.declared.contains(*name)) {
+            return Err(Refusal::OnlyCopy(id, name.into()).into());
+        }
+        if view.registry.staying_voters().contains(&id) {
+            self.confirm_majority_without(id, true).await?;
+        }
+        Ok(())
+    }
+
+    /// Fails unless the healthy voters other than `id` are a majority, once `id` is stopped or
+    /// `is_removed`.
+    pub(crate) async fn confirm_majority_without(
+        &self,
+        id: u32,
+        is_removed: bool,
+    ) -> Result<(), ClusterError> {
+        let cluster = self.cluster()?;
+        // A voter that was killed or paused a moment ago still counts as healthy, so the voters
+        // have to store a new entry. Releasing no token changes nothing else.
+        let probe = cluster.apply(Command::Release(BTreeSet::new())).await;
+        probe.map_err(|error| match error {
+            ClusterError::Unknown(waiting) => ClusterError::Unavailable(waiting),
+            other => other,
+        })?;
         let status = cluster.registry.status().await;
         let index = status.map_err(ClusterError::of_registry)?.applied;
         let is_confirmed = move |core: &Coordinator| {
-            let mut others = core.view()?.registry.staying_voters();
-            // A node without a vote isn't needed, and the registry itself refuses to remove the last voter.
-            if !others.remove(&id) || others.is_empty() {
-                return Some(true);
-            }
             let status = core.status(ReplicaId::REGISTRY)?;
-            let has_stored = |node: &&u32| {
-                let lag = status.lag.get(node);
+            let has_stored = |node| {
+                let lag = status.lag.get(&node);
                 lag.is_some_and(|lag| status.committed >= index + lag)
             };
-            Some(others.iter().filter(has_stored).count() > others.len() / 2)
+            Some(core.can_do_without(id, is_removed, has_stored))
         };
-        // Waiting also stops if the cluster has ended. The command that removes the peer then returns the error.
+        // Waiting also stops if the cluster has ended, which is reported below.
         let confirmed = self
             .runtime
             .until(move |core| core.coordinator().and_then(is_confirmed).unwrap_or(true));
         timeout(TIMEOUT, confirmed)
             .await
             .map_err(|_| Refusal::Needed(id))?
-            .map_err(ClusterError::of_node)
+            .map_err(ClusterError::of_node)?;
+        cluster.check()
     }
 
     /// Adds the peer `new`, waits until it has all data and votes, and then removes the peer `old`.
@@ -240,7 +287,7 @@ impl Node {
         if old == new {
             return Ok(());
         }
-        self.await_change(new, true, |it| it.voters.contains(&new))
+        self.await_change(new, true, |members, _| members.voters.contains(&new))
             .await?;
         self.remove_peer(old).await
     }
@@ -250,13 +297,13 @@ impl Node {
         &self,
         id: u32,
         votes: bool,
-        is_done: impl Fn(&Members) -> bool,
+        is_done: impl Fn(&Members, &View) -> bool,
     ) -> Result<(), ClusterError> {
-        let cluster = self.cluster().await?;
+        let cluster = self.cluster()?;
         let applied = async {
-            let mut members = cluster.published.members.clone();
+            let mut members = self.published.members.clone();
             let is_voter = members
-                .wait_for(is_done)
+                .wait_for(|members| is_done(members, &self.published.view.borrow()))
                 .await
                 .map_err(|_| cluster.ended())?
                 .voters
@@ -272,46 +319,24 @@ impl Node {
             applied.await.map_err(ClusterError::of_node)
         };
         let waiting = || {
-            let replicas = cluster
-                .published
-                .members
-                .borrow()
-                .awaited_replicas
-                .get(&id)
-                .cloned();
+            let view = self.published.view.borrow();
+            let mut nodes = view.registry.staying_voters();
+            nodes.retain(|node| view.replicas_lacked_by(*node).next().is_some());
+            let lacked = nodes.iter().flat_map(|node| view.replicas_lacked_by(*node));
+            let replicas = lacked
+                .chain(view.replicas_needing(id))
+                .map(Into::into)
+                .collect();
+            nodes.extend(votes.then_some(id));
             ClusterError::Unknown(Waiting {
-                nodes: (votes || replicas.is_none())
-                    .then_some(id)
-                    .into_iter()
-                    .collect(),
-                replicas: replicas.unwrap_or_default(),
+                nodes,
+                replicas,
                 ..Waiting::default()
             })
         };
         timeout(CHANGE_TIMEOUT, applied)
             .await
             .map_err(|_| waiting())?
-    }
-
-    /// Makes these nodes the only peers, after a majority of the voters has been lost permanently. Each replica needs its own call of
-    /// [`Replica::force`](crate::Replica::force). **If the missing nodes are still running elsewhere, there may be two leaders.**
-    ///
-    /// If the future is dropped, the node still carries out the call.
-    ///
-    /// # Errors
-    ///
-    /// [`Refusal::HasMajority`], [`Refusal::Absent`], [`Refusal::NoVoter`]; [`ClusterError::Unknown`] after 5 s.
-    pub async fn force_peers(
-        &self,
-        peers: impl IntoIterator<Item = u32>,
-    ) -> Result<Forced, ClusterError> {
-        let forced = self
-            .cluster()
-            .await?
-            .registry
-            .force(peers.into_iter().collect());
-        let (commands, shut_out) = forced.await.map_err(ClusterError::of_registry)?;
-        Ok(Forced { commands, shut_out })
     }
 
     /// Makes this node accept a new [key](crate::Builder::key). Call it on every node, in any order. The nodes only switch to the new key,
@@ -325,10 +350,11 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Refusal::KeyTooShort`], [`Refusal::KeyFromConf`]; [`ClusterError::Ended`] if the node has ended.
+    /// [`Refusal::KeyTooShort`], [`Refusal::FromConf`]; [`ClusterError::Ended`] if the node has
+    /// ended.
     pub async fn change_key(&self, secret: impl AsRef<[u8]>) -> Result<(), ClusterError> {
-        let (secret, cluster) = (Secret::new(secret.as_ref()), self.cluster().await?);
-        let changes = cluster.key_changes.as_ref().ok_or(Refusal::KeyFromConf)?;
+        let (secret, cluster) = (Secret::new(secret.as_ref()), self.cluster()?);
+        let changes = cluster.key_changes.as_ref().ok_or(Refusal::FromConf)?;
         let (reply, answer) = oneshot::channel();
         // If the peer directory's task has ended, the reply channel is closed too, which is reported below.
         let _ = changes.send((secret, reply)).await;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ringwright_cluster::{Loss, Registry};
 use ringwright_runtime::clock::Clock;
-use ringwright_runtime::{host, observer, watch};
+use ringwright_runtime::{NodeHandle, host, observer, watch};
 use ringwright_stack::coordination::{ClusterInput, Output, View};
 use tokio::sync::mpsc;
 use tracing::{error, info, warn};
@@ -21,9 +21,9 @@ use crate::error::list;
 
 /// The program's ends of the publisher's channels. They close when the cluster ends.
 #[derive(Clone, Debug)]
-pub(super) struct PublishedChannels {
+pub(crate) struct PublishedChannels {
     /// Everything that the node knows about its cluster.
-    pub(super) view: watch::Receiver<View>,
+    pub(crate) view: watch::Receiver<View>,
     /// The last registry, while the node is quorate.
     pub(super) registry: watch::Receiver<Option<Arc<Registry>>>,
     /// The present nodes, the peers and the quorum.
@@ -41,12 +41,13 @@ pub(crate) struct Publisher {
     /// Tells the event loop when the last guard of a recalled item has been dropped.
     node: mpsc::UnboundedSender<CoordinationRequest>,
     /// The fingerprint of this node's newest key.
-    key: watch::Receiver<u32>,
+    key: u32,
     /// The processes whose own list of peers was already compared with the agreed list, each with whether its node was a peer at the time.
     compared: BTreeSet<(u64, bool)>,
     /// A copy of the ownerships with the changes of this turn, if there are any. It is published at the end of the turn.
     changed_ownerships: Option<Ownerships>,
-    /// The quorum and the members of the last synchronised ring; `None` on a node without votequorum.
+    /// The quorum and the members of the last synchronised ring; `None` if the registry decides on
+    /// quorum.
     votequorum: Option<(bool, BTreeSet<u32>)>,
     /// The length of the lease that was last written to the metrics.
     lease: Duration,
@@ -79,12 +80,15 @@ impl Drop for Publisher {
 }
 
 impl Publisher {
-    pub(super) fn new(node: &crate::Node, key: watch::Receiver<u32>) -> (Self, PublishedChannels) {
+    pub(crate) fn new(
+        runtime: &NodeHandle,
+        node: mpsc::UnboundedSender<CoordinationRequest>,
+    ) -> (Self, PublishedChannels) {
         let publisher = Self {
-            me: node.me(),
-            clock: node.runtime.clock(),
-            node: node.coordination.clone(),
-            key,
+            me: runtime.me().0,
+            clock: runtime.clock(),
+            node,
+            key: 0,
             compared: BTreeSet::new(),
             changed_ownerships: None,
             votequorum: None,
@@ -102,6 +106,12 @@ impl Publisher {
             ownerships: publisher.ownerships.subscribe(),
         };
         (publisher, receivers)
+    }
+
+    /// Sets the fingerprint of this node's newest key.
+    pub(crate) fn set_key(&mut self, key: u32) {
+        self.key = key;
+        self.publish_members();
     }
 
     /// Returns this turn's copy of the ownerships, for modification.
@@ -166,6 +176,7 @@ impl Publisher {
             Output::View(view) => {
                 if view.is_current {
                     self.compare_lists(&view.registry);
+                    self.log_needed_disk(&view);
                 }
                 self.registry
                     .send_replace(view.is_quorate.then(|| view.registry.clone()));
@@ -184,15 +195,16 @@ impl Publisher {
             metrics::gauge!("ringwright_ownerships", "node" => self.me.to_string()).set(count);
             self.ownerships.send_replace(ownerships);
         }
-        if self.update_votequorum(node) || self.key.has_changed().unwrap_or(false) {
+        if self.update_votequorum(node) {
             self.publish_members();
         }
     }
 
-    /// Notes the quorum and the members of the ring, if votequorum decides on quorum. Returns true if they have changed.
+    /// Notes the quorum and the members of the ring, unless the registry decides on quorum. Returns
+    /// true if they have changed.
     fn update_votequorum(&mut self, node: &ringwright_stack::Node) -> bool {
         // Until the new ring is synchronised, the quorum is still the quorum of the old ring.
-        if node.config().quorum().is_none() || !node.engine().is_synchronised() {
+        if node.config().uses_registry_quorum() || !node.engine().is_synchronised() {
             return false;
         }
         let members = node.engine().ring().members().iter().map(|id| id.0);
@@ -206,7 +218,7 @@ impl Publisher {
     }
 
     fn publish_members(&mut self) {
-        let (view, key) = (self.view.borrow(), *self.key.borrow_and_update());
+        let (view, key) = (self.view.borrow(), self.key);
         let mut members = match &self.votequorum {
             Some((is_quorate, present)) => Members::new(self.me, *is_quorate, present, &view, key),
             None => Members::new(self.me, view.is_quorate, &view.members, &view, key),
@@ -230,6 +242,15 @@ impl Publisher {
                 present: &members.present,
                 is_quorate: members.is_quorate,
             });
+        }
+    }
+
+    /// Logs when this node begins to wait for its earlier disk.
+    fn log_needed_disk(&self, view: &View) {
+        if let Some(name) = view.replica_needing_earlier_disk(self.me)
+            && self.view.borrow().replica_needing_earlier_disk(self.me) != Some(name)
+        {
+            warn!("{}", crate::ReadinessError::NeedsEarlierDisk(name.into()));
         }
     }
 

@@ -19,12 +19,9 @@ pub struct Members {
     pub present: BTreeMap<u32, Vec<u8>>,
     /// The agreed peers, with their addresses. It is empty until this node has been quorate once.
     pub peers: BTreeMap<u32, String>,
-    /// The peers that vote. A peer is only listed while it has the data of every stored replica that uses the cluster's voters, whether
-    /// that replica is open or not.
+    /// The peers that vote. A peer is only listed while it has the data of every stored replica
+    /// that this node has declared.
     pub voters: BTreeSet<u32>,
-    /// The peers that wait for replicas, with the names of those replicas. A new peer or disk waits until it has opened each replica and
-    /// has caught up. A peer that is being removed waits until each replica has moved to the remaining voters.
-    pub awaited_replicas: BTreeMap<u32, BTreeSet<String>>,
     /// The present nodes whose newest key differs from this node's. A [change of the key](crate::Node::change_key) waits for them.
     pub other_keys: BTreeSet<u32>,
 }
@@ -51,17 +48,11 @@ impl Members {
                     .unwrap_or_default(),
             )
         };
-        let awaited = |node: &u32| {
-            let names = registry.awaited_replicas(*node);
-            (!names.is_empty()).then(|| (*node, names.into_iter().map(Into::into).collect()))
-        };
-        // The registry only learns of a new disk a moment after that disk has joined, and until then describes the old disk.
-        let has_recorded_disk = |node: &u32| {
-            let voting = view.identity.voters.get(*node).and_then(|it| it.disk);
-            let is_recorded = registry.peers()[node]
-                .disk
-                .is_none_or(|it| Some(it) == voting);
-            is_recorded && (*node != me || voting == view.identity.disk)
+        let has_data = |node: &u32| {
+            let voting = view.identity.voters.get(*node).and_then(|voter| voter.disk);
+            view.has_recorded_disk(*node)
+                && (*node != me || voting == view.identity.disk)
+                && view.replicas_lacked_by(*node).next().is_none()
         };
         let has_other_key = |node: &&u32| profiles.get(node).is_some_and(|it| it.key != key);
         Self {
@@ -73,12 +64,7 @@ impl Members {
                 .iter()
                 .map(|(node, it)| (*node, it.address.clone()))
                 .collect(),
-            voters: registry
-                .voters_with_data()
-                .into_iter()
-                .filter(has_recorded_disk)
-                .collect(),
-            awaited_replicas: registry.peers().keys().filter_map(awaited).collect(),
+            voters: registry.voters().into_iter().filter(has_data).collect(),
             other_keys: present.iter().filter(has_other_key).copied().collect(),
         }
     }

@@ -180,7 +180,8 @@ impl<S: Machine> Changes<S> {
     /// # Errors
     ///
     /// [`ChangesError::Behind`] if this node doesn't have the next change: the reader was too slow, or the node has restarted or caught up
-    /// from a snapshot. [`ChangesError::NewEpoch`] after a restore or `force`. [`ChangesError::Ended`] once the replica has ended.
+    /// from a snapshot. [`ChangesError::NewEpoch`] after a restore or a recovery.
+    /// [`ChangesError::Ended`] once the replica has ended.
     pub async fn next(&mut self) -> Result<Change<S::Command, S::Reply>, ChangesError> {
         // A reader that always finds a change must still let the other tasks of its thread run.
         tokio::task::coop::consume_budget().await;

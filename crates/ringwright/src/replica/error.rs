@@ -24,7 +24,8 @@ pub enum OpenError {
     /// The node refuses to open the replica, for example because it already has a replica of that name.
     #[error("{0}")]
     Refused(Refusal),
-    /// Neither the node nor the replica has a directory, and it wasn't asked to be [in memory](super::Replication::in_memory).
+    /// The node has no directory, and the replica wasn't asked to be [in
+    /// memory](super::Replication::in_memory).
     #[error(
         "the replica has no directory: call `store` on the node's builder, or ask for `in_memory`"
     )]
@@ -45,7 +46,7 @@ pub enum OpenError {
     /// The log in this file was permanently excluded from the voters in an earlier run.
     #[error("{shown}: {1}", shown = .0.display())]
     Ended(PathBuf, Ended),
-    /// The node has ended, or it is from a corosync.conf and can't open the cluster's files.
+    /// The node has ended.
     #[error("the replica cannot start: {0}")]
     Cluster(ClusterError),
 }
@@ -105,7 +106,7 @@ pub enum ApplyError {
 }
 
 impl ApplyError {
-    /// Returns whether the call's command, or its change of the voters, has taken effect. A read never has any.
+    /// Returns whether the call's command has taken effect. A read never has any.
     #[must_use]
     pub fn effect(&self) -> Effect {
         match self {
@@ -144,7 +145,7 @@ pub enum ChangesError {
     /// The reply to the command with this index can't be encoded and decoded again. The next call returns the next change.
     #[error("the reply to command {0} cannot be encoded and decoded again")]
     UnencodableReply(u64),
-    /// The replica was closed or has ended, and the reader has had all changes.
+    /// The replica has ended, and the reader has had all changes.
     #[error("the replica has ended")]
     Ended,
 }

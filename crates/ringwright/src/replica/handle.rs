@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use ringwright_cluster::Registry;
 use ringwright_replica::{COMMAND_BYTES_MAX, Condition, Identity};
+use ringwright_runtime::files::Lock;
 use ringwright_runtime::{BoxFuture, RequestError, watch};
 use ringwright_stack::coordination::{Input, Open, ReplicaId, group_name};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
@@ -39,23 +40,22 @@ pub(crate) struct PreparedReplica {
     /// The state, the log and the files.
     opened: open::OpenedReplica,
     /// The lock that marks the replica as in use.
-    claim: open::InUseLock,
+    claim: Option<Lock>,
     /// How many bytes of changes are kept for readers.
     pub(super) history_bytes: usize,
     /// True if this node answers reads under a lease.
     pub(super) uses_read_leases: bool,
 }
 
-/// Checks the name, and opens the replica's files. `deleted` has the histories of deleted replicas of that name.
+/// Checks the name, and opens the replica's files.
 pub(crate) async fn prepare(
     state: Box<dyn DynMachine>,
     name: &str,
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
-    deleted: Vec<u64>,
 ) -> Result<PreparedReplica, OpenError> {
     group_name(name).ok_or(OpenError::Refused(Refusal::NameTooLong))?;
-    let (opened, claim) = open::open(state, name, directory, backup, deleted).await?;
+    let (opened, claim) = open::open(state, name, directory, backup).await?;
     Ok(PreparedReplica {
         name: name.into(),
         opened,
@@ -87,21 +87,10 @@ impl PreparedReplica {
     pub(super) async fn start(
         self,
         node: Node,
-        among: Option<BTreeSet<u32>>,
         timeout: Duration,
     ) -> Result<Arc<Handle>, OpenError> {
         static LAST_ID: AtomicU64 = AtomicU64::new(ReplicaId::REGISTRY.0);
-        let follows_cluster = among.is_none();
-        // The cluster's registry records a replica's creation. A node from a corosync.conf only starts the registry on demand, so a
-        // replica with its own voters can't rely on the registry there.
-        let is_recorded = follows_cluster || node.is_built();
-        if follows_cluster {
-            node.cluster().await.map_err(OpenError::Cluster)?;
-        }
-        let voters = match among {
-            Some(voters) => voters,
-            None => node.runtime.nodelist().await.map_err(OpenError::of_node)?,
-        };
+        let voters = node.runtime.nodelist().await.map_err(OpenError::of_node)?;
         let (uses_read_leases, pause) = (self.uses_read_leases, self.opened.comparison_pause());
         let id = ReplicaId(LAST_ID.fetch_add(1, Ordering::Relaxed) + 1);
         let Parts {
@@ -113,10 +102,9 @@ impl PreparedReplica {
         let input = Input::Open(
             id,
             Box::new(Open {
-                follows_cluster,
                 config: open
                     .config
-                    .with_recorded_creation(is_recorded)
+                    .with_recorded_creation(true)
                     .with_comparisons(Some(pause))
                     .with_read_leases(uses_read_leases),
                 ..open
@@ -156,7 +144,7 @@ impl PreparedReplica {
         let history = watch::Sender::new(History::new(opened.index(), self.history_bytes));
         let config = opened.config(node.me(), voters);
         let (queue, meters) = (node.coordination.clone(), Arc::default());
-        let (mailbox, claim) = (Mailbox { id, queue, meters }, Arc::new(self.claim));
+        let mailbox = Mailbox { id, queue, meters };
         let (callers, changes) = (Callers::default(), watch::Sender::default());
         let handle = Handle {
             remote: Remote {
@@ -168,7 +156,6 @@ impl PreparedReplica {
             changes: changes.subscribe(),
             history: history.subscribe(),
             node: None,
-            claim,
             in_flight: Arc::new(Semaphore::new(IN_FLIGHT_KIB_MAX as usize)),
             timeout,
         };
@@ -188,7 +175,7 @@ impl PreparedReplica {
         let ends = HandleChannels {
             changes,
             end: handle.end.clone(),
-            claim: Arc::downgrade(&handle.claim),
+            _claim: self.claim,
         };
         let shown = format!("replica {name}");
         let whole = opened.needs_whole_log.then(|| opened.log.to_record());
@@ -213,7 +200,6 @@ impl PreparedReplica {
                 name,
                 log: opened.log,
                 config,
-                follows_cluster: true,
                 timeout,
                 restored_token: opened.restored_token,
             },
@@ -222,7 +208,7 @@ impl PreparedReplica {
     }
 }
 
-/// The untyped handle to a replica. Dropping it closes the replica, unless the replica is the registry.
+/// The untyped handle to a replica.
 pub(crate) struct Handle {
     /// Sends requests to the replica on the node's thread.
     remote: Remote,
@@ -231,10 +217,9 @@ pub(crate) struct Handle {
     /// The latest changes of this node's copy.
     pub(super) history: watch::Receiver<History>,
 
-    /// Keeps the node running; `None` for the registry, whose handle belongs to the node.
+    /// Keeps the node running; `None` until the replica is open, and for the registry, whose handle
+    /// belongs to the node.
     node: Option<Node>,
-    /// Keeps other replicas from opening the same files.
-    claim: Arc<open::InUseLock>,
     /// The permits for commands in flight, one for each KiB of [`IN_FLIGHT_KIB_MAX`].
     in_flight: Arc<Semaphore>,
     /// When each command that waits for a permit began to wait, oldest first. A command that has stopped waiting has dropped its time.
@@ -259,11 +244,8 @@ impl Deref for Handle {
 
 impl Drop for Handle {
     fn drop(&mut self) {
-        if let Some(node) = &self.node {
-            node.replicas.remove(&self.remote);
-        }
-        // The registry stays open until the node ends, because it has to tell the other nodes that this node is leaving.
-        if self.mailbox.id != ReplicaId::REGISTRY {
+        // A replica runs until its node ends, unless the program has never got its handle.
+        if self.node.is_none() && self.mailbox.id != ReplicaId::REGISTRY {
             self.mailbox.send(Message::Close);
         }
     }

@@ -7,25 +7,25 @@ use std::collections::VecDeque;
 use std::mem::take;
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 
 use ringwright_cluster::Registry;
 use ringwright_map::VecMap;
 use ringwright_replica::format::backup::Manifest;
-use ringwright_replica::{Backup, Condition, Failure, Output, Stop, Voters};
+use ringwright_replica::{Backup, Condition, Failure, Output, Replica, Voters};
+use ringwright_runtime::files::Lock;
 use ringwright_runtime::{host, observer, watch};
 use ringwright_stack::coordination::{
-    self, Coordinator, Input, Outcome, ReplicaId, ReplicaInput, Report,
+    Coordinator, Input, Outcome, ReplicaId, ReplicaInput, Report,
 };
 use tokio::sync::mpsc;
 use tracing::{error, info, warn};
 
 use super::callers::{Caller, Callers, Reply};
-use super::deletion;
 use super::error::ApplyError;
 use super::jobs::Files;
 use super::message::{ForcedVoters, JobResult, Mailbox, Message, Query};
-use super::open::{self, InUseLock};
+use super::open;
 use super::state::RegistryState;
 use super::threads::SnapshotJobs;
 use super::worker::Work;
@@ -35,7 +35,7 @@ use crate::error::{Ended, Refusal, Waiting, list};
 enum Call {
     /// Queries that arrived in the same turn of the event loop, and whether they are linearizable.
     Queries(Vec<Query>, bool),
-    /// A call that adds or removes a voter, skips a command, or only waits for a read barrier.
+    /// A call that skips a command, or only waits for a read barrier.
     Plain(Reply<()>),
     /// A call of `force`.
     Force(Reply<ForcedVoters>),
@@ -60,8 +60,8 @@ pub(super) struct HandleChannels {
     pub(super) changes: watch::Sender<u64>,
     /// Publishes the reason why the replica has ended.
     pub(super) end: Arc<OnceLock<Ended>>,
-    /// The lock on the replica's files, which is released when the replica ends.
-    pub(super) claim: Weak<InUseLock>,
+    /// The lock that marks the replica's files as in use, until the replica ends.
+    pub(super) _claim: Option<Lock>,
 }
 
 /// The facts about a replica that never change while it runs.
@@ -86,8 +86,6 @@ pub(crate) struct HostedReplica {
     files: Files,
     /// The replica's name, path and kind.
     description: Description,
-    /// The replica's history, once a program has deleted the replica.
-    deleted: Option<u64>,
     /// The version of the state that was in force when that was last logged.
     version: Option<u32>,
     /// The queue of the task that owns the program's state; `None` for the registry, whose state the sans-IO node keeps.
@@ -119,9 +117,6 @@ impl Drop for HostedReplica {
         // The reason is set first, because callers ask for it as soon as their reply channels are closed.
         self.ends.end.get_or_init(Ended::with_node);
         self.callers.clear();
-        if let Some(claim) = self.ends.claim.upgrade() {
-            claim.release();
-        }
     }
 }
 
@@ -139,7 +134,6 @@ impl HostedReplica {
             thread: SnapshotJobs::new(files.threads.clone()),
             files,
             description,
-            deleted: None,
             version: None,
             worker,
 
@@ -162,7 +156,7 @@ impl HostedReplica {
     }
 
     /// Handles a message, and queues the inputs that follow from it. Returns `Break` if the replica has to end, with the reason unless the
-    /// program has closed it.
+    /// program has cancelled the opening.
     pub(crate) fn on_message(
         &mut self,
         message: Message,
@@ -171,7 +165,14 @@ impl HostedReplica {
     ) -> ControlFlow<Option<Ended>> {
         let id = self.mailbox.id;
         let mut tell = |input| inputs.push_back(Input::Replica(id, input));
+        let is_wrong = || core.replica(id).is_some_and(Replica::has_wrong_state);
+        let refusal = || ApplyError::Refused(Refusal::WrongState);
         match message {
+            Message::Read(query) | Message::Peek(query) if is_wrong() => query(Err(refusal())),
+            Message::Command(.., caller) if is_wrong() => {
+                // The reply would come from the wrong state. The caller may be gone.
+                let _ = caller.reply.map(|reply| reply.send(Err(refusal())));
+            }
             Message::Command(.., caller)
                 if core
                     .replica(id)
@@ -188,10 +189,6 @@ impl HostedReplica {
             }
             Message::Read(query) => self.gathered.reads.push(query),
             Message::Peek(query) => self.gathered.peeks.push(query),
-            Message::ChangeVoter(node, votes, reply) => {
-                let call = self.add_call(Call::Plain(reply));
-                tell(ReplicaInput::ChangeVoter { call, node, votes });
-            }
             Message::Force(voters, reply) => {
                 let call = self.add_call(Call::Force(reply));
                 tell(ReplicaInput::Force { call, voters });
@@ -318,12 +315,7 @@ impl HostedReplica {
                 self.files.rescue("diverged");
                 self.send_work(Work::Diverged);
             }
-            Output::Stop(why) => {
-                if let Stop::Deleted(history) = why {
-                    self.deleted = Some(history);
-                }
-                return Break(Some(Ended::of_stop(why)));
-            }
+            Output::Stop(why) => return Break(Some(Ended::of_stop(why))),
             Output::Failed(..)
             | Output::Differs { .. }
             | Output::NoDonor(_)
@@ -440,7 +432,7 @@ impl HostedReplica {
             Report::Trouble(Some(why)) => warn!("{} isn't ready: {why}", self.name),
             Report::Trouble(None) => info!("{} keeps up again", self.name),
             Report::Unfit(true) => warn!(
-                "{} is behind other nodes, so this node owns no leadership or shard for now",
+                "{} is behind other nodes or wrong, so this node owns no leadership or shard for now",
                 self.name
             ),
             Report::Unfit(false) => info!(
@@ -506,26 +498,14 @@ impl HostedReplica {
     /// Sends the result of a call to its caller.
     fn end_call(&mut self, call: u64, outcome: Outcome, core: &Coordinator) {
         let result = match outcome {
-            Outcome::Changed => Ok(ForcedVoters::default()),
+            Outcome::Skipped => Ok(ForcedVoters::default()),
             Outcome::Forced { commands, shut_out } => {
                 warn!("{} was forced to go on from command {commands}", self.name);
                 Ok((commands, shut_out))
             }
             Outcome::Unavailable => Err(ApplyError::Unavailable(self.waiting_reason(core))),
-            Outcome::Unknown(node) => {
-                let mut waiting = self.waiting_reason(core);
-                waiting.nodes.extend(node);
-                Err(ApplyError::Unknown(waiting))
-            }
-            Outcome::Refused(refusal) => Err(ApplyError::Refused(match refusal {
-                coordination::Refusal::FollowsCluster => Refusal::FollowsCluster,
-                coordination::Refusal::NoVoter => Refusal::NoVoter,
-                coordination::Refusal::HasMajority => Refusal::HasMajority,
-                coordination::Refusal::NoData => Refusal::NoData,
-                coordination::Refusal::Absent(nodes) => Refusal::Absent(nodes),
-                coordination::Refusal::NotPanicked(index) => Refusal::NotPanicked(index),
-                coordination::Refusal::AppliedBy(nodes) => Refusal::AppliedBy(nodes),
-            })),
+            Outcome::Unknown => Err(ApplyError::Unknown(self.waiting_reason(core))),
+            Outcome::Refused(refusal) => Err(ApplyError::Refused(Refusal::of_core(refusal))),
         };
         // The caller may be gone.
         match (self.calls.remove(&call), result) {
@@ -581,11 +561,7 @@ impl HostedReplica {
 
     /// Logs why the replica ends, and makes that reason available to its callers.
     pub(crate) fn announce_end(&self, why: &Ended) {
-        if self.deleted.is_some() {
-            info!("{} is deleted", self.name);
-        } else {
-            error!("{} stops, and keeps its log: {why}", self.name);
-        }
+        error!("{} stops, and keeps its log: {why}", self.name);
         self.ends.end.get_or_init(|| why.clone());
     }
 
@@ -595,16 +571,8 @@ impl HostedReplica {
     }
 
     /// Ends the replica. If it was excluded permanently, this first writes a marker file, which keeps the log from being opened again.
-    /// If it was deleted, this removes its files.
     pub(crate) async fn record_end(self: Box<Self>, why: Ended) {
-        let Some(path) = self.description.path.clone() else {
-            return;
-        };
-        if let Some(history) = self.deleted {
-            // This releases the lock on the files.
-            drop(self);
-            deletion::remove_when_closed(path, history).await;
-        } else {
+        if let Some(path) = self.description.path.clone() {
             // A failure is harmless: the other nodes then refuse the log again after a restart.
             let _ = host::on_disk(move || open::mark_stopped(&path, &why)).await;
         }

@@ -45,8 +45,6 @@ pub(crate) enum Message {
     Read(Query),
     /// Runs a query on the state as it is.
     Peek(Query),
-    /// Adds (true) or removes (false) the voter with this id.
-    ChangeVoter(u32, bool, Reply<()>),
     /// Forces the replica to continue with these voters.
     Force(BTreeSet<u32>, Reply<ForcedVoters>),
     /// Has the command with this index skipped.
@@ -69,7 +67,7 @@ pub(crate) enum Message {
     Done(Box<JobResult>),
     /// The replica has to stop, for this reason.
     Stop(Ended),
-    /// The program has dropped its last handle.
+    /// The program has dropped the future that opens the replica.
     Close,
 }
 

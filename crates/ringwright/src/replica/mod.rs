@@ -8,7 +8,6 @@ mod backup;
 mod callers;
 mod changes;
 mod codec;
-mod deletion;
 mod digest;
 mod error;
 mod handle;
@@ -24,7 +23,6 @@ mod state;
 mod threads;
 mod worker;
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::future::IntoFuture;
 use std::io;
@@ -45,10 +43,8 @@ use tokio::sync::oneshot;
 use tracing::Instrument;
 
 pub use crate::error::Waiting;
-use crate::error::list;
 use crate::{LeaseGuard, Node};
 pub use changes::{Change, Changes};
-pub(crate) use deletion::sweep;
 pub use error::{ApplyError, ChangesError, OpenError};
 pub(crate) use handle::{Handle, Parts, PreparedReplica, prepare};
 pub(crate) use hosted::HostedReplica;
@@ -85,10 +81,6 @@ struct Settings {
     node: Node,
     /// The replica's name, which is the same on all nodes.
     name: String,
-    /// The replica's first voters; `None` if the replica follows the cluster's voters.
-    among: Option<BTreeSet<u32>>,
-    /// The directory for the replica's files.
-    directory: Option<PathBuf>,
     /// True if the program has asked for a replica without files.
     in_memory: bool,
     /// The backup to take the initial state from.
@@ -109,25 +101,31 @@ impl Settings {
     ) -> BoxFuture<'static, Result<Arc<Handle>, OpenError>> {
         let span = self.node.span.clone();
         let start = async move {
-            if self.directory.is_none() && !self.in_memory {
-                return Err(OpenError::NoDirectory);
+            self.node.cluster().map_err(OpenError::Refused)?;
+            let directory = match self.node.runtime.directory() {
+                _ if self.in_memory => None,
+                Some(directory) => Some(directory.to_owned()),
+                None => return Err(OpenError::NoDirectory),
+            };
+            if self.node.replicas.is_running(&self.name) {
+                return Err(OpenError::Refused(crate::Refusal::AlreadyOpen));
             }
-            if !self.node.has_room_for_replica(&self.name) {
-                return Err(OpenError::Refused(crate::Refusal::TooManyReplicas));
-            }
-            let deleted = self.node.deleted_histories(&self.name);
-            let mut prepared =
-                prepare(state, &self.name, self.directory, self.backup, deleted).await?;
+            let mut prepared = prepare(state, &self.name, directory, self.backup).await?;
             prepared.history_bytes = self.history_bytes;
             prepared.uses_read_leases = self.uses_read_leases;
-            prepared.start(self.node, self.among, self.timeout).await
+            prepared.start(self.node, self.timeout).await
         };
         Box::pin(start.instrument(span))
     }
 }
 
 impl Node {
-    /// Starts this node's replica of the replicated state called `name`.
+    /// Declares the replicated state called `name`, and starts this node's replica of it.
+    ///
+    /// Declare each replica once, right after the node's start, and on every node. It has the
+    /// cluster's voters, and runs until the node ends. If a later release no longer declares it,
+    /// its files are kept, and the cluster [keeps the
+    /// disks](crate::ReadinessError::NeedsEarlierDisk) that it needs.
     ///
     /// ```
     /// use ringwright::State;
@@ -158,7 +156,8 @@ impl Node {
     /// needs a majority of the voters: one node's initial state then becomes the state of all nodes. `docs/embedding/replicas.md` describes
     /// the guarantees and their cost.
     ///
-    /// The state lives on the tokio runtime that awaits this call. Cancel safe: if the future is dropped, the replica is closed again.
+    /// The state lives on the tokio runtime that awaits this call. Cancel safe: if the future is
+    /// dropped, the replica isn't running.
     ///
     /// # Errors
     ///
@@ -167,8 +166,6 @@ impl Node {
         let settings = Settings {
             node: self.clone(),
             name: name.to_owned(),
-            among: None,
-            directory: self.runtime.directory().map(Path::to_owned),
             in_memory: false,
             backup: None,
             timeout: TIMEOUT,
@@ -180,28 +177,10 @@ impl Node {
 }
 
 impl<S: Machine> Replication<S> {
-    /// Gives the replica its own set of *voters*: a command is committed once a majority of them has stored it. `nodes` are the first
-    /// voters, and must be the same on all nodes. [`Replica::add`] and [`Replica::remove`] change them later.
-    ///
-    /// By default, a replica uses the cluster's voters, which [`Node::add_peer`] changes. On a node from a corosync.conf, the cluster's
-    /// first voters are the nodelist, or the nodes given to `corosync::Peer::vote_among`. If `among` is used on such a node, the replica
-    /// needs no cluster, but it is only created once all of its voters have opened it.
-    pub fn among(mut self, nodes: impl IntoIterator<Item = u32>) -> Self {
-        self.settings.among = Some(nodes.into_iter().collect());
-        self
-    }
-
-    /// Stores the replica in this directory. Default: the node's directory, from [`Builder::store`](crate::Builder::store).
-    pub fn store(mut self, directory: impl AsRef<Path>) -> Self {
-        (self.settings.directory, self.settings.in_memory) =
-            (Some(directory.as_ref().to_owned()), false);
-        self
-    }
-
     /// Keeps the replica in memory only. Acknowledged commands are then lost if a majority of the voters stops at the same time. After such
     /// a loss, the replica only resumes when all voters are present.
     pub fn in_memory(mut self) -> Self {
-        (self.settings.directory, self.settings.in_memory) = (None, true);
+        self.settings.in_memory = true;
         self
     }
 
@@ -257,8 +236,8 @@ impl<S: Machine> IntoFuture for Replication<S> {
     }
 }
 
-/// A handle to this node's replica; see [`Node::replica`], which has an example. Clones refer to the same replica, which is closed when the
-/// last clone is dropped.
+/// A handle to this node's replica; see [`Node::replica`], which has an example. Clones refer to
+/// the same replica, which runs until its node ends, even without a handle.
 pub struct Replica<S: Machine>(Arc<Handle>, PhantomData<fn() -> S>);
 
 impl<S: Machine> Clone for Replica<S> {
@@ -270,34 +249,6 @@ impl<S: Machine> Clone for Replica<S> {
 impl<S: Machine> fmt::Debug for Replica<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
-    }
-}
-
-/// The result of [`Replica::force`]. Its `Display` output tells the operator what may be lost.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Forced {
-    /// The index of the last command that was kept. Any later command is lost, even if it was acknowledged.
-    pub commands: u64,
-    /// The former voters that were excluded. They stop if they return with their old logs.
-    pub shut_out: BTreeSet<u32>,
-}
-
-impl fmt::Display for Forced {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "the state has the commands up to index {}; any later one is lost, even if it was acknowledged",
-            self.commands
-        )?;
-        if !self.shut_out.is_empty() {
-            write!(
-                f,
-                "; shut out until their files are deleted: node {}",
-                list(&self.shut_out)
-            )?;
-        }
-        Ok(())
     }
 }
 
@@ -441,7 +392,7 @@ impl<S: Machine> Replica<S> {
     /// on all nodes, so a reader may continue on another node. The index may also lie ahead of this node's copy.
     ///
     /// Each node keeps the [latest changes](Replication::history) in memory. A slow reader delays nothing: it gets
-    /// [`ChangesError::Behind`] instead. The reader doesn't keep the replica open.
+    /// [`ChangesError::Behind`] instead. The reader doesn't keep the node running.
     #[must_use]
     pub fn changes(&self, after: u64) -> Changes<S> {
         Changes::new(self.0.history.clone(), after)
@@ -462,49 +413,6 @@ impl<S: Machine> Replica<S> {
         Ok(self.query(read, false).await?.1)
     }
 
-    /// Makes `node` a voter of this replica. That node must already be running the replica, and only gets its vote once it has caught up.
-    /// Does nothing if it is already a voter.
-    ///
-    /// If the future is dropped, the change may still be made. The call may be repeated.
-    ///
-    /// # Errors
-    ///
-    /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be committed later. [`ApplyError::Refused`] if the replica
-    /// uses the cluster's voters and `node` isn't one of them: use [`Node::add_peer`] instead.
-    pub async fn add(&self, node: u32) -> Result<(), ApplyError> {
-        self.0.change_voter(node, true).await
-    }
-
-    /// Removes a voter, for example because its machine is gone permanently.
-    ///
-    /// Unlike [`Node::remove_peer`], this call doesn't check that a majority of the remaining voters is running. Without that majority, the
-    /// replica accepts no command until enough of them return. So remove a dead voter before a running voter.
-    ///
-    /// If the future is dropped, the change may still be made. The call may be repeated.
-    ///
-    /// # Errors
-    ///
-    /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be committed later. [`ApplyError::Refused`] for the last
-    /// voter, and if the replica uses the cluster's voters and `node` is one of them: use [`Node::remove_peer`] instead.
-    pub async fn remove(&self, node: u32) -> Result<(), ApplyError> {
-        self.0.change_voter(node, false).await
-    }
-
-    /// Forces the replica to continue with these voters, after a majority has been lost for good or too many logs are damaged. They adopt
-    /// the most complete log on this ring. **Commands that only the missing logs had are lost.** If the missing nodes are still running
-    /// elsewhere, everything that they commit is lost too. A new [epoch](Status::epoch) begins.
-    ///
-    /// If the future is dropped, the replica may still be forced; [`Replica::status`] shows its voters.
-    ///
-    /// # Errors
-    ///
-    /// [`ApplyError::Refused`] while a majority is present, if one of the new voters is absent, or if no present node has any of the
-    /// replica's data; [`ApplyError::Unknown`] after the timeout. The call makes a single attempt, and may be repeated.
-    pub async fn force(&self, voters: impl IntoIterator<Item = u32>) -> Result<Forced, ApplyError> {
-        let (commands, shut_out) = self.0.force(voters.into_iter().collect()).await?;
-        Ok(Forced { commands, shut_out })
-    }
-
     /// Gives up the command with this index, at which `apply` has panicked, so that all replicas go on with the next command.
     /// [`Status::stall`] has the index. Call this on one of the nodes that have panicked.
     ///
@@ -522,8 +430,9 @@ impl<S: Machine> Replica<S> {
         self.0.skip(index).await
     }
 
-    /// Declares that this node's state is right, although it is [in doubt](Status::is_in_doubt). The node then gives snapshots and makes
-    /// backups again, until it restarts or more nodes share another state. Afterwards, replace the files of the nodes that differ, one node
+    /// Declares that this node's state is right, although it is [in doubt](Status::is_in_doubt).
+    /// The node then serves, gives snapshots and makes backups again, until it restarts or more
+    /// nodes share another state. Afterwards, replace the files of the nodes that differ, one node
     /// at a time.
     pub fn trust(&self) {
         self.0.trust();

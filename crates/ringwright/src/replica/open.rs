@@ -5,11 +5,10 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ringwright_replica::format::backup::Manifest;
-use ringwright_replica::format::{FileKind, Unreadable, log_file};
+use ringwright_replica::format::{FileKind, Unreadable};
 use ringwright_replica::{Config, Consent, Log, LogCondition};
 use ringwright_runtime::files::{self, Lock};
 use ringwright_runtime::host;
@@ -19,15 +18,15 @@ use tracing::{error, info, warn};
 use super::backup::Backup;
 use super::error::{OpenError, unreadable};
 use super::jobs::{replace_state, rescue};
-use super::log::{LogFile, TRIPWIRE};
-use super::snapshots::{self, Snapshots};
+use super::log::LogFile;
+use super::snapshots::Snapshots;
 use super::state::{DynMachine, Job, check_version};
 use crate::error::Ended;
 
 /// How often a locked replica is tried. A previous process that is just ending may still hold the lock.
-pub(super) const CLAIM_ATTEMPTS: u32 = 20;
+const CLAIM_ATTEMPTS: u32 = 20;
 /// The pause between two attempts to lock the files.
-pub(super) const LOCK_PAUSE: Duration = Duration::from_millis(25);
+const LOCK_PAUSE: Duration = Duration::from_millis(25);
 
 /// The shortest pause between two comparisons of a [`State`](super::State).
 const STATE_COMPARISON_PAUSE: Duration = Duration::from_secs(1);
@@ -35,7 +34,7 @@ const STATE_COMPARISON_PAUSE: Duration = Duration::from_secs(1);
 const STORE_COMPARISON_PAUSE: Duration = Duration::from_secs(10);
 
 /// The extension of the file whose lock every writer of a replica's files holds.
-pub(super) const BUSY: &str = "busy";
+const BUSY: &str = "busy";
 /// The extension of the marker file that says why a log was permanently excluded from the voters. Without that file, such a log would wait
 /// for a majority after each restart, and only learn the reason when it meets the other nodes again.
 const STOPPED: &str = "stopped";
@@ -75,39 +74,6 @@ fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Ended>> {
         return files::remove(&mark).map(|()| None);
     }
     Ok(found.map(|(_, why)| why))
-}
-
-/// Removes a replica's files if its log has one of these histories. The caller holds the writers' lock.
-pub(super) fn remove_if_deleted(log: &Path, deleted: &[u64]) -> io::Result<()> {
-    if deleted.is_empty() {
-        return Ok(());
-    }
-    let bytes = files::read(log)?.unwrap_or_default();
-    let history = log_file::read(&bytes, 0)
-        .ok()
-        .and_then(|it| it.log.identity().history);
-    if history.is_some_and(|it| deleted.contains(&it)) {
-        // The log goes last, so that an interrupted removal is repeated.
-        let others =
-            snapshots::paths(log).chain([STOPPED, TRIPWIRE].map(|it| log.with_extension(it)));
-        others
-            .chain([log.to_owned()])
-            .try_for_each(|path| files::remove(&path))?;
-        files::sync_name(log)?;
-    }
-    Ok(())
-}
-
-/// The lock that marks a replica as in use. It is released as soon as the replica ends.
-///
-/// The replica's last writes may take any time after that. They hold a second lock, for which the next replica waits instead of failing.
-#[derive(Default)]
-pub(super) struct InUseLock(Mutex<Option<Lock>>);
-
-impl InUseLock {
-    pub(super) fn release(&self) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
-    }
 }
 
 /// A replica whose files have been read, before it is started.
@@ -150,7 +116,10 @@ pub(crate) fn log_path(directory: &Path, name: &str) -> PathBuf {
 }
 
 /// Takes both locks on a log: the lock that marks it as in use, and the lock that every writer must hold.
-async fn lock(directory: &Path, log: &Path) -> Result<(InUseLock, Lock), OpenError> {
+///
+/// The first lock is released as soon as the replica ends. Its last writes may take any time after
+/// that, so the next replica waits for the second lock instead of failing.
+async fn lock(directory: &Path, log: &Path) -> Result<(Option<Lock>, Lock), OpenError> {
     let (mut claim, mut attempts) = (None, 0);
     loop {
         let (within, path) = (directory.to_owned(), log.to_owned());
@@ -169,7 +138,7 @@ async fn lock(directory: &Path, log: &Path) -> Result<(InUseLock, Lock), OpenErr
         let lock;
         (claim, lock) = locks.map_err(|error| OpenError::Store(directory.to_owned(), error))?;
         if let Some(lock) = lock {
-            return Ok((InUseLock(Mutex::new(claim)), lock));
+            return Ok((claim, lock));
         }
         attempts += 1;
         if attempts == CLAIM_ATTEMPTS {
@@ -185,15 +154,15 @@ async fn lock(directory: &Path, log: &Path) -> Result<(InUseLock, Lock), OpenErr
     }
 }
 
-/// Opens a replica's files, and loads `state` from them or from `backup`. Files with one of the `deleted` histories are removed first.
+/// Opens a replica's files, and loads `state` from them or from `backup`. Also returns the lock
+/// that marks the files as in use.
 pub(super) async fn open(
     state: Box<dyn DynMachine>,
     name: &str,
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
-    deleted: Vec<u64>,
-) -> Result<(OpenedReplica, InUseLock), OpenError> {
-    let (mut place, mut claim) = (None, InUseLock::default());
+) -> Result<(OpenedReplica, Option<Lock>), OpenError> {
+    let (mut place, mut claim) = (None, None);
     if let Some(directory) = directory {
         let path = log_path(&directory, name);
         let (claimed, lock) = lock(&directory, &path).await?;
@@ -215,7 +184,6 @@ pub(super) async fn open(
         };
         if let Some((lock, directory, path)) = place {
             let failed = |error| OpenError::Store(directory.clone(), error);
-            remove_if_deleted(&path, &deleted).map_err(failed)?;
             let (file, log, trust) = LogFile::open(path.clone(), lock.clone()).map_err(failed)?;
             if let Some(why) = read_mark(&path, &log).map_err(failed)? {
                 return Err(OpenError::Ended(path, why));
@@ -265,7 +233,7 @@ impl OpenedReplica {
             );
         } else if trust == LogCondition::Copied {
             warn!(
-                "{shown} is a copy, perhaps an old one. It counts as a new disk, and votes once it has caught up with the others"
+                "{shown} is a copy, perhaps an old one. It counts as a new disk, and votes once a majority of other disks has repaired it, or after `recover`"
             );
         }
         if lost.is_some() {

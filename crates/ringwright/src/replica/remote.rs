@@ -1,5 +1,5 @@
-//! The calls to a replica that don't keep it open, and the list of a node's open replicas. Readiness, metrics and the admin socket reach all
-//! replicas through that list.
+//! The calls to a replica that don't keep its node running, and the list of a node's replicas.
+//! Readiness, metrics and the admin socket reach all replicas through that list.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -22,7 +22,7 @@ use crate::error::Ended;
 pub(crate) struct Replicas {
     /// The threads for their files and snapshots.
     pub(super) threads: Threads,
-    /// The replicas to which the program has a handle, by name.
+    /// The replicas that the program has declared, by name.
     open: Mutex<BTreeMap<String, Remote>>,
 }
 
@@ -46,28 +46,20 @@ impl Replicas {
         }
     }
 
+    /// Returns true if the program has declared a replica of this name, and it hasn't failed.
+    pub(super) fn is_running(&self, name: &str) -> bool {
+        self.lock()
+            .get(name)
+            .is_some_and(|replica| replica.end().is_none())
+    }
+
     pub(super) fn insert(&self, replica: Remote) {
         self.lock().insert(replica.name.clone(), replica);
     }
 
-    /// Removes a replica, unless a later replica has taken its name.
-    pub(super) fn remove(&self, replica: &Remote) {
-        let mut open = self.lock();
-        if open
-            .get(&replica.name)
-            .is_some_and(|it| it.mailbox.id == replica.mailbox.id)
-        {
-            open.remove(&replica.name);
-        }
-    }
-
-    /// Returns the replicas in the order of their names. Replicas that have failed are included, and deleted replicas aren't.
+    /// Returns the replicas in the order of their names. Replicas that have failed are included.
     pub(crate) fn all(&self) -> Vec<Remote> {
-        self.lock()
-            .values()
-            .filter(|it| it.end.get() != Some(&Ended::Deleted))
-            .cloned()
-            .collect()
+        self.lock().values().cloned().collect()
     }
 }
 
@@ -113,18 +105,6 @@ impl Remote {
         } else {
             Message::Peek(query)
         });
-    }
-
-    /// Adds a voter if `votes` is true, and otherwise removes it.
-    pub(super) fn change_voter(
-        &self,
-        node: u32,
-        votes: bool,
-    ) -> BoxFuture<'_, Result<(), ApplyError>> {
-        Box::pin(async move {
-            self.ask(|reply| Message::ChangeVoter(node, votes, reply))
-                .await?
-        })
     }
 
     /// Forces the replica to continue with these voters. Returns the number of commands that they have, and the former voters that are shut

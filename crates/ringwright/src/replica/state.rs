@@ -65,8 +65,9 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
 
     /// Receives the [epoch](super::Status::epoch) just before each call of [`State::apply`]. Default: ignores it.
     ///
-    /// A restore or `force` may undo acknowledged commands, and then the epoch rises above the index of each of them. So a counter that
-    /// each command raises at most once never repeats a number, if this method sets `self.counter = self.counter.max(epoch)`.
+    /// A restore or a recovery may undo acknowledged commands, and then the epoch rises above the
+    /// index of each of them. So a counter that each command raises at most once never repeats a
+    /// number, if this method sets `self.counter = self.counter.max(epoch)`.
     fn set_epoch(&mut self, _epoch: u64) {}
 
     /// Returns the number that the nodes compare to find out whether their states are equal; `None` turns the comparison off.

@@ -29,10 +29,6 @@ pub enum Request {
     Recover(BTreeSet<u32>),
 }
 
-/// Why a node whose disk [is blank](Overview::is_blank) refuses a recovery.
-pub const BLANK_DISK: &str = "this node has no data, so the cluster would go on empty. \
-    Start a node that has its files, and run the command there; or restore a backup";
-
 /// The result of one part of a request, as a line for the operator.
 pub type Step = Result<String, String>;
 
@@ -49,10 +45,12 @@ pub struct Overview {
     pub owners: BTreeMap<String, BTreeMap<u32, usize>>,
     /// The replica of the cluster's own state, followed by the program's replicas.
     pub replicas: Vec<Replica>,
-    /// The stored replicas that aren't open on this node.
-    pub closed: Vec<String>,
-    /// True if this node's disk has never been part of a cluster, or has the state of none of the stored replicas that are open.
-    pub is_blank: bool,
+    /// The stored replicas that this node's program doesn't declare.
+    pub undeclared: Vec<String>,
+    /// The nodes whose disks are missing although a replica needs them. A recovery gives them up.
+    pub needed_disks: BTreeSet<u32>,
+    /// Why a recovery with the present nodes would be refused, if it would.
+    pub not_recoverable: Option<String>,
 }
 
 /// One node.
@@ -97,7 +95,7 @@ pub struct Member {
     pub is_voter: bool,
     /// True if it runs the replica, and is in touch.
     pub is_present: bool,
-    /// True if its disk votes, and keeps up.
+    /// True if its disk votes, and it is ready.
     pub is_healthy: bool,
     /// True if its state differs from the answering node's state.
     pub differs: bool,

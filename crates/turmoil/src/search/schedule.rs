@@ -113,7 +113,7 @@ impl Schedule {
         };
         let mut generator = FaultGenerator {
             // No protocol can keep its data if a majority loses its disks, even if only the shrunken cluster's majority does.
-            damaged_max: (fewest_voters.max(3) - 1) / 2,
+            damaged_max: fewest_voters.saturating_sub(1) / 2,
             exclusive: &[&[K::Resize, K::Upgrade], EXCHANGES],
             delay_max: DELAY_MAX,
             ..FaultGenerator::new(

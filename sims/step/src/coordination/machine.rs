@@ -8,12 +8,12 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::coordination::registry::{Candidacy, Command, Profile, Registry, Shard};
+use ringwright_stack::coordination::registry::{Command, PeerChange, Profile, Registry};
 use ringwright_stack::coordination::replica::{
     self, Answer, Condition, Config, Failure, Fence, Log, LogCondition, SnapshotFile, State, Stop,
 };
 use ringwright_stack::coordination::{
-    ClusterInput, Input, Open, Output, ReplicaId, ReplicaInput, Start,
+    ClusterInput, Input, Open, Output, ReplicaId, ReplicaInput, Start, View,
 };
 
 use super::judge::Judge;
@@ -178,7 +178,6 @@ impl Machine {
                 // Node 2 has the default, so that each run has reads of both kinds.
                 .with_read_leases(id != ReplicaId::REGISTRY && self.node != 2)
                 .with_recorded_creation(id != ReplicaId::REGISTRY),
-            follows_cluster: true,
             timeout: TIMEOUT,
             restored_token: 0,
         }
@@ -235,25 +234,24 @@ impl Machine {
 
     /// Makes this machine a candidate for `count` shards of a group.
     pub fn become_candidate(&mut self, group: &str, count: u8) {
-        let piece = |key| Shard {
-            key: vec![key],
-            weight: 1,
-            apart: None,
-        };
-        let offer = Candidacy {
-            shards: (0..count).map(piece).collect(),
-            capacity: count.into(),
-        };
         self.queue_input(ClusterInput::Candidacy {
             group: group.into(),
-            candidacy: offer,
+            candidacy: (0..count).map(|key| vec![key]).collect(),
             grace: Duration::from_secs(1),
         });
     }
 
-    /// Issues an operator's command to the registry.
-    pub fn issue_operator_command(&mut self, command: &Command) {
-        let commands = ReplicaInput::Commands(vec![(encode(command).into(), None)]);
+    /// Forces a replica to go on with these voters, as an operator's recovery does.
+    pub fn force(&mut self, id: ReplicaId, voters: BTreeSet<u32>) {
+        let force = ReplicaInput::Force { call: 0, voters };
+        self.inputs.push_back(Input::Replica(id, force));
+    }
+
+    /// Issues an operator's change of the peers, which is bound to the registry in this view.
+    pub fn change_peers(&mut self, view: &View, change: PeerChange) {
+        let seen = view.registry.peer_changes();
+        let command = encode(&Command::Peers { seen, change });
+        let commands = ReplicaInput::Commands(vec![(command.into(), None)]);
         self.inputs
             .push_back(Input::Replica(ReplicaId::REGISTRY, commands));
     }

@@ -15,8 +15,8 @@ use ringwright_sims::coordination::{Disk, HANG_TIMEOUT, Judge, LEADER, LEDGER, M
 use ringwright_sims::schedule::link_under;
 use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{Rng, Settings, Step, World};
-use ringwright_stack::coordination::registry::{Command, Loss};
-use ringwright_stack::coordination::replica::LogCondition;
+use ringwright_stack::coordination::registry::{Loss, PeerChange};
+use ringwright_stack::coordination::replica::{LogCondition, UnavailabilityReason};
 use ringwright_stack::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
 use ringwright_stack::{Instant, NodeId};
 
@@ -129,6 +129,9 @@ struct Run {
     faults: Vec<Fault>,
     /// The indices in `faults` of the faults that are active now.
     active: BTreeSet<usize>,
+    /// True for a cluster that starts from copies of all disks, and so needs an operator's
+    /// recovery.
+    is_clone: bool,
     /// True while no lease may expire: the network is fast, and all faults so far were [beside the nodes](HARMLESS_TO_LEASES).
     must_keep_leases: bool,
     /// The first node that lost a leadership or shard although no fault justified it, and the reported reason.
@@ -210,6 +213,7 @@ impl Run {
             sync_time: Duration::from_millis(*rng.pick(&SYNC_TIMES)),
             faults: Vec::new(),
             active: BTreeSet::new(),
+            is_clone: false,
             must_keep_leases: false,
             deposed: None,
             rng,
@@ -290,7 +294,7 @@ impl Run {
         let count = u32::try_from(self.hosts.len()).expect("few nodes");
         let mut clone = Self::new(self.rng.bits(), count);
         // The clone's lists and tokens continue this cluster's.
-        clone.judge = self.judge.clone();
+        (clone.judge, clone.is_clone) = (self.judge.clone(), true);
         for (node, host) in &mut clone.hosts {
             clone.judge.on_end(*node);
             host.machine.disk.clone_from(&self.hosts[node].backup);
@@ -532,16 +536,28 @@ impl Run {
             .coordinator()
             .and_then(|it| it.view())
             .filter(|it| it.is_current);
-        let is_peer = view.map(|it| it.registry.peers().contains_key(&last));
         let host = self.hosts.get_mut(&node).expect("the node exists");
-        match (is_peer, is_wanted) {
-            (Some(true), false) => host
-                .machine
-                .issue_operator_command(&Command::RemovePeer(last)),
-            (Some(false), true) => host
-                .machine
-                .issue_operator_command(&Command::AddPeer(last, String::new())),
-            _ => {}
+        if let Some(view) =
+            view.filter(|view| view.registry.peers().contains_key(&last) != is_wanted)
+        {
+            let change = if is_wanted {
+                PeerChange::Add(last, String::new())
+            } else {
+                PeerChange::Remove(last)
+            };
+            host.machine.change_peers(view, change);
+        }
+        let why = |id| running.coordinator()?.replica(id)?.unavailability();
+        for id in [ReplicaId::REGISTRY, LEDGER] {
+            if self.is_clone && node == 1 && why(id) == Some(UnavailabilityReason::TooDamaged) {
+                host.machine.force(id, self.peers.clone());
+            }
+        }
+        // A bare majority may have created the late replica, which then can't bear the loss of a
+        // disk.
+        let needed_by = view.and_then(|view| view.replica_needing_earlier_disk(node));
+        if needed_by == Some(&LATE.0.to_string()) && why(LATE).is_some() {
+            host.machine.queue_input(ClusterInput::GiveUpEarlierDisk);
         }
         if now >= host.alive_at + HANG_TIMEOUT / HEARTBEATS / 2 {
             host.alive_at = now;

@@ -1,6 +1,7 @@
-//! A search over the life of a cluster: kills, power failures, bad disks, releases and rollbacks, closed replicas, replaced machines,
-//! backups and restores, in random order. No event takes a majority's synced data, so nothing acknowledged may be lost, and the cluster
-//! must recover without `force`.
+//! A search over the life of a cluster: kills, power failures, bad disks, releases and rollbacks,
+//! undeclared replicas, replaced machines that boot again, missing volumes, operators' calls across
+//! cuts, backups and restores, in random order. No event destroys a majority's synced data, so
+//! nothing acknowledged may be lost, and the cluster must go on without `recover`.
 //!
 //! `RINGWRIGHT_SCHEDULES` sets the number of seeds, and `RINGWRIGHT_SEED` replays one seed. `RUST_LOG=info` shows the nodes' logs.
 
@@ -35,7 +36,7 @@ enum Event {
     PowerOff,
     /// All machines lose their power, and only these machines boot.
     Blackout,
-    /// The machines run, with healthy disks and open replicas.
+    /// The machines run, with healthy disks, and declare their replica.
     Heal,
     /// The disks become slow.
     SlowDisk,
@@ -47,8 +48,14 @@ enum Event {
     Deploy(Release),
     /// The hosts run a release of ringwright that has another format than their logs, and go back.
     OtherFormat,
-    /// The programs close their replicas.
-    Close,
+    /// The hosts get a release that doesn't declare the replica.
+    Undeclare,
+    /// The hosts start without their volumes, while the removed machines boot. Then the volumes
+    /// return.
+    MissingVolumes,
+    /// A host is cut off during an operator's call, and the operator decides otherwise on another
+    /// host.
+    LateCall,
     /// One machine is replaced by a machine with a new id, as the guide describes it.
     Replace,
     /// The programs write backups.
@@ -58,7 +65,7 @@ enum Event {
 }
 
 /// Each seed draws its events from a few of these groups (Groce and others, "Swarm Testing").
-const GROUPS: [&[Event]; 9] = [
+const GROUPS: [&[Event]; 12] = [
     &[Event::Kill, Event::Blackout],
     &[Event::PowerOff, Event::Heal],
     &[Event::SlowDisk, Event::Kill, Event::Blackout],
@@ -72,7 +79,10 @@ const GROUPS: [&[Event]; 9] = [
         Event::Deploy(Release::First),
     ],
     &[Event::OtherFormat],
-    &[Event::Close, Event::Replace],
+    &[Event::Undeclare, Event::Replace],
+    &[Event::Undeclare, Event::MissingVolumes],
+    &[Event::Replace, Event::MissingVolumes],
+    &[Event::LateCall],
     &[Event::Backup, Event::Restore],
 ];
 
@@ -94,6 +104,8 @@ struct Life {
     has_tried_second: bool,
     /// How many of the next acknowledged numbers are looked for on the disks. Looking for all would take too long.
     audits: u32,
+    /// The number of the last directory that a host got in place of its volume.
+    last_volume: u32,
 }
 
 impl Life {
@@ -113,6 +125,7 @@ impl Life {
             padding: *rng.pick(&[0, 0, 500, 10_000]),
             // No file has the bytes of such long numbers by chance.
             last_number: 0x5eed_1234_5678_0000,
+            wants_founding: true,
             ..Shared::default()
         };
         Self {
@@ -124,6 +137,7 @@ impl Life {
             oldest: Release::First,
             has_tried_second: false,
             audits: 0,
+            last_volume: 0,
         }
     }
 
@@ -205,9 +219,11 @@ impl Life {
         disk.set_sync_time(self.sync_time);
         disk.set_full(false);
         disk.set_failing(false);
-        self.shared().host(id).is_closed = false;
+        let was_undeclared = std::mem::take(&mut self.shared().host(id).is_undeclared);
         if !self.sim.is_host_running(name(id)) {
             self.sim.bounce(name(id));
+        } else if was_undeclared {
+            self.hosts.restart_process(&mut self.sim, &name(id));
         }
     }
 
@@ -270,20 +286,102 @@ impl Life {
         if new > 5 {
             return;
         }
-        let is_closed = self.shared().host(old).is_closed;
+        let is_undeclared = self.shared().host(old).is_undeclared;
         self.add_machine(new);
-        self.shared().host(new).is_closed = is_closed;
+        self.shared().host(new).is_undeclared = is_undeclared;
+        let is_declared_by_all = self.shared().hosts.values().all(|host| !host.is_undeclared);
         self.await_step(|it| it.hosts.values().any(|host| host.voters.contains(&new)));
         self.shared().leaving = Some(old);
         self.await_step(|it| it.leaving.is_none());
         self.shared().peers.remove(&old);
         self.sim.crash(name(old));
-        // The cluster has said that it has three voters again, so it must bear the loss of any of them.
+        self.shared().host(old).is_undeclared = false;
         self.heal_all();
+        // A node only speaks for the replicas that it declares.
+        if !is_declared_by_all {
+            self.await_three_voters();
+        }
+        // The cluster has said that it has three voters again, so it must bear the loss of any of
+        // them.
         let mut others = self.peers();
         let lost = others.remove(*self.rng.pick(&[0, 1, 2]));
         self.sim.crash(name(lost));
         self.check_service(&others);
+    }
+
+    /// Waits until all peers serve, and each of them lists all peers as voters.
+    fn await_three_voters(&mut self) {
+        self.check_service(&self.peers());
+        self.shared()
+            .hosts
+            .values_mut()
+            .for_each(|host| host.voters.clear());
+        self.demand("a peer gets no vote", |shared| {
+            shared
+                .peers
+                .iter()
+                .all(|id| shared.hosts[id].voters == shared.peers)
+        });
+    }
+
+    fn start_without_volumes(&mut self, ids: &[u32]) {
+        let peers = self.peers();
+        let all: Vec<_> = self.shared().hosts.keys().copied().collect();
+        let removed = || all.iter().filter(|id| !peers.contains(id));
+        // A power failure hits all hosts at once, and a rollout hits one host after the other.
+        let is_rollout = self.rng.chance(500);
+        let volumes: Vec<_> = ids
+            .iter()
+            .map(|id| (*id, self.shared().host(*id).volume))
+            .collect();
+        self.last_volume += 1;
+        for &id in ids {
+            self.shared().host(id).volume = self.last_volume;
+            self.sim.bounce(name(id));
+            self.until(if is_rollout { 3000 } else { 0 }, |_| false);
+        }
+        removed().for_each(|id| self.sim.bounce(name(*id)));
+        self.until(3000, |_| false);
+        self.pause();
+        removed().for_each(|id| self.sim.crash(name(*id)));
+        for (id, volume) in volumes {
+            self.shared().host(id).volume = volume;
+            self.shared().host(id).spare_volume = Some(self.last_volume);
+            self.sim.bounce(name(id));
+        }
+        self.heal_all();
+        self.await_three_voters();
+    }
+
+    fn call_across_a_cut(&mut self, caller: u32) {
+        self.heal_all();
+        self.check_service(&self.peers());
+        let (mut others, adds) = (self.peers(), self.rng.chance(500));
+        others.retain(|id| *id != caller);
+        let decide = |life: &mut Self| {
+            life.shared().host(others[0]).ghost_order = Some(!adds);
+            life.demand("a call doesn't end", |shared| {
+                shared.hosts[&others[0]].ghost_order.is_none()
+            });
+        };
+        decide(self);
+        self.shared().host(caller).ghost_order = Some(adds);
+        let millis = self.rng.below(100);
+        self.until(millis, |_| false);
+        others
+            .iter()
+            .for_each(|id| self.sim.partition(name(caller), name(*id)));
+        self.shared().host(caller).ghost_order = None;
+        self.until(100, |_| false);
+        decide(self);
+        others
+            .iter()
+            .for_each(|id| self.sim.repair(name(caller), name(*id)));
+        self.check_service(&self.peers());
+        self.until(1000, |_| false);
+        let has_ghost = self.shared().host(others[0]).has_ghost;
+        self.shared()
+            .expect(has_ghost != adds, "a late call undoes a later decision");
     }
 
     fn restore(&mut self) {
@@ -307,16 +405,18 @@ impl Life {
             .acknowledged
             .retain(|position, _| *position <= highest);
         self.shared().restores = true;
+        self.shared().wants_founding = true;
         self.heal_all();
         self.check_service(&self.peers());
     }
 
     /// Changes the version in a log's first batch, runs the program, and changes the version back.
     fn try_other_format(&mut self, id: u32) {
-        let path = *self.rng.pick(&[
-            "/data/replica-book.log",
-            "/data/replica-ringwright.cluster.log",
-        ]);
+        let replica = *self.rng.pick(&["book", "ringwright.cluster"]);
+        let path = &*format!(
+            "{}/replica-{replica}.log",
+            self.shared().host(id).directory()
+        );
         let change_version = |log: &mut Vec<u8>| super::formats::change_first_batch(log, 25, 64);
         let disk = self.hosts.disk(&name(id));
         self.sim.crash(name(id));
@@ -353,7 +453,12 @@ impl Life {
                     self.pause();
                 }
                 Event::OtherFormat => self.try_other_format(id),
-                Event::Close => self.shared().host(id).is_closed = true,
+                Event::Undeclare => {
+                    self.shared().host(id).is_undeclared = true;
+                    self.hosts.restart_process(&mut self.sim, &name(id));
+                }
+                Event::MissingVolumes => return self.start_without_volumes(ids),
+                Event::LateCall => return self.call_across_a_cut(id),
                 Event::Backup => self.shared().host(id).wants_backup = true,
                 Event::Replace => return self.replace(id),
                 Event::Restore => return self.restore(),

@@ -6,13 +6,15 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::replica::Earlier;
-use ringwright::{Node, Replica, State};
+use ringwright::replica::{ApplyError, Earlier, OpenError};
+use ringwright::{BuildError, Ended, Node, Replica, State};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
 /// The path to which each host writes its backups, and from which it restores.
 pub(super) const BACKUP: &str = "/backup";
+/// The id of a peer that operators add and remove, and that never runs.
+const GHOST: u32 = 9;
 /// How often the program looks for the operator's orders.
 const POLL: Duration = Duration::from_millis(50);
 
@@ -68,8 +70,16 @@ impl<const VERSION: u32, const PANICS: bool> State for Book<VERSION, PANICS> {
 pub(super) struct Host {
     /// The release for the next start.
     pub(super) release: Release,
-    /// True while the program is to keep its replica closed.
-    pub(super) is_closed: bool,
+    /// True if the program doesn't declare its replica at the next start.
+    pub(super) is_undeclared: bool,
+    /// The number of the directory for the next start.
+    pub(super) volume: u32,
+    /// The number of the directory to go on with if the present directory turns out to be retired.
+    pub(super) spare_volume: Option<u32>,
+    /// An order to add the ghost peer (true) or to remove it, until a call has succeeded.
+    pub(super) ghost_order: Option<bool>,
+    /// True if the node's last `Members::peers` had the ghost peer.
+    pub(super) has_ghost: bool,
     /// True until the program has begun a backup.
     pub(super) wants_backup: bool,
     /// The result of the last linearizable read: the length of the list, and the count since the migration.
@@ -82,6 +92,13 @@ pub(super) struct Host {
     pub(super) error: String,
 }
 
+impl Host {
+    /// Returns the directory for the next start.
+    pub(super) fn directory(&self) -> String {
+        format!("/data-{}", self.volume)
+    }
+}
+
 /// What the operator and the programs on all hosts share.
 #[derive(Debug, Default)]
 pub(super) struct Shared {
@@ -89,6 +106,8 @@ pub(super) struct Shared {
     pub(super) hosts: BTreeMap<u32, Host>,
     /// The list of peers for the next start.
     pub(super) peers: BTreeSet<u32>,
+    /// True from a start with empty disks until the cluster is founded.
+    pub(super) wants_founding: bool,
     /// The peer that is to be removed.
     pub(super) leaving: Option<u32>,
     /// True once the cluster has been restored. The setting then stays in place.
@@ -151,13 +170,25 @@ impl Program {
         loop {
             let mut peers = self.shared.borrow().peers.clone();
             peers.insert(self.me);
-            let builder = Node::builder(self.me).key([7; 32]).store("/data");
+            let builder = Node::builder(self.me).key([7; 32]).found_on_request();
             let started = builder
+                .store(self.host(|host| host.directory()))
                 .peers(peers.into_iter().map(|id| (id, super::name(id))))
                 .start()
                 .await;
-            if let Some(node) = self.checked(started) {
-                tokio::join!(biased; self.change_peers(&node), self.run_release(&node));
+            let ended = match started {
+                Ok(node) => tokio::select! {
+                    biased;
+                    ended = node.ended() => Some(ended),
+                    () = self.change_peers(&node) => None,
+                    () = self.change_ghost(&node) => None,
+                    ended = self.run_release(&node) => ended,
+                },
+                Err(BuildError::Ended(_, ended)) => Some(ended),
+                Err(error) => self.checked(Err(error)),
+            };
+            if ended == Some(Ended::Retired) {
+                self.host(|host| host.volume = host.spare_volume.take().unwrap_or(host.volume));
             }
             sleep(POLL * 10).await;
         }
@@ -169,9 +200,14 @@ impl Program {
         loop {
             sleep(POLL).await;
             let (known, leaving) = (members.borrow().clone(), self.shared.borrow().leaving);
-            self.host(|it| it.voters = known.voters);
+            self.host(|host| {
+                (host.voters, host.has_ghost) = (known.voters, known.peers.contains_key(&GHOST))
+            });
             let newest = *self.shared.borrow().peers.last().unwrap();
-            if known.has_majority && !known.peers.contains_key(&newest) {
+            if self.shared.borrow().wants_founding && self.me == newest {
+                self.checked(node.found().await);
+                self.shared.borrow_mut().wants_founding = false;
+            } else if known.has_majority && !known.peers.contains_key(&newest) {
                 let _ = timeout(POLL * 10, node.add_peer(newest, super::name(newest))).await;
             } else if let Some(old) = leaving
                 && let Ok(Ok(())) = timeout(POLL * 40, node.remove_peer(old)).await
@@ -181,43 +217,73 @@ impl Program {
         }
     }
 
-    async fn run_release(&self, node: &Node) {
-        let release = self.host(|it| it.release);
-        loop {
-            match release {
-                _ if self.host(|it| it.is_closed) => {}
-                Release::First => self.use_book::<0, false>(node).await,
-                Release::Broken => self.use_book::<0, true>(node).await,
-                Release::Second => self.use_book::<1, false>(node).await,
+    /// Carries out the orders about the ghost peer. The call is dropped as soon as its order is
+    /// gone.
+    async fn change_ghost(&self, node: &Node) {
+        let order = || self.host(|host| host.ghost_order);
+        let until = async |is_over: &dyn Fn() -> bool| {
+            while !is_over() {
+                sleep(POLL).await;
             }
-            sleep(POLL * 4).await;
+        };
+        loop {
+            until(&|| order().is_some()).await;
+            let adds = order();
+            let is_withdrawn = || order() != adds;
+            let result = tokio::select! {
+                biased;
+                () = until(&is_withdrawn) => continue,
+                result = node.add_peer(GHOST, super::name(GHOST)), if adds == Some(true) => result,
+                result = node.remove_peer(GHOST), if adds == Some(false) => result,
+            };
+            if self.checked(result).is_some() {
+                self.host(|host| host.ghost_order.take_if(|order| Some(*order) == adds));
+            }
+            sleep(POLL).await;
         }
     }
 
-    /// Opens the replica, and uses it until it is to be closed.
-    async fn use_book<const V: u32, const P: bool>(&self, node: &Node) {
+    /// Runs the release's work. Returns why its replica has ended, if the replica says so.
+    async fn run_release(&self, node: &Node) -> Option<Ended> {
+        match self.host(|host| (host.is_undeclared, host.release)) {
+            (true, _) => std::future::pending().await,
+            (_, Release::First) => self.use_book::<0, false>(node).await,
+            (_, Release::Broken) => self.use_book::<0, true>(node).await,
+            (_, Release::Second) => self.use_book::<1, false>(node).await,
+        }
+    }
+
+    /// Declares the replica, and uses it until it ends.
+    async fn use_book<const V: u32, const P: bool>(&self, node: &Node) -> Option<Ended> {
         let mut opening = node.replica("book", Book::<V, P>::default());
         if self.shared.borrow().restores {
             opening = opening.restore(BACKUP);
         }
-        if let Some(book) = self.checked(opening.await) {
-            tokio::select! {
-                biased;
-                () = self.peek(&book) => {}
-                () = self.write(&book) => {}
-                () = self.read(&book) => {}
-                () = self.back_up(&book) => {}
-            }
+        let book = match opening.await {
+            Err(OpenError::Ended(_, ended)) => return Some(ended),
+            opened => self.checked(opened)?,
+        };
+        tokio::select! {
+            biased;
+            ended = self.peek(&book) => Some(ended),
+            () = self.write(&book) => None,
+            () = self.read(&book) => None,
+            () = self.back_up(&book) => None,
         }
     }
 
-    async fn peek<const V: u32, const P: bool>(&self, book: &Replica<Book<V, P>>) {
-        while !self.host(|it| it.is_closed) {
-            if let Ok(Ok(len)) = timeout(POLL, book.peek(|it| it.numbers.len())).await {
-                let before = self.host(|it| std::mem::replace(&mut it.peeked, len));
-                self.shared
-                    .borrow_mut()
-                    .expect(len >= before, "a local read goes back");
+    /// Checks local reads until the replica ends, and returns the reason.
+    async fn peek<const V: u32, const P: bool>(&self, book: &Replica<Book<V, P>>) -> Ended {
+        loop {
+            match timeout(POLL, book.peek(|it| it.numbers.len())).await {
+                Ok(Ok(len)) => {
+                    let before = self.host(|it| std::mem::replace(&mut it.peeked, len));
+                    self.shared
+                        .borrow_mut()
+                        .expect(len >= before, "a local read goes back");
+                }
+                Ok(Err(ApplyError::Ended(ended))) => return ended,
+                _ => {}
             }
             sleep(POLL).await;
         }

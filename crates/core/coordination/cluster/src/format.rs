@@ -2,7 +2,7 @@
 //!
 //! Any change of these types needs a new `FORMAT` in `ringwright-replica`. A test compares them with their recorded layout.
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 /// A peer's role in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Role {
-    /// The peer has been added, and becomes a voter once it runs and has the data of all replicas.
+    /// The peer has been added, and becomes a voter once it runs.
     Learner,
     /// The peer votes, and may own items.
     Voter,
@@ -24,7 +24,7 @@ pub enum Role {
 /// A node that the cluster has agreed on.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Peer {
-    /// The peer's host and port; empty if corosync.conf has its address.
+    /// The peer's host and port; empty until they are known.
     pub address: String,
     /// Whether the peer votes.
     pub role: Role,
@@ -104,10 +104,14 @@ pub enum Command {
     Release(BTreeSet<u64>),
     /// The item with this fencing `token` is to move to node `to`.
     HandOver { token: u64, to: u32 },
-    /// A node becomes a peer, or gets another address.
-    AddPeer(u32, String),
-    /// A node ceases to be a peer.
-    RemovePeer(u32),
+    /// An operator changes the peers.
+    Peers {
+        /// The [number of changes](Registry::peer_changes) that the operator has seen. The command
+        /// is refused after any further change, so a late command can't undo a later decision.
+        seen: u64,
+        /// The change.
+        change: PeerChange,
+    },
     /// An operator says that all other voters are gone permanently.
     Force(BTreeSet<u32>),
     /// Changes the record of the program's replica with this name.
@@ -115,6 +119,17 @@ pub enum Command {
     /// A backup was restored from a cluster whose fencing tokens had reached `above`. Unless this cluster's tokens are already higher, they
     /// continue from `token_min`, and all items get new tokens.
     RaiseTokens { above: u64, token_min: u64 },
+}
+
+/// An operator's change of the peers.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum PeerChange {
+    /// A node becomes a peer, or gets another address.
+    Add(u32, String),
+    /// A node ceases to be a peer.
+    Remove(u32),
+    /// The disks of these nodes are lost, so no replica waits for them any more.
+    GiveUpDisks(BTreeSet<u32>),
 }
 
 /// Why a [`Command`] has changed nothing.
@@ -129,6 +144,8 @@ pub enum Refusal {
     /// The given node and all nodes on its list were started with the same short list of peers, which would no longer be a majority of the
     /// cluster. If these nodes lost their disks, they would found a second cluster beside the first.
     Outgrown(u32),
+    /// The peers have changed since the operator has seen them.
+    Outdated,
 }
 
 /// Who belongs to the cluster, and who owns what. All nodes apply the same [`Command`]s to it, in one order.
@@ -136,6 +153,8 @@ pub enum Refusal {
 pub struct Registry {
     /// The nodes of the cluster, by id.
     pub(crate) peers: VecMap<u32, Peer>,
+    /// See [`Registry::peer_changes`].
+    pub(crate) peer_changes: u64,
     /// The number of changes of the voters so far.
     pub(crate) epoch: u64,
     /// The voters that have reported the end of all their grants from before the present epoch.
@@ -153,28 +172,6 @@ pub struct Registry {
     pub(crate) token: u64,
 }
 
-/// How much a node has of a replica.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Holding {
-    /// The node lacks the data, although the replica may count it as a voter.
-    Nothing,
-    /// The node has caught up, but has no vote.
-    Copy,
-    /// The node has caught up, and votes.
-    Vote,
-}
-
-/// Where a replica keeps its data.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum ReplicaKind {
-    /// Only in memory. It ends with its last process, so it holds up no change of the peers.
-    InMemory,
-    /// On the disks of voters that the program chooses.
-    OwnVoters,
-    /// On the disks of the cluster's voters.
-    ClusterVoters,
-}
-
 /// The record that one of the program's replicas exists.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct CreatedReplica {
@@ -182,11 +179,13 @@ pub struct CreatedReplica {
     pub history: u64,
     /// The replica's first voters, each with the identity of its disk; `None` for a voter that was absent.
     pub voters: Vec<(u32, Option<u64>)>,
-    /// Where it keeps its data.
-    pub kind: ReplicaKind,
-    /// The nodes that have its data, or that it may count as voters. For a replica in memory, the peers that have it open.
-    pub holders: VecMap<u32, Holding>,
-    /// True once a node has reported that it has stored the replica. Only a deletion removes such a record.
+    /// True if the replica has no files, so that it depends on no disk.
+    pub is_in_memory: bool,
+    /// The nodes that a stored replica counts as voters, each with true if its present disk has the
+    /// data and the vote.
+    pub holders: VecMap<u32, bool>,
+    /// True once a node has reported that it has stored the replica. The record then stays for
+    /// good.
     pub is_final: bool,
     /// True if an earlier replica of this name may have served.
     pub is_repeated: bool,
@@ -203,10 +202,10 @@ pub enum ReplicaChange {
         history: u64,
         /// See [`CreatedReplica::voters`].
         voters: Vec<(u32, Option<u64>)>,
-        /// See [`CreatedReplica::kind`].
-        kind: ReplicaKind,
+        /// See [`CreatedReplica::is_in_memory`].
+        is_in_memory: bool,
     },
-    /// A peer reports how much it has of the replica.
+    /// A peer reports whether it has the replica's data.
     Holds {
         /// The replica's history.
         history: u64,
@@ -214,18 +213,16 @@ pub enum ReplicaChange {
         node: u32,
         /// The identity of the peer's disk in the registry.
         disk: u64,
-        /// How much the peer has.
-        holding: Holding,
+        /// True if the peer has caught up, and votes.
+        has_vote: bool,
     },
-    /// The replica's committed voters don't include a peer that is leaving.
+    /// The replica's committed voters don't include a node.
     Release {
         /// The replica's history.
         history: u64,
-        /// The peer.
+        /// The node.
         node: u32,
     },
-    /// A program deletes the replica.
-    Delete,
 }
 
 /// The records of all replicas.
@@ -233,31 +230,10 @@ pub enum ReplicaChange {
 pub struct Replicas {
     /// The replicas by name.
     pub(crate) records: VecMap<String, CreatedReplica>,
-    /// The names and histories of the replicas that were deleted last, oldest first.
-    pub(crate) deleted: VecDeque<(String, u64)>,
-    /// True once the record of a replica in memory was dropped, so that any name may have been used before.
-    pub(crate) has_forgotten: bool,
 }
 
-/// One item for which a process is a candidate.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Shard {
-    /// The item's name within its group.
-    pub key: Vec<u8>,
-    /// The item's share of the work; 0 counts as 1.
-    pub weight: u32,
-    /// The item's anti-affinity group: no node owns two items with the same number.
-    pub apart: Option<u64>,
-}
-
-/// The items that a process is ready to own. If candidates disagree about an item's weight or anti-affinity, the latest candidacy applies.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Candidacy {
-    /// The items.
-    pub shards: Vec<Shard>,
-    /// The largest total weight that the process takes.
-    pub capacity: u64,
-}
+/// The names of the items that a process is ready to own, within their group.
+pub type Candidacy = Vec<Vec<u8>>;
 
 /// The owner of an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -275,10 +251,6 @@ pub struct Owner {
 /// The registry's record of one item.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Item {
-    /// The item's share of the work.
-    pub(crate) weight: u32,
-    /// The item's anti-affinity group, if any.
-    pub(crate) apart: Option<u64>,
     /// The nodes that are candidates for the item.
     pub(crate) nodes: BTreeSet<u32>,
     /// The node that should own the item.
@@ -294,8 +266,6 @@ pub(crate) struct Candidate {
     pub(crate) process: u64,
     /// The process's own number for its candidacy, by which it sees that the registry has the latest one.
     pub(crate) version: u64,
-    /// The largest total weight that the process takes.
-    pub(crate) capacity: u64,
 }
 
 /// A leadership or a set of shards.
@@ -344,8 +314,7 @@ mod tests {
         tracer.trace_simple_type::<Role>().unwrap();
         tracer.trace_simple_type::<Command>().unwrap();
         tracer.trace_simple_type::<Refusal>().unwrap();
-        tracer.trace_simple_type::<Holding>().unwrap();
-        tracer.trace_simple_type::<ReplicaKind>().unwrap();
+        tracer.trace_simple_type::<PeerChange>().unwrap();
         tracer.trace_simple_type::<ReplicaChange>().unwrap();
         tracer.trace_simple_type::<Registry>().unwrap();
         tracer.trace_simple_type::<Datagram>().unwrap();
@@ -360,7 +329,7 @@ mod tests {
             .replace("Named { name: ", "{ ")
             .replace(", value:", "");
         assert!(
-            layout == include_str!("layout-1.txt").trim_end(),
+            layout == include_str!("layout-2.txt").trim_end(),
             "anything but a new name needs a new format:\n{layout}"
         );
     }

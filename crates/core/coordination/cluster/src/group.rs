@@ -3,25 +3,11 @@
 
 use alloc::vec::Vec;
 
-use ringwright_map::VecMap;
-
-use crate::balance::{Bin, Load, balance};
+use crate::balance::balance;
 use crate::format::{Candidacy, Candidate, Group, Item, Owner};
 
 /// The largest number of items in a [`Candidacy`].
 pub const ITEMS_MAX: usize = 1024;
-
-impl Item {
-    fn load(&self) -> Load<'_> {
-        Load {
-            weight: self.weight.max(1).into(),
-            apart: self.apart,
-            nodes: &self.nodes,
-            target: self.target,
-            owner: self.owner.filter(|it| !it.is_recalled).map(|it| it.node),
-        }
-    }
-}
 
 impl Group {
     /// Replaces a node's candidacy, which comes with its version. `None` withdraws it.
@@ -35,21 +21,12 @@ impl Group {
         for item in self.items.values_mut() {
             item.nodes.remove(&node);
         }
-        let Some((version, Candidacy { shards, capacity })) = candidacy else {
+        let Some((version, keys)) = candidacy else {
             return;
         };
-        self.candidates.insert(
-            node,
-            Candidate {
-                process,
-                version,
-                capacity,
-            },
-        );
-        for shard in shards.into_iter().take(ITEMS_MAX) {
-            let item = self.items.entry(shard.key).or_default();
-            (item.weight, item.apart) = (shard.weight, shard.apart);
-            item.nodes.insert(node);
+        self.candidates.insert(node, Candidate { process, version });
+        for key in keys.into_iter().take(ITEMS_MAX) {
+            self.items.entry(key).or_default().nodes.insert(node);
         }
     }
 
@@ -84,31 +61,21 @@ impl Group {
     pub(crate) fn rebalance(&mut self, may_own: impl Fn(u32) -> bool, token: &mut u64) {
         self.items
             .retain(|_, it| !it.nodes.is_empty() || it.owner.is_some());
-        let able = self.candidates.iter().filter(|(node, _)| may_own(**node));
-        let mut bins: VecMap<_, _> = able
-            .map(|(node, it)| (*node, Bin::new(it.capacity)))
-            .collect();
-        let mut loads: Vec<_> = self.items.values().map(Item::load).collect();
-        balance(&mut loads, bins.clone());
-        let targets: Vec<_> = loads.iter().map(|it| it.target).collect();
-        for (item, target) in self.items.values_mut().zip(targets) {
-            item.target = target;
-            // An item counts on its old node until it is released, so that capacities and anti-affinity also hold while items move.
-            if let Some(bin) = item.owner.and_then(|it| bins.get_mut(&it.node)) {
-                bin.add(&item.load());
-            }
+        let able = self
+            .candidates
+            .keys()
+            .copied()
+            .filter(|node| may_own(*node));
+        let mut items: Vec<_> = self.items.values_mut().collect();
+        balance(&mut items, able);
+        for item in items {
+            let target = item
+                .target
+                .map(|node| (node, self.candidates[&node].process));
             if let Some(owner) = &mut item.owner {
-                owner.is_recalled |=
-                    target.map(|it| self.candidates[&it].process) != Some(owner.process);
-            }
-        }
-        for item in self.items.values_mut().filter(|it| it.owner.is_none()) {
-            if let Some(node) = item.target
-                && let Some(bin) = bins.get_mut(&node).filter(|it| it.can_take(&item.load()))
-            {
-                bin.add(&item.load());
+                owner.is_recalled |= target != Some((owner.node, owner.process));
+            } else if let Some((node, process)) = target {
                 *token += 1;
-                let process = self.candidates[&node].process;
                 item.owner = Some(Owner {
                     node,
                     token: *token,

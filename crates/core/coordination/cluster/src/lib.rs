@@ -38,8 +38,8 @@ mod registry;
 mod replicas;
 
 pub use format::{
-    Candidacy, Command, CreatedReplica, Datagram, Holding, Owner, Peer, Profile, Refusal, Registry,
-    ReplicaChange, ReplicaKind, Replicas, Role, Shard,
+    Candidacy, Command, CreatedReplica, Datagram, Owner, Peer, PeerChange, Profile, Refusal,
+    Registry, ReplicaChange, Replicas, Role,
 };
 pub use group::ITEMS_MAX;
 pub use lease::LEASE_MIN;

@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use ringwright_map::VecMap;
 
 use crate::format::{
-    Command, Group, Holding, Owner, Peer, Process, Profile, Refusal, Registry, ReplicaChange,
+    Command, Group, Owner, Peer, PeerChange, Process, Profile, Refusal, Registry, ReplicaChange,
     Replicas, Role,
 };
 
@@ -63,31 +63,9 @@ impl Registry {
         staying.map(|(node, _)| *node).collect()
     }
 
-    /// Returns the voters that also have the data and a vote in every stored replica with the cluster's voters.
-    pub fn voters_with_data(&self) -> BTreeSet<u32> {
-        let mut voters = self.voters();
-        voters.retain(|node| {
-            self.replicas
-                .lacked_by(*node, Holding::Vote)
-                .next()
-                .is_none()
-        });
-        voters
-    }
-
-    /// Returns the replicas for which a peer waits. For a leaving peer, these are the replicas that still need it, or that a staying voter
-    /// lacks. For any other peer, they are the replicas in which it has no vote yet.
-    pub fn awaited_replicas(&self, node: u32) -> BTreeSet<&str> {
-        let lacked_by = |node| self.replicas.lacked_by(node, Holding::Vote);
-        if self
-            .peers
-            .get(&node)
-            .is_some_and(|it| it.role == Role::Leaving)
-        {
-            let lacked = self.staying_voters().into_iter().flat_map(lacked_by);
-            return lacked.chain(self.replicas.needing(node)).collect();
-        }
-        lacked_by(node).collect()
+    /// Returns how often an operator has changed the peers, or a peer's disk was replaced.
+    pub fn peer_changes(&self) -> u64 {
+        self.peer_changes
     }
 
     /// Returns true if a change of a replica's record is still valid for its node. Other changes are ignored.
@@ -97,11 +75,7 @@ impl Registry {
                 .peers
                 .get(&node)
                 .is_some_and(|it| it.disk == Some(disk) && it.role != Role::Leaving),
-            ReplicaChange::Release { node, .. } => self
-                .peers
-                .get(&node)
-                .is_some_and(|it| it.role == Role::Leaving),
-            ReplicaChange::Create { .. } | ReplicaChange::Delete => true,
+            ReplicaChange::Create { .. } | ReplicaChange::Release { .. } => true,
         }
     }
 
@@ -227,8 +201,7 @@ impl Registry {
                     return Err(Refusal::NoCandidate(to));
                 }
             }
-            Command::AddPeer(node, address) => self.add_peer(node, address)?,
-            Command::RemovePeer(node) => self.remove_peer(node)?,
+            Command::Peers { seen, change } => self.change_peers(seen, change)?,
             Command::Force(voters) => self.force(&voters),
             Command::Replica(name, change) if self.accepts(&change) => {
                 self.replicas.apply(name, change);
@@ -261,7 +234,8 @@ impl Registry {
             peer.listed.retain(|_| profile.founds_by_itself);
             let earlier = peer.disk.replace(profile.disk);
             if earlier.is_some_and(|it| it != profile.disk) {
-                self.replicas.on_new_disk(new.node);
+                self.replicas.give_up_disks(|node| node == new.node);
+                self.peer_changes += 1;
             }
             // No lease rests on a learner, or on a voter whose disk wasn't known.
             if peer.role != Role::Learner && earlier.is_some_and(|it| it != profile.disk) {
@@ -294,6 +268,23 @@ impl Registry {
             disk: running.map(|(.., profile)| profile.disk),
             ..Peer::new(address, Role::Learner)
         }
+    }
+
+    fn change_peers(&mut self, seen: u64, change: PeerChange) -> Result<(), Refusal> {
+        if seen != self.peer_changes {
+            return Err(Refusal::Outdated);
+        }
+        match change {
+            PeerChange::Add(node, address) => self.add_peer(node, address)?,
+            PeerChange::Remove(node) => self.remove_peer(node)?,
+            PeerChange::GiveUpDisks(nodes) => {
+                self.replicas.give_up_disks(|node| nodes.contains(&node));
+            }
+        }
+        // A call that finds nothing to do counts too: its operator may want to void an earlier
+        // call.
+        self.peer_changes += 1;
+        Ok(())
     }
 
     fn add_peer(&mut self, node: u32, address: String) -> Result<(), Refusal> {
@@ -342,16 +333,10 @@ impl Registry {
         let stays = |(other, peer): (&u32, &Peer)| *other != node && peer.role == Role::Voter;
         let is_spare = self.has_majority_without(node) && self.peers.iter().any(stays);
         match self.peers.get_mut(&node) {
-            Some(peer) if peer.role == Role::Learner => {
-                self.peers.remove(&node);
-                self.replicas.retain_nodes(|it| it != node);
-            }
+            Some(peer) if peer.role == Role::Learner => drop(self.peers.remove(&node)),
             Some(_) if !is_spare => return Err(Refusal::Needed(node)),
-            Some(peer) if peer.role == Role::Voter => {
-                peer.role = Role::Leaving;
-                self.replicas.on_leaving(node);
-            }
-            Some(_) | None => {}
+            Some(peer) => peer.role = Role::Leaving,
+            None => {}
         }
         Ok(())
     }
@@ -365,7 +350,8 @@ impl Registry {
             (*node, peer)
         };
         self.peers = voters.iter().map(peer).collect();
-        self.replicas.retain_nodes(|node| voters.contains(&node));
+        self.replicas.give_up_disks(|node| !voters.contains(&node));
+        self.peer_changes += 1;
         self.replaced.clear();
         self.begin_epoch();
     }
@@ -441,24 +427,25 @@ impl Registry {
         });
     }
 
-    /// Makes one change of the voters: promotes a learner that runs and has all data, or else removes a leaving voter.
+    /// Makes one change of the voters: promotes a learner that runs, or else removes a leaving
+    /// voter.
     fn change_voter(&mut self) {
         let has_role = |node: &u32, role| self.peers.get(node).is_some_and(|it| it.role == role);
-        let learner = self.running().map(|(_, node, _)| node).find(|it| {
-            has_role(it, Role::Learner)
-                && self.replicas.lacked_by(*it, Holding::Copy).next().is_none()
-        });
+        let learner = self
+            .running()
+            .map(|(_, node, _)| node)
+            .find(|node| has_role(node, Role::Learner));
         let leaving = self.peers.keys().copied().find(|it| {
             has_role(it, Role::Leaving)
                 && self.has_majority_without(*it)
-                && self.awaited_replicas(*it).is_empty()
+                && self.replicas.needing(*it, |_| true).next().is_none()
         });
         if let Some(peer) = learner.and_then(|node| self.peers.get_mut(&node)) {
             assert!(peer.disk.is_some(), "a learner that runs has a disk");
             peer.role = Role::Voter;
         } else if let Some(node) = leaving {
             self.peers.remove(&node);
-            self.replicas.retain_nodes(|it| it != node);
+            self.replicas.give_up_disks(|other| other == node);
         } else {
             return;
         }
@@ -491,11 +478,22 @@ mod tests {
     }
 
     #[test]
+    fn a_late_command_does_not_undo_a_later_decision() {
+        let mut registry = Registry::new((1..=3).map(|node| (node, String::new())));
+        let command = |seen, change| Command::Peers { seen, change };
+        let late = command(0, PeerChange::Add(4, String::new()));
+        registry.apply(command(0, PeerChange::Remove(4))).unwrap();
+        assert_eq!(registry.apply(late), Err(Refusal::Outdated));
+        assert!(!registry.peers().contains_key(&4));
+    }
+
+    #[test]
     fn founders_with_an_old_list_stay_a_majority() {
         for founders in 1..=3 {
             let mut registry = Registry::new((1..=founders).map(|node| (node, String::new())));
             let add = |registry: &mut Registry, node| {
-                registry.apply(Command::AddPeer(node, String::new()))
+                let (seen, change) = (registry.peer_changes, PeerChange::Add(node, String::new()));
+                registry.apply(Command::Peers { seen, change })
             };
             for node in founders + 1..2 * founders {
                 assert_eq!(add(&mut registry, node), Ok(()));

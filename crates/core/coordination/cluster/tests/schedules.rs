@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Candidacy, Command, Datagram, Member, Output, Profile, Registry, Shard};
+use ringwright_cluster::{Command, Datagram, Member, Output, PeerChange, Profile, Registry};
 
 const NODES: u32 = 6;
 const SHARDS: u8 = 4;
@@ -85,21 +85,8 @@ impl World {
         };
         let mut member = Member::new(self.now * rate / 100, node, nonce, profile);
         for (group, count) in [("leader", 1), ("shards", SHARDS)] {
-            let shards = (0..count)
-                .map(|it| Shard {
-                    key: vec![it],
-                    weight: 1,
-                    apart: None,
-                })
-                .collect();
-            member.set_candidacy(
-                group.into(),
-                Candidacy {
-                    shards,
-                    capacity: 99,
-                },
-                STEP * 8,
-            );
+            let keys = (0..count).map(|key| vec![key]).collect();
+            member.set_candidacy(group.into(), keys, STEP * 8);
         }
         let host = ModelNode {
             member,
@@ -121,6 +108,11 @@ impl World {
         self.committed += 1;
     }
 
+    fn change_peers(&mut self, change: PeerChange) {
+        let seen = self.registry.peer_changes();
+        self.commit(Command::Peers { seen, change });
+    }
+
     fn fault(&mut self) {
         let node = 1 + self.random.below(NODES);
         let host = self.hosts.get_mut(&node).unwrap();
@@ -131,8 +123,8 @@ impl World {
             4 | 5 => (host.side, host.is_send_only, host.applied) = (0, false, 0),
             6 | 12 => (host.side, host.is_send_only) = (0, true),
             13 => host.member.on_registry_outdated(),
-            7 | 8 => self.commit(Command::AddPeer(node, String::new())),
-            9 | 10 => self.commit(Command::RemovePeer(node)),
+            7 | 8 => self.change_peers(PeerChange::Add(node, String::new())),
+            9 | 10 => self.change_peers(PeerChange::Remove(node)),
             11 => {
                 if let Some(owner) = self.registry.owner("leader", &[0]) {
                     self.commit(Command::HandOver {

@@ -66,7 +66,7 @@ impl Config {
     /// Creates the settings of node `me`. `seed` is a random number, unique to this process.
     ///
     /// `voters` are the nodes of which a majority must store a command at the first start, the same on all members. After that, the
-    /// log decides: see [`Replica::change_voter`](crate::Replica::change_voter).
+    /// log decides: see [`Replica::follow_voters`](crate::Replica::follow_voters).
     pub fn new(me: u32, voters: impl IntoIterator<Item = u32>, seed: u64) -> Self {
         Self {
             me,

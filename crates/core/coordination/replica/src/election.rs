@@ -16,7 +16,7 @@ use ringwright_map::VecMap;
 use crate::Config;
 use crate::format::message::Consent;
 use crate::format::message::{Hello, Proposal};
-use crate::format::stored::{DiskId, History, Log, LogCondition, Term, Voters};
+use crate::format::stored::{DiskId, History, LogCondition, Term, Voters};
 
 /// The reason why a replica is unavailable: why no term can begin with the present members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -53,12 +53,12 @@ impl fmt::Display for UnavailabilityReason {
             Self::FirstStart => f.write_str("the first start needs all voters; if this node replaces another, stop the old node"),
             Self::NotFounded => f.write_str("this node knows of no cluster: if it is the first start, call `Node::found` once"),
             Self::NotCreated => f.write_str("the cluster hasn't agreed to create this replica yet"),
-            Self::TooMany => f.write_str("the cluster has 4096 replicas already: call `Node::delete_replica` for one that has ended"),
+            Self::TooMany => f.write_str("the cluster has had 4096 replicas, and can record no more"),
             Self::NoBackup(node) => write!(f, "node {node} can't restore its backup: the file is missing, or the store isn't empty"),
             Self::Disagrees(node) => write!(f, "node {node} was started with other voters"),
             Self::Unrelated(node) => write!(f, "node {node} and this node have logs of different clusters"),
-            Self::NoLogs => f.write_str("no voter has this replica's files: bring them back, or call `Node::delete_replica` to begin anew"),
-            Self::TooDamaged => f.write_str("too many logs may have lost commands: bring their disks back, or force the replica to go on"),
+            Self::NoLogs => f.write_str("no voter has this replica's files: bring them back, or restore a backup and run `recover`"),
+            Self::TooDamaged => f.write_str("too many logs are new, copied or damaged: bring the original disks back, or run `recover`"),
         }
     }
 }
@@ -75,9 +75,7 @@ fn is_quorum(all: &Voters, voters: usize, witnesses: usize) -> bool {
 pub(crate) enum Mandate {
     /// A majority of the voters' disks promises to follow it.
     Majority,
-    /// A majority of the three voters before the last change promises to follow it. The term goes back to those three voters.
-    EarlierMajority,
-    /// All voters promise to follow the term, with the disks that they have now. These disks have everything that was committed.
+    /// All voters promise to follow the first term, with the disks that they have now.
     All,
     /// All voters promise, but committed entries may be missing. So the term supersedes all logs that don't have it.
     Forced,
@@ -99,8 +97,6 @@ pub(crate) struct Election<'a> {
     forced: Option<&'a BTreeSet<u32>>,
     /// This member's settings.
     config: &'a Config,
-    /// This member's log.
-    log: &'a Log,
 }
 
 impl<'a> Election<'a> {
@@ -110,7 +106,7 @@ impl<'a> Election<'a> {
         (all, heard): (&'a VecMap<u32, Hello>, &BTreeSet<u32>),
         id: Option<u64>,
         forced: Option<&'a BTreeSet<u32>>,
-        (config, log): (&'a Config, &'a Log),
+        config: &'a Config,
     ) -> Option<Self> {
         let heard = || all.iter().filter(|(node, _)| heard.contains(node));
         let ids = heard().filter_map(|(_, it)| it.id());
@@ -144,7 +140,6 @@ impl<'a> Election<'a> {
             unrelated: unrelated.map(|(node, _)| *node),
             forced,
             config,
-            log,
         })
     }
 
@@ -167,7 +162,7 @@ impl<'a> Election<'a> {
 
     /// Returns true if a present member has a log, or a restored state.
     pub(crate) fn has_data(&self) -> bool {
-        self.has_history || self.best.commands.is_some_and(|it| it > 0)
+        self.has_history || self.best.commands.is_some()
     }
 
     /// Returns the hellos of those of these nodes that are present, whichever disks they have.
@@ -191,14 +186,6 @@ impl<'a> Election<'a> {
         let holders = voters.count(|node, disk| self.hello_of(node, disk).is_some());
         let witnesses = voters.count(|node, disk| self.is_witness(node, disk));
         is_quorum(voters, holders, witnesses)
-    }
-
-    /// Returns the three earlier voters, if the last change in the most complete log has removed one of them. Only the proposer knows
-    /// these voters, because they aren't in its hello.
-    fn voters_before_removal(&self) -> Option<&Voters> {
-        let is_own_pair = self.proposer == self.config.me && self.best.voters.len() == 2;
-        let earlier = is_own_pair.then(|| self.log.voters_before_last_change())?;
-        earlier.filter(|it| it.len() == 3)
     }
 
     /// Returns the voters that the election is waiting for: the absent voters, or if all are present, the voters that have lost their logs.
@@ -239,26 +226,11 @@ impl<'a> Election<'a> {
                 UnavailabilityReason::Unrelated,
             ));
         }
-        // Each of two voters has everything that was committed, provided that the change to these two voters was committed itself.
-        let witnesses = voters.count(|node, disk| self.is_witness(node, disk));
-        if nodes.len() == 2 && witnesses > 0 && self.best.are_nodes_committed {
-            return Ok(Mandate::All);
-        }
-        // A disk was lost before the other voter learnt that the change from three voters to two is committed. If the change wasn't, the
-        // lost disk may have committed more together with the removed voter. So the removed voter has to take part. Two of the three
-        // earlier voters always include one of the two later voters, so they have all that was committed under either set.
-        if self
-            .voters_before_removal()
-            .is_some_and(|it| self.has_quorum_of(it))
-        {
-            return Ok(Mandate::EarlierMajority);
-        }
-        // If all disks are copies or empty, an operator has moved or restored the whole cluster on purpose.
-        let is_moved = self.present_hellos(&nodes).all(|(_, hello)| {
-            hello.condition == LogCondition::Copied
-                || hello.condition == LogCondition::Blank && hello.id().is_none()
-        });
-        (is_moved || self.config.is_volatile)
+        // The most complete log may be an old copy, or belong to a machine that was removed long
+        // ago. Only an operator can know that no better log exists. A log in memory can't come
+        // back, so there is nothing to wait for.
+        self.config
+            .is_volatile
             .then_some(Mandate::Forced)
             .ok_or(UnavailabilityReason::TooDamaged)
     }
@@ -328,28 +300,25 @@ impl<'a> Election<'a> {
                 .creation
                 .as_ref()
                 .is_some_and(|it| it.is_repeated || it.is_final);
-        let history = match self.best.id() {
-            None => History {
-                id: self
-                    .config
-                    .creation
-                    .as_ref()
-                    .map_or(term.nonce, |it| it.history),
-                forced: Term::default(),
-                epoch_began: began.filter(|_| has_past),
-            },
-            Some(id) if mandate == Mandate::Forced => History {
-                id,
+        let first = History {
+            id: self
+                .config
+                .creation
+                .as_ref()
+                .map_or(term.nonce, |it| it.history),
+            forced: Term::default(),
+            epoch_began: began.filter(|_| has_past),
+        };
+        let history = match (self.best.id(), mandate) {
+            (id, Mandate::Forced) => History {
+                id: id.unwrap_or(first.id),
                 forced: term,
                 epoch_began: began,
             },
-            Some(_) => self.best.history,
+            (None, _) => first,
+            (Some(_), _) => self.best.history,
         };
-        let mut voters = match mandate {
-            Mandate::EarlierMajority => self.voters_before_removal().expect("the mandate has them"),
-            _ => self.voters(),
-        }
-        .clone();
+        let mut voters = self.voters().clone();
         let needs_all = matches!(mandate, Mandate::All | Mandate::Forced);
         if needs_all {
             let nodes = self.nodes();

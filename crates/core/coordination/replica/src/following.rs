@@ -13,6 +13,7 @@ use crate::probes::Probes;
 /// A term that this member follows. The sequencer follows its own term.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Following {
     /// The term.
     pub(crate) term: Term,
@@ -41,6 +42,10 @@ pub(crate) struct Following {
     /// Each follower's disk, and the index up to which it has stored the log; 0 until it has caught up. Only the sequencer has the latest
     /// figures.
     pub(crate) stored: VecMap<u32, (DiskId, u64)>,
+    /// The followers that have told the sequencer that they are ready.
+    pub(crate) ready: BTreeSet<u32>,
+    /// What this member has last told the sequencer about its own readiness.
+    pub(crate) reported_ready: bool,
     /// The highest index that a majority has stored. The majority is of the voters at that time, which may have changed since.
     pub(crate) majority_index: u64,
     /// The commit index: entries up to here are committed.

@@ -79,7 +79,7 @@ impl Log {
             }
             Change::Committed(index) => self.committed = index,
             Change::All(log) => *self = *log,
-            Change::Doubt(is_in_doubt) => self.is_in_doubt = is_in_doubt,
+            Change::Doubt(doubt) => self.doubt = doubt,
         }
     }
 
@@ -237,15 +237,6 @@ impl Log {
     pub(crate) fn voters(&self) -> Option<&Voters> {
         self.voters_at(self.last().index)
             .filter(|_| !self.is_empty())
-    }
-
-    /// Returns the voters before the last change. Returns `None` if the snapshot covers that change, or if a term has begun with other
-    /// voters since.
-    pub(crate) fn voters_before_last_change(&self) -> Option<&Voters> {
-        let is_change = |it: &Entry| matches!(it.kind, EntryKind::Voters(_));
-        let place = self.entries.iter().rposition(is_change)?;
-        self.voters_at(self.snapshot_index() + place as u64)
-            .filter(|_| self.entries[place].voters() == self.voters())
     }
 
     pub(crate) fn voters_at(&self, index: u64) -> Option<&Voters> {

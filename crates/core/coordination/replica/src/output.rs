@@ -157,12 +157,10 @@ impl fmt::Display for CommandExcerpt {
 pub enum Stop {
     /// Another disk was started with this node's id, and the voters have agreed to retire this disk.
     Retired,
-    /// The other nodes went on without this disk: an operator has forced them to, or has moved them all to new disks.
+    /// The other nodes went on without this disk: an operator has recovered the cluster.
     ShutOut,
     /// This version of the state is in force, and the program only knows earlier versions.
     Outdated(u32),
-    /// A program has deleted the replica with this history.
-    Deleted(u64),
 }
 
 impl fmt::Display for Stop {
@@ -172,7 +170,6 @@ impl fmt::Display for Stop {
                 "its disk is retired, because another disk has replaced it under the same node id"
             }
             Self::Outdated(version) => return write!(f, "its state has version {version}, which this release of the program doesn't know"),
-            Self::Deleted(_) => "it was deleted",
             Self::ShutOut => "an operator has forced other nodes to go on without it",
         })
     }

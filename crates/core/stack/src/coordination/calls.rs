@@ -13,20 +13,6 @@ use super::io::{Outcome, Report};
 /// A longer timeout is as good as none, and might overflow a clock.
 pub(super) const TIMEOUT_MAX: Duration = Duration::from_hours(1 << 20);
 
-/// A call that changes a voter.
-#[derive(Clone, Debug, Hash)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct VoterChange {
-    /// The number of the call.
-    pub(super) call: u64,
-    /// When the call fails.
-    pub(super) deadline: Duration,
-    /// The voter.
-    pub(super) node: u32,
-    /// True to add the voter, false to remove it.
-    pub(super) votes: bool,
-}
-
 /// An operator's call that forces a replica to continue with fewer voters, although no majority is left.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -59,8 +45,6 @@ pub(super) struct Calls {
     pub(super) started_read: u64,
     /// The numbers of the stale reads, with their deadlines.
     pub(super) peeks: VecDeque<(u64, Duration)>,
-    /// The changes of voters.
-    pub(super) changes: Vec<VoterChange>,
     /// The calls that force the replica to go on.
     pub(super) forces: Vec<ForceCall>,
     /// The calls that skip a command: each with its number, its deadline and the command's index.
@@ -86,19 +70,17 @@ impl Calls {
             self.commands.front().map(|it| it.1),
             self.reads.front().map(|it| it.1),
             self.peeks.front().map(|it| it.1),
-            self.changes.first().map(|it| it.deadline),
             self.skips.first().map(|it| it.1),
             self.forces.first().map(|it| it.deadline),
         ];
         times.into_iter().flatten().min()
     }
 
-    /// Ends the calls whose time is over. `keeps_changes` is true if the cluster still wants the changes of voters.
+    /// Ends the calls whose time is over.
     pub(super) fn expire(
         &mut self,
         now: Duration,
         replica: &mut Replica,
-        keeps_changes: bool,
         mut report: impl FnMut(Report),
     ) {
         while let Some((numbers, _)) = self.commands.pop_front_if(|it| it.1 <= now) {
@@ -118,20 +100,17 @@ impl Calls {
         }
         let first_read = self.reads.front().map_or(u64::MAX, |it| it.0);
         replica.retain_reads(|call| call >= first_read);
-        for change in self.changes.extract_if(.., |it| it.deadline <= now) {
-            if !keeps_changes {
-                replica.cancel_change(change.node);
-            }
-            let awaited = change.votes.then_some(change.node);
-            report(Report::Call(change.call, Outcome::Unknown(awaited)));
-        }
+        // The operator may go on in another way now, so these requests must not take effect later.
         for (call, ..) in self.skips.extract_if(.., |it| it.1 <= now) {
-            // The operator may go on in another way now, so the request must not take effect much later.
             replica.cancel_skip();
-            report(Report::Call(call, Outcome::Unknown(None)));
+            report(Report::Call(call, Outcome::Unknown));
         }
         for force in self.forces.extract_if(.., |it| it.deadline <= now) {
-            report(Report::Call(force.call, Outcome::Unknown(None)));
+            replica.cancel_force();
+            if let Some(number) = force.command {
+                replica.withdraw(number);
+            }
+            report(Report::Call(force.call, Outcome::Unknown));
         }
     }
 }

@@ -9,9 +9,7 @@ use alloc::vec::Vec;
 use core::mem::{replace, take};
 use core::time::Duration;
 
-use ringwright_cluster::{
-    self as cluster, Command, Holding, Member, Registry, ReplicaChange, ReplicaKind,
-};
+use ringwright_cluster::{self as cluster, Command, Member, Registry, ReplicaChange};
 use ringwright_map::VecMap;
 use ringwright_replica::{Consent, Creation, Failure, Fence, State, Voters};
 
@@ -114,7 +112,7 @@ pub(super) struct ClusterProcess {
     viewed_index: u64,
     /// What the caller was last told.
     pub(super) view: View,
-    /// The voters for the program's replicas that follow the cluster: the first voters, until the registry is current.
+    /// The voters for the program's replicas: the first voters, until the registry is current.
     voters: BTreeSet<u32>,
     /// The fencing tokens of the items that the program owns.
     pub(super) fences: Fences,
@@ -130,6 +128,8 @@ pub(super) struct ClusterProcess {
     zero_since_1970: Duration,
     /// Whether an empty node takes part in founding the cluster.
     founding: Founding,
+    /// The voters at the time of the last [`ClusterInput::GiveUpEarlierDisk`].
+    given_up_among: Option<Voters>,
     /// When the program's next heartbeat is overdue.
     hang_deadline: Duration,
     /// Once the node is leaving: until when it waits for the others to take note.
@@ -171,6 +171,7 @@ impl ClusterProcess {
             creation_at: None,
             zero_since_1970: start.since_1970.saturating_sub(now),
             founding,
+            given_up_among: None,
             hang_deadline: hang_deadline(now, start.hang_timeout),
             leaves_at: None,
             due: None,
@@ -197,6 +198,9 @@ impl ClusterProcess {
                 self.set_hung(false, outbox);
             }
             ClusterInput::Drain(is_drained) => self.view.is_drained = is_drained,
+            ClusterInput::GiveUpEarlierDisk => {
+                self.given_up_among = Some(self.view.identity.voters.clone());
+            }
             ClusterInput::Found(is_requested) => self.founding.is_requested = is_requested,
             ClusterInput::Called => self.founding.listens_until = Some(now + CALL_TIME),
         }
@@ -309,59 +313,48 @@ impl ClusterProcess {
         true
     }
 
-    /// Returns the voters that the replicas should have.
-    pub(super) fn voters(&self) -> &BTreeSet<u32> {
-        &self.voters
+    /// Records that the program has declared a replica.
+    pub(super) fn declare(&mut self, name: String, outbox: &mut Outbox) {
+        Arc::make_mut(&mut self.view.declared).insert(name);
+        outbox
+            .outputs
+            .push_back(Output::View(Box::new(self.view.clone())));
     }
 
     /// Tells a replica what the registry says about it: its voters, and the record of its creation.
     pub(super) fn inform_replica(&self, now: Duration, instance: &mut ReplicaInstance) {
         let replica = &mut instance.replica;
-        if instance.follows_cluster {
-            // A leaving voter stays in the registry's own replica until the program's replicas have let it go.
-            let is_registry = instance.id == ReplicaId::REGISTRY;
-            let voters = if is_registry {
-                &(&self.voters | &self.view.registry.voters())
-            } else {
-                &self.voters
-            };
-            replica.set_first_voters(now, voters);
-            // A node whose registry is outdated requests no voters, since it might undo a change that it has missed.
-            replica.follow_voters(now, self.view.is_current.then_some(voters));
-            for change in &instance.calls.changes {
-                replica.change_voter(now, change.node, change.votes);
-            }
+        // A leaving voter stays in the registry's own replica until the program's replicas can do
+        // without it.
+        let voters = if instance.id == ReplicaId::REGISTRY {
+            &(&self.voters | &self.view.registry.voters())
+        } else {
+            &self.voters
+        };
+        replica.set_first_voters(now, voters);
+        // A node whose registry is outdated requests no voters, since it might undo a change that
+        // it has missed.
+        replica.follow_voters(now, self.view.is_current.then_some(voters));
+        if instance.id != ReplicaId::REGISTRY {
+            // A directory is retired as a whole or not at all, so the registry's decision comes
+            // first.
+            let own = &self.view.identity;
+            let has_vote = own
+                .disk
+                .is_some_and(|disk| own.voters.has_vote(self.me, disk));
+            let among = has_vote.then(|| replica.committed_voters().clone());
+            replica.permit_retirement(now, among.unwrap_or_default());
         }
         let record = self.view.registry.replicas().get(&instance.name);
-        // Until the replica has learnt of its deletion, it has to keep the history that the deletion names.
-        if record.is_some()
-            || replica
-                .recorded_history()
-                .is_some_and(|it| !self.view.registry.replicas().is_deleted(it))
-        {
-            replica.set_creation(
-                now,
-                record.map(|it| Creation {
-                    history: it.history,
-                    is_final: it.is_final,
-                    is_repeated: it.is_repeated,
-                    voters: Voters::first(it.voters.iter().copied()),
-                }),
-            );
-        }
-    }
-
-    /// Returns a replica's history, if a program has deleted that replica.
-    pub(super) fn deleted_history(&self, instance: &ReplicaInstance) -> Option<u64> {
-        let history = instance
-            .replica
-            .history()
-            .or(instance.replica.recorded_history())?;
-        let replicas = self.view.registry.replicas();
-        let is_recorded = replicas
-            .get(&instance.name)
-            .is_some_and(|it| it.history == history);
-        (!is_recorded && replicas.is_deleted(history)).then_some(history)
+        replica.set_creation(
+            now,
+            record.map(|record| Creation {
+                history: record.history,
+                is_final: record.is_final,
+                is_repeated: record.is_repeated,
+                voters: Voters::first(record.voters.iter().copied()),
+            }),
+        );
     }
 
     /// Queues the change that the record of one of the program's replicas needs. Returns true if the cluster has something new to do.
@@ -396,76 +389,45 @@ impl ClusterProcess {
             self.creation_at = Some(self.creation_at.map_or(at, |other| other.min(at)));
             return None;
         }
-        let kind = match (instance.replica.is_volatile(), instance.follows_cluster) {
-            (true, _) => ReplicaKind::InMemory,
-            (false, true) => ReplicaKind::ClusterVoters,
-            (false, false) => ReplicaKind::OwnVoters,
-        };
         let voters = voters.iter().map(|(node, it)| (node, it.disk)).collect();
         Some(ReplicaChange::Create {
             replaces,
             history,
             voters,
-            kind,
+            is_in_memory: instance.replica.is_volatile(),
         })
     }
 
-    /// Returns what this node knows better than a replica's record: how much this node has, or that a leaving node has no vote any more.
+    /// Returns what this node knows better than a stored replica's record: whether this node has
+    /// the data and a vote, or that another node is no voter any more.
     fn holders_change(&self, instance: &ReplicaInstance) -> Option<ReplicaChange> {
         let (registry, replica) = (&self.view.registry, &instance.replica);
-        let record = registry.replicas().get(&instance.name)?;
+        let record = registry.replicas().get(&instance.name);
+        let record = record.filter(|record| !record.is_in_memory)?;
         let history = record.history;
-        if record.kind == ReplicaKind::InMemory {
-            return self
-                .own_holding(history, Holding::Copy)
-                .filter(|_| !record.holders.contains_key(&self.me));
-        }
-        let is_foreign = replica.history().is_some_and(|it| it != history);
-        let holding = match replica.has_stored_all() {
-            _ if is_foreign || replica.lacks_data() => Holding::Nothing,
-            true if replica.has_vote() => Holding::Vote,
-            true => Holding::Copy,
+        let is_foreign = replica.history().is_some_and(|own| own != history);
+        let has_vote = match replica.has_stored_all() {
+            _ if is_foreign || replica.lacks_data() => false,
+            true => replica.has_vote(),
             // A sound log that is between two terms has lost nothing.
             false => return None,
         };
         // One report is enough for what concerns the whole replica.
-        let speaks_for_all = replica.is_sequencer() && holding > Holding::Nothing;
-        let recorded = record.holders.get(&self.me).unwrap_or(&Holding::Nothing);
-        let is_news = *recorded != holding || speaks_for_all && !record.is_final;
-        let own = self.own_holding(history, holding).filter(|_| is_news);
-        let spare = record
-            .holders
-            .keys()
-            .filter(|node| speaks_for_all && replica.voters().get(**node).is_none());
-        let releases = spare.map(|&node| ReplicaChange::Release { history, node });
-        own.into_iter()
-            .chain(releases)
-            .find(|it| registry.accepts(it))
-    }
-
-    /// Returns the report of how much this node has of a replica, if the registry would accept it.
-    fn own_holding(&self, history: u64, holding: Holding) -> Option<ReplicaChange> {
-        Some(ReplicaChange::Holds {
+        let speaks_for_all = replica.is_sequencer() && has_vote;
+        let is_recorded = record.holders.get(&self.me) == Some(&true);
+        let is_news = is_recorded != has_vote || speaks_for_all && !record.is_final;
+        let own = ReplicaChange::Holds {
             history,
             node: self.me,
             disk: self.view.identity.disk?,
-            holding,
-        })
-        .filter(|it| self.view.registry.accepts(it))
-    }
-
-    /// Queues the reports for the replicas in memory that this node no longer has open, so that their records can be dropped.
-    pub(super) fn report_closed(&mut self, is_open: impl Fn(&str) -> bool) {
-        self.record_changes.retain(|name, _| is_open(name));
-        for (name, record) in self.view.registry.replicas().iter() {
-            if record.kind == ReplicaKind::InMemory
-                && record.holders.contains_key(&self.me)
-                && !is_open(name)
-                && let Some(change) = self.own_holding(record.history, Holding::Nothing)
-            {
-                self.record_changes.insert(name.into(), change);
-            }
+            has_vote,
+        };
+        if is_news && registry.accepts(&own) {
+            return Some(own);
         }
+        let mut holders = record.holders.keys().copied();
+        let node = holders.find(|node| speaks_for_all && replica.voters().get(*node).is_none())?;
+        Some(ReplicaChange::Release { history, node })
     }
 
     /// Returns true if other nodes are known to have a replica's state.
@@ -475,9 +437,7 @@ impl ClusterProcess {
             .replicas()
             .get(&instance.name)
             .is_some_and(|it| {
-                it.is_final
-                    || it.kind == ReplicaKind::InMemory
-                        && !instance.replica.members_past(1).is_empty()
+                it.is_final || it.is_in_memory && !instance.replica.members_past(1).is_empty()
             })
     }
 
@@ -492,8 +452,13 @@ impl ClusterProcess {
         // The program must lose its items before any command tells the other nodes that they are free.
         self.take_outputs(outbox);
         let before = registry.replica.last_command();
-        let has_new_consent = registry.replica.set_consent(now, self.founding.consent());
-        let has_new_doubts = registry.replica.set_overdue(self.member.overdue(now));
+        let replica = &mut registry.replica;
+        let news = [
+            replica.set_consent(now, self.founding.consent()),
+            replica.set_overdue(self.member.overdue(now)),
+            replica.permit_retirement(now, self.retirement_permit()),
+            replica.set_out_of_service(now, self.view.is_drained || self.view.is_hung),
+        ];
         if self.view.is_current {
             let voters = registry.replica.voters().nodes();
             tell_forced_voters(registry, |force| force.voters == voters);
@@ -513,7 +478,18 @@ impl ClusterProcess {
             self.leaves_at,
         ];
         self.due = times.into_iter().flatten().min();
-        has_new_consent || has_new_doubts || registry.replica.last_command() > before
+        news.contains(&true) || registry.replica.last_command() > before
+    }
+
+    /// Returns the voters among which this disk may retire its node's earlier disk; none if it may
+    /// not. The earlier directory can never vote again afterwards, and may only be missing by
+    /// mistake.
+    fn retirement_permit(&self) -> Voters {
+        if self.view.is_current && self.view.replica_needing_earlier_disk(self.me).is_none() {
+            self.view.identity.voters.clone()
+        } else {
+            self.given_up_among.clone().unwrap_or_default()
+        }
     }
 
     fn commands(&mut self, now: Duration) -> Vec<Command> {

@@ -3,7 +3,6 @@
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::mem::replace;
 use core::time::Duration;
 
@@ -14,7 +13,7 @@ use ringwright_replica::{
     UnavailabilityReason,
 };
 
-use super::calls::{Calls, ForceCall, VoterChange};
+use super::calls::{Calls, ForceCall};
 use super::io::{Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report, RingRequest};
 
 use crate::GroupName;
@@ -51,8 +50,6 @@ pub(super) struct ReplicaInstance {
     pub(super) group: GroupName,
     /// The protocol.
     pub(super) replica: Replica,
-    /// True if the replica takes over each change of the cluster's voters; false if the program manages this replica's voters.
-    pub(super) follows_cluster: bool,
     /// The nodes in the group.
     pub(super) members: BTreeSet<u32>,
     /// When `members` last changed.
@@ -102,7 +99,6 @@ impl ReplicaInstance {
             group,
             seen: None,
             replica,
-            follows_cluster: open.follows_cluster,
             members: BTreeSet::new(),
             members_since: now,
 
@@ -137,8 +133,7 @@ impl ReplicaInstance {
     pub(super) fn on_timeout(&mut self, now: Duration, outbox: &mut Outbox) {
         let mut report = |report| outbox.outputs.push_back(Output::Report(self.id, report));
         self.replica.on_timeout(now);
-        self.calls
-            .expire(now, &mut self.replica, self.follows_cluster, &mut report);
+        self.calls.expire(now, &mut self.replica, &mut report);
         if self
             .unavailability_check_at
             .take_if(|at| *at <= now)
@@ -179,18 +174,8 @@ impl ReplicaInstance {
                 self.calls.reads.push_back((call, deadline));
             }
             ReplicaInput::Peek(call) => self.calls.peeks.push_back((call, deadline)),
-            ReplicaInput::ChangeVoter { call, node, votes } => {
-                let change = VoterChange {
-                    call,
-                    deadline,
-                    node,
-                    votes,
-                };
-                let result = self.change_voter(now, change);
-                self.refuse(call, result, outbox);
-            }
             ReplicaInput::Force { call, voters } => {
-                let result = self.force(now, call, voters);
+                let result = self.force(now, call, &voters);
                 self.refuse(call, result, outbox);
             }
             ReplicaInput::Skip { call, index } => {
@@ -278,7 +263,9 @@ impl ReplicaInstance {
         // The other reasons have reports of their own.
         let is_reported = matches!(
             not_ready,
-            None | Some(NotReady::Disk | NotReady::Lagging | NotReady::NoCommits)
+            None | Some(
+                NotReady::Disk | NotReady::Lagging | NotReady::NoCommits | NotReady::WrongState
+            )
         );
         if is_reported && replace(&mut self.trouble, not_ready) != not_ready {
             self.report(Report::Trouble(not_ready), outbox);
@@ -294,7 +281,10 @@ impl ReplicaInstance {
         let was_unfit = self.fitness == Fitness::Unfit;
         self.fitness = if self.id == ReplicaId::REGISTRY {
             Fitness::Fit
-        } else if was_unfit && is_own_fault || self.replica.is_outpaced() {
+        } else if was_unfit && is_own_fault
+            || self.replica.is_outpaced()
+            || self.replica.has_wrong_state()
+        {
             Fitness::Unfit
         } else if is_own_fault && is_created && self.seen.is_none() {
             Fitness::Starting
@@ -304,15 +294,6 @@ impl ReplicaInstance {
         if was_unfit != (self.fitness == Fitness::Unfit) {
             self.report(Report::Unfit(!was_unfit), outbox);
         }
-    }
-
-    fn change_voter(&mut self, now: Duration, change: VoterChange) -> Result<(), Refusal> {
-        if !change.votes && self.replica.voters().nodes() == [change.node].into() {
-            return Err(Refusal::NoVoter);
-        }
-        self.replica.change_voter(now, change.node, change.votes);
-        self.calls.changes.push(change);
-        Ok(())
     }
 
     fn skip(&mut self, now: Duration, call: u64, index: u64) -> Result<(), Refusal> {
@@ -329,15 +310,48 @@ impl ReplicaInstance {
         Ok(())
     }
 
-    fn force(&mut self, now: Duration, call: u64, voters: BTreeSet<u32>) -> Result<(), Refusal> {
-        let (status, deadline) = (self.replica.status(), self.calls.deadline_from(now));
+    /// Returns true if the replica has a log here, a damaged log anywhere, or a record in the
+    /// registry.
+    pub(super) fn exists(&self) -> bool {
+        self.replica.history().is_some()
+            || self.replica.recorded_history().is_some()
+            || self.replica.unavailability() == Some(UnavailabilityReason::TooDamaged)
+    }
+
+    /// Returns the voters with which this replica would go on in a recovery with these nodes.
+    pub(super) fn recovery_voters(&self, nodes: &BTreeSet<u32>) -> Result<BTreeSet<u32>, Refusal> {
+        let status = self.replica.status();
         if status.unavailability.is_none() {
             return Err(Refusal::HasMajority);
         }
         if self.replica.is_all_data_absent() {
-            return Err(Refusal::NoData);
+            return Err(Refusal::NoData(self.name.clone()));
         }
-        self.await_forced(call, deadline, voters.clone(), &status.voters)?;
+        // A node that has never had one of the program's replicas isn't needed for it. But a
+        // surviving voter may have commands that no other node has.
+        let voters = if self.id == ReplicaId::REGISTRY {
+            nodes.clone()
+        } else {
+            nodes & &(&status.members | &status.voters)
+        };
+        self.check_present(&voters).map(|()| voters)
+    }
+
+    /// Fails unless there are new voters, and all of them run this replica.
+    pub(super) fn check_present(&self, voters: &BTreeSet<u32>) -> Result<(), Refusal> {
+        let absent = voters - &self.replica.related_members();
+        if voters.is_empty() {
+            Err(Refusal::NoVoter)
+        } else if absent.is_empty() {
+            Ok(())
+        } else {
+            Err(Refusal::Absent(absent))
+        }
+    }
+
+    fn force(&mut self, now: Duration, call: u64, nodes: &BTreeSet<u32>) -> Result<(), Refusal> {
+        let (voters, earlier) = (self.recovery_voters(nodes)?, self.replica.status().voters);
+        self.await_forced(now, call, voters.clone(), &earlier);
         self.replica.force(now, voters);
         Ok(())
     }
@@ -345,27 +359,19 @@ impl ReplicaInstance {
     /// Lets a call wait until these voters serve in place of the `earlier` ones.
     pub(super) fn await_forced(
         &mut self,
+        now: Duration,
         call: u64,
-        deadline: Duration,
         voters: BTreeSet<u32>,
         earlier: &BTreeSet<u32>,
-    ) -> Result<(), Refusal> {
-        let absent = &voters - &self.replica.related_members();
-        if voters.is_empty() {
-            return Err(Refusal::NoVoter);
-        }
-        if !absent.is_empty() {
-            return Err(Refusal::Absent(absent));
-        }
+    ) {
         self.calls.forces.push(ForceCall {
             call,
-            deadline,
+            deadline: self.calls.deadline_from(now),
             shut_out: earlier - &voters,
             voters,
             command: None,
             epoch: self.replica.status().epoch,
         });
-        Ok(())
     }
 
     /// Returns the replica's next output.
@@ -373,7 +379,6 @@ impl ReplicaInstance {
         &mut self,
         now: Duration,
         peers: &mut Peers,
-        outbox: &mut Outbox,
     ) -> Option<replica::Output> {
         loop {
             let Some(output) = self.replica.poll_output(now, peers) else {
@@ -390,14 +395,6 @@ impl ReplicaInstance {
                         reads.remove(at);
                         return Some(output);
                     }
-                }
-                replica::Output::Voters(ref voters) => {
-                    let is_done = |it: &mut VoterChange| voters.has_change(it.node, it.votes);
-                    let done: Vec<_> = self.calls.changes.extract_if(.., is_done).collect();
-                    for change in done {
-                        self.report(Report::Call(change.call, Outcome::Changed), outbox);
-                    }
-                    return Some(output);
                 }
                 replica::Output::Diverged => {
                     // The fencing tokens that were not yet committed are lost, so all of them are written again.
@@ -446,7 +443,7 @@ impl ReplicaInstance {
         for (call, ..) in self.calls.skips.extract_if(.., |it| it.2 <= index) {
             outbox.outputs.push_back(Output::Report(
                 self.id,
-                Report::Call(call, Outcome::Changed),
+                Report::Call(call, Outcome::Skipped),
             ));
         }
         // A state that was loaded from a snapshot has to apply the later commands again first.
@@ -479,7 +476,10 @@ impl ReplicaInstance {
         let is_done = |force: &mut ForceCall| match force.command {
             Some(number) => number < first_pending,
             // The registry has to be told of the new voters first.
-            None => self.id != ReplicaId::REGISTRY && force.voters == status.voters,
+            None => {
+                self.id != ReplicaId::REGISTRY
+                    && (force.voters == status.voters || force.epoch != status.epoch)
+            }
         };
         for force in self.calls.forces.extract_if(.., is_done) {
             // Without a new epoch, the majority has come back in time, and nothing is lost.

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
-use ringwright_cluster::{Candidacy, Loss, Profile, Registry};
+use ringwright_cluster::{Candidacy, Loss, Profile, Registry, Role};
 use ringwright_replica::{self as replica, Applied, Fence, Identity, Log, Part, SnapshotFile};
 
 use crate::GroupName;
@@ -32,7 +32,7 @@ pub enum Input {
     Start(Box<Start>),
     /// Starts one of the program's replicas. Rejected if a replica of that name runs.
     Open(ReplicaId, Box<Open>),
-    /// Ends a replica. Its calls get no further answers.
+    /// Ends a replica that can't go on, or whose opening was cancelled. Its calls get no answers.
     Close(ReplicaId),
     /// Input for a replica; ignored if the replica has ended.
     Replica(ReplicaId, ReplicaInput),
@@ -50,8 +50,6 @@ pub struct Open {
     pub log: Log,
     /// The protocol's settings, with the first voters. If they ask for a recorded creation, the cluster has to run.
     pub config: replica::Config,
-    /// True if the replica takes the voters of the cluster, in place of the first voters in `config`.
-    pub follows_cluster: bool,
     /// The time after which its calls fail.
     pub timeout: Duration,
     /// The highest token of the cluster from whose backup the initial state comes; 0 without a backup.
@@ -89,15 +87,6 @@ pub enum ReplicaInput {
     Read(u64),
     /// Like [`ReplicaInput::Read`], but without asking other nodes. The state may be stale, but is never older than at an earlier call.
     Peek(u64),
-    /// Adds or removes a voter of a replica that has voters of its own.
-    ChangeVoter {
-        /// The number of the call.
-        call: u64,
-        /// The voter.
-        node: u32,
-        /// True to add the voter, false to remove it.
-        votes: bool,
-    },
     /// Lets these voters continue without a majority of the earlier voters.
     Force {
         /// The number of the call.
@@ -177,6 +166,9 @@ pub enum ClusterInput {
     Called,
     /// A node of the cluster says that this node's disk is retired.
     Retired,
+    /// An operator lets this disk retire its node's earlier disk, although a replica needs that
+    /// disk. The permission ends with the next change of the voters.
+    GiveUpEarlierDisk,
     /// The node gives up its items and its sequencers' roles (true), or takes items again (false).
     Drain(bool),
 }
@@ -258,8 +250,8 @@ pub enum Report {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Outcome {
-    /// The change of the voters is committed, or the command is skipped.
-    Changed,
+    /// The command is skipped.
+    Skipped,
     /// The forced voters serve.
     Forced {
         /// The index of the last command that they have kept.
@@ -269,8 +261,8 @@ pub enum Outcome {
     },
     /// The time is over, and nothing was changed.
     Unavailable,
-    /// The call has timed out, and the change may still happen. The node is the voter that the call was waiting for, if any.
-    Unknown(Option<u32>),
+    /// The call has timed out, and the change may still happen.
+    Unknown,
     /// The call makes no sense, and nothing was changed.
     Refused(Refusal),
 }
@@ -279,20 +271,20 @@ pub enum Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Refusal {
-    /// The replica has the cluster's voters.
-    FollowsCluster,
     /// The replica would have no voter.
     NoVoter,
     /// A majority is there, so nothing has to be forced.
     HasMajority,
     /// These nodes would be voters, but don't run the replica on this ring.
     Absent(BTreeSet<u32>),
+    /// These nodes are present, but a recovery doesn't name them.
+    Unnamed(BTreeSet<u32>),
     /// The replica doesn't wait in front of the command with this index after a panic.
     NotPanicked(u64),
     /// These nodes have applied the command that is to be skipped.
     AppliedBy(BTreeSet<u32>),
-    /// No present node has any data of the replica that is to be forced.
-    NoData,
+    /// No present node has any data of the replica with this name.
+    NoData(String),
 }
 
 /// What a node knows of its cluster.
@@ -314,6 +306,44 @@ pub struct View {
     pub is_drained: bool,
     /// True while the program [hangs](Output::Hung).
     pub is_hung: bool,
+    /// The names of the replicas that this node's program has declared.
+    pub declared: Arc<BTreeSet<String>>,
+}
+
+impl View {
+    /// Returns true if the registry's records describe the disk that has a peer's vote. The
+    /// registry only learns of a new disk a moment after that disk has got the vote.
+    pub fn has_recorded_disk(&self, node: u32) -> bool {
+        let voting = self.identity.voters.get(node).and_then(|voter| voter.disk);
+        let peer = self.registry.peers().get(&node);
+        peer.is_some_and(|peer| peer.disk.is_none_or(|disk| Some(disk) == voting))
+    }
+
+    /// Returns the stored replicas, declared or not, that can't do without a node's voting disk.
+    pub fn replicas_needing(&self, node: u32) -> impl Iterator<Item = &str> {
+        let stays = |other| {
+            self.has_recorded_disk(other) && self.registry.peers()[&other].role == Role::Voter
+        };
+        self.registry.replicas().needing(node, stays)
+    }
+
+    /// Returns a replica that can't do without the earlier disk of this node, whose id is `me`.
+    /// This node's present disk gets no vote as long as there is such a replica.
+    pub fn replica_needing_earlier_disk(&self, me: u32) -> Option<&str> {
+        let voting = self.identity.voters.get(me)?.disk?;
+        let is_new_disk = Some(voting) != self.identity.disk;
+        is_new_disk.then(|| self.replicas_needing(me).next())?
+    }
+
+    /// Returns the stored replicas that this node has declared, and in which `node` has no vote
+    /// yet.
+    pub fn replicas_lacked_by(&self, node: u32) -> impl Iterator<Item = &str> {
+        let stored = self.registry.replicas().stored();
+        stored.filter_map(move |(name, record)| {
+            let is_lacked = record.holders.get(&node) != Some(&true);
+            (is_lacked && self.declared.contains(name)).then_some(name)
+        })
+    }
 }
 
 /// A request to the ring. Requests take effect in their order.

@@ -21,6 +21,7 @@ mod wire;
 
 use alloc::collections::BTreeSet;
 use alloc::format;
+use alloc::string::String;
 use alloc::sync::Arc;
 use core::mem::take;
 use core::time::Duration;
@@ -84,12 +85,8 @@ pub struct Coordinator {
     deadlines: BTreeSet<(Duration, ReplicaId)>,
     /// The replicas that keep this process from owning items, or from getting new items.
     not_fit: VecMap<ReplicaId, Fitness>,
-    /// True if the registry may list this node for a replica that it has closed.
-    may_have_closed: bool,
     /// `None` before the cluster has started, and after it has ended.
     cluster: Option<ClusterProcess>,
-    /// The highest token of the backups that were restored, for a cluster that starts later.
-    restored_token: u64,
     /// The replicas that may have outputs.
     touched: BTreeSet<ReplicaId>,
     /// True if the cluster may have outputs.
@@ -113,9 +110,7 @@ impl Coordinator {
             peers: Peers::new(me, wire::replicas_header(me)),
             deadlines: BTreeSet::new(),
             not_fit: VecMap::new(),
-            may_have_closed: false,
             cluster: None,
-            restored_token: 0,
             touched: BTreeSet::new(),
             is_cluster_touched: false,
             leaving: Leaving::No,
@@ -160,10 +155,8 @@ impl Coordinator {
         };
         self.open(now, ReplicaId::REGISTRY, open)?;
         let registry = self.replicas.get_mut(&ReplicaId::REGISTRY);
-        let mut cluster =
-            ClusterProcess::new(now, self.me, start, registry.expect("it was just opened"));
-        cluster.member.on_restore(self.restored_token);
-        self.cluster = Some(cluster);
+        let registry = registry.expect("it was just opened");
+        self.cluster = Some(ClusterProcess::new(now, self.me, start, registry));
         Ok(())
     }
 
@@ -180,11 +173,12 @@ impl Coordinator {
         if self.replicas.len() == registry::REPLICAS_MAX / 2 {
             return Err(Rejected::Join(JoinError::TooMany));
         }
-        self.restored_token = self.restored_token.max(open.restored_token);
+        let restored_token = open.restored_token;
         let mut instance = ReplicaInstance::new(now, id, group.clone(), open);
         if let Some(cluster) = &mut self.cluster {
             cluster.inform_replica(now, &mut instance);
-            cluster.member.on_restore(self.restored_token);
+            cluster.member.on_restore(restored_token);
+            cluster.declare(instance.name.clone(), &mut self.outbox);
             self.is_cluster_touched = true;
         }
         self.outbox.ring.push_back(RingRequest::Join(group.clone()));
@@ -210,7 +204,7 @@ impl Coordinator {
         self.peers.close(replica.channel());
         self.deadlines.remove(&(due.unwrap_or_default(), id));
         self.not_fit.remove(&id);
-        (self.may_have_closed, self.is_cluster_touched) = (true, true);
+        self.is_cluster_touched = true;
         self.outbox.ring.push_back(RingRequest::Leave(group));
         if let Some(cluster) = self.cluster.take_if(|_| id == ReplicaId::REGISTRY) {
             cluster.end(&mut self.outbox);
@@ -230,27 +224,24 @@ impl Coordinator {
         };
         self.touched.insert(id);
         let (outbox, is_registry) = (&mut self.outbox, id == ReplicaId::REGISTRY);
-        let refused = |call, refusal| Report::Call(call, Outcome::Refused(refusal));
         match (&mut self.cluster, input) {
             (Some(cluster), ReplicaInput::RegistryLoaded(registry)) => {
                 cluster.state.0 = Arc::new(*registry);
                 instance.replica.on_loaded(now, true);
-            }
-            (Some(cluster), ReplicaInput::ChangeVoter { call, node, votes })
-                if instance.follows_cluster && cluster.voters().contains(&node) != votes =>
-            {
-                instance.report(refused(call, Refusal::FollowsCluster), outbox);
             }
             // The registry's replica serves, but too few of the registry's own voters are left: a crash has interrupted an earlier call,
             // or a voter has died while another was being replaced.
             (Some(ClusterProcess { view, .. }), ReplicaInput::Force { call, voters })
                 if is_registry && view.is_current && !view.registry.is_quorum(&view.members) =>
             {
-                let (deadline, earlier) =
-                    (instance.calls.deadline_from(now), view.registry.voters());
-                match instance.await_forced(call, deadline, voters, &earlier) {
-                    Ok(()) => cluster::tell_forced_voters(instance, |force| force.call == call),
-                    Err(refusal) => instance.report(refused(call, refusal), outbox),
+                match instance.check_present(&voters) {
+                    Ok(()) => {
+                        instance.await_forced(now, call, voters, &view.registry.voters());
+                        cluster::tell_forced_voters(instance, |force| force.call == call);
+                    }
+                    Err(refusal) => {
+                        instance.report(Report::Call(call, Outcome::Refused(refusal)), outbox);
+                    }
                 }
             }
             (Some(cluster), input) if !is_registry => {
@@ -402,7 +393,7 @@ impl Coordinator {
         if let Some(cluster) = &self.cluster {
             instance.prune_fences(&cluster.view.registry);
         }
-        while let Some(output) = instance.poll_output(now, &mut self.peers, outbox) {
+        while let Some(output) = instance.poll_output(now, &mut self.peers) {
             match (output, &mut self.cluster) {
                 (replica::Output::Stop(why), _) => return self.stop(id, why),
                 (replica::Output::Apply(batch), Some(cluster)) if is_registry => {
@@ -447,15 +438,11 @@ impl Coordinator {
             return;
         };
         if !is_registry {
-            match cluster.deleted_history(instance) {
-                Some(history) => self.stop(id, Stop::Deleted(history)),
-                None => self.is_cluster_touched |= cluster.update_record(now, instance),
-            }
+            self.is_cluster_touched |= cluster.update_record(now, instance);
             return;
         }
         self.is_cluster_touched = true;
         if cluster.update_view(now, instance, outbox) {
-            self.may_have_closed = true;
             for (id, instance) in &mut self.replicas {
                 cluster.inform_replica(now, instance);
                 self.touched.insert(*id);
@@ -468,11 +455,6 @@ impl Coordinator {
         if let Some(cluster) = &mut self.cluster {
             let registry = self.replicas.get_mut(&ReplicaId::REGISTRY);
             let registry = registry.expect("the cluster ends with its registry");
-            if take(&mut self.may_have_closed) {
-                cluster.report_closed(|name| {
-                    group_name(name).is_some_and(|it| self.groups.contains_key(&it))
-                });
-            }
             let is_unfit =
                 cluster.view.is_drained || self.not_fit.values().any(|it| *it == Fitness::Unfit);
             cluster
@@ -548,11 +530,10 @@ impl Coordinator {
         self.cluster.as_ref().map(|it| &it.view)
     }
 
-    /// Returns true if all replicas that use the cluster's voters have added `node` as a voter, or have removed it if `should_vote` is
-    /// false. Replicas that can't make the change yet are left out.
+    /// Returns true if all replicas have added `node` as a voter, or have removed it if
+    /// `should_vote` is false. Replicas that can't make the change yet are left out.
     pub fn have_replicas_applied(&self, node: u32, should_vote: bool) -> bool {
-        let mut replicas = self.replicas.values().filter(|it| it.follows_cluster);
-        replicas.all(|instance| {
+        self.replicas.values().all(|instance| {
             instance
                 .replica
                 .committed_voters()
@@ -560,6 +541,61 @@ impl Coordinator {
                 || instance.replica.history().is_none()
                 || should_vote && !instance.members.contains(&node)
         })
+    }
+
+    /// Returns true if each replica has a majority of [healthy voters](Status::healthy_voters)
+    /// without `node`. A node that `is_removed` no longer counts towards the size of that majority,
+    /// unlike a node that is only stopped. Other voters only count if `answers` is true for them.
+    pub fn can_do_without(
+        &self,
+        node: u32,
+        is_removed: bool,
+        answers: impl Fn(u32) -> bool,
+    ) -> bool {
+        let staying = self.view().map(|view| view.registry.staying_voters());
+        self.replicas.values().all(|instance| {
+            let mut status = instance.replica.status();
+            // A replica that hasn't been created yet has nothing to lose.
+            if !instance.exists() || !status.voters.contains(&node) {
+                return true;
+            }
+            if is_removed {
+                let stays = |voter: &u32| staying.iter().any(|all| all.contains(voter));
+                status.voters.retain(|voter| *voter != node && stays(voter));
+            }
+            status
+                .healthy_voters
+                .retain(|voter| *voter != node && status.voters.contains(voter) && answers(*voter));
+            status.failures_tolerated().is_some()
+        })
+    }
+
+    /// Returns the replicas that a recovery with these nodes has to force, because they lack a
+    /// majority.
+    ///
+    /// # Errors
+    /// If such a replica can't be forced. A recovery must then force none, because it would shut
+    /// out the disks that have that replica's data.
+    pub fn replicas_to_recover(&self, nodes: &BTreeSet<u32>) -> Result<BTreeSet<String>, Refusal> {
+        let is_current = self.view().is_some_and(|view| view.is_current);
+        let mut names = BTreeSet::new();
+        for instance in self.replicas.values() {
+            if is_current && !instance.exists() {
+                // The replica is about to be created.
+                continue;
+            }
+            match instance.recovery_voters(nodes) {
+                Ok(_) => drop(names.insert(instance.name.clone())),
+                Err(Refusal::HasMajority) => {}
+                Err(refusal) => return Err(refusal),
+            }
+        }
+        // The operator hasn't seen these nodes, whose logs would be used or shut out all the same.
+        let unnamed = self.view().map(|view| &view.members - nodes);
+        match unnamed.filter(|unnamed| !unnamed.is_empty() && !names.is_empty()) {
+            Some(unnamed) => Err(Refusal::Unnamed(unnamed)),
+            None => Ok(names),
+        }
     }
 
     /// Checks the invariants. This takes long, so it is meant for simulations.

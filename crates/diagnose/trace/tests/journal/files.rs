@@ -126,15 +126,12 @@ async fn a_leader_and_its_replica_are_replayed_from_each_part() {
         let directory = tempfile::tempdir().unwrap();
         let (path, test) = (directory.path().join("j"), 9);
         let journal = Journal::create(&path, JOURNAL_SIZE_MIN).unwrap();
-        let nodes = [
-            start(test, 1, Some(journal)),
-            start(test, 2, None),
-            start(test, 3, None),
-        ]
-        .map(ringwright::internal::adopt);
-        let mut replicas = Vec::new();
+        let (mut nodes, mut replicas) = (Vec::new(), Vec::new());
+        for (me, journal) in [(1, Some(journal)), (2, None), (3, None)] {
+            let node = ringwright::internal::adopt_with_cluster(start(test, me, journal));
+            nodes.push(node.await.unwrap());
+        }
         for node in &nodes {
-            node.watch_members().await.unwrap();
             replicas.push(
                 node.replica("total", Total::default())
                     .in_memory()

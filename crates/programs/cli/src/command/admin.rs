@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use ringwright_control::client::Control;
-use ringwright_runtime::control::admin::{BLANK_DISK, Overview, Request, Step};
+use ringwright_runtime::control::admin::{Overview, Request, Step};
 use ringwright_term::Failure;
 
 use super::Outcome;
@@ -116,8 +116,8 @@ impl Admin {
                     .filter(|it| it.1.is_present)
                     .map(|it| *it.0)
                     .collect();
-                if overview.is_blank {
-                    return Err(Failure::new(BLANK_DISK));
+                if let Some(why) = &overview.not_recoverable {
+                    return Err(Failure::new(why.clone()));
                 }
                 if force.is_empty() {
                     writeln!(

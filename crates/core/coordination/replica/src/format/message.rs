@@ -113,6 +113,8 @@ pub(crate) enum Request {
     Compare,
     /// The sender is so far behind that it has no room for new entries (true), or wants them again (false).
     Pause(bool),
+    /// The sender has become [ready](crate::Replica::not_ready) (true), or no longer is.
+    Ready(bool),
 }
 
 /// A message between the members of one term.
@@ -172,6 +174,8 @@ pub(crate) struct Roster {
     pub(crate) members: BTreeSet<u32>,
     /// Each follower's disk, and the index up to which it has stored the log.
     pub(crate) stored: VecMap<u32, (DiskId, u64)>,
+    /// The followers that have reported that they are ready.
+    pub(crate) ready: BTreeSet<u32>,
 }
 
 /// A datagram for the members that follow a term.
@@ -277,8 +281,6 @@ pub(crate) struct Hello {
     pub(crate) generation: Option<Generation>,
     /// The latest voters known to the member. Before the first term, all members must name the same nodes.
     pub(crate) voters: Voters,
-    /// True if the member knows that a change to the nodes in `voters` is committed.
-    pub(crate) are_nodes_committed: bool,
     /// Whether it takes part in a first start.
     pub(crate) consent: Consent,
     /// The version of the member's state type.

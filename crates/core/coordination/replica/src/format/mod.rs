@@ -15,7 +15,7 @@ use core::fmt;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The format in which this release writes files and datagrams.
-pub const FORMAT: u8 = 1;
+pub const FORMAT: u8 = 2;
 
 /// The length of a [file's header](FileKind::header), in bytes.
 pub const HEADER_LEN: usize = 16;
@@ -109,6 +109,7 @@ mod tests {
     fn the_types_have_their_recorded_layout() {
         let mut tracer = Tracer::new(TracerConfig::default());
         tracer.trace_simple_type::<stored::LogCondition>().unwrap();
+        tracer.trace_simple_type::<stored::Doubt>().unwrap();
         tracer.trace_simple_type::<stored::EntryKind>().unwrap();
         tracer.trace_simple_type::<stored::Change>().unwrap();
         tracer.trace_simple_type::<stored::Condition>().unwrap();
@@ -136,7 +137,7 @@ mod tests {
             .replace("Named { name: ", "{ ")
             .replace(", value:", "");
         assert!(
-            layout == include_str!("layout-1.txt").trim_end(),
+            layout == include_str!("layout-2.txt").trim_end(),
             "anything but a new name needs a new format:\n{layout}"
         );
     }

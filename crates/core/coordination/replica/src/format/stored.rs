@@ -71,6 +71,20 @@ pub enum LogCondition {
     Sound,
 }
 
+/// What is known against a replica's state, in ascending order.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub(crate) enum Doubt {
+    /// Nothing.
+    #[default]
+    None,
+    /// The state differs from another member's state, and either of them may be the right state.
+    Disputed,
+    /// See [`NotReady::WrongState`](crate::NotReady::WrongState).
+    Wrong,
+}
+
 /// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Entry {
@@ -149,8 +163,8 @@ pub struct Log {
     /// The entries up to this index are known to be committed. The index may lag. It only serves to notice that the other members have lost
     /// committed entries.
     pub(crate) committed: u64,
-    /// True while the state is [in doubt](crate::Status::is_in_doubt).
-    pub(crate) is_in_doubt: bool,
+    /// What is known against the state.
+    pub(crate) doubt: Doubt,
     /// The sum of the entries' sizes.
     pub(crate) bytes: usize,
 }
@@ -176,8 +190,8 @@ pub(crate) enum Change {
     Committed(u64),
     /// Replace the whole log.
     All(Box<Log>),
-    /// The state is now in doubt (true), or no longer is.
-    Doubt(bool),
+    /// This much is now known against the state.
+    Doubt(Doubt),
 }
 
 /// The vote of one node.

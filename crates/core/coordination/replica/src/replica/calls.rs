@@ -9,7 +9,7 @@ use super::Replica;
 use super::applying::Backup;
 use super::transition::Transition;
 use crate::format::message::{Consent, Message, Request};
-use crate::format::stored::Condition;
+use crate::format::stored::{Condition, Voters};
 use crate::founding::Creation;
 #[cfg(doc)]
 use crate::{Output, Stop};
@@ -30,7 +30,8 @@ impl Replica {
     /// Returns how many more commands the state can apply in time. The caller should refuse further commands instead of issuing them.
     pub fn room(&self) -> usize {
         // Otherwise one fast member could leave all the others ever further behind.
-        if self.digests.is_majority_congested(&self.shared) {
+        // A stalled member adds nothing to a long log either, because no snapshot can shorten it.
+        if self.digests.is_majority_congested(&self.shared) || self.shared.is_stalled_for_long() {
             return 0;
         }
         self.applier.backlog.room(
@@ -50,7 +51,8 @@ impl Replica {
         self.commands.first_pending()
     }
 
-    /// Withdraws a command. Returns true if it will never be applied; false if it may be, or already was.
+    /// Withdraws a command, so that it isn't sent in a later term. Returns true if it will never be
+    /// applied; false if it may be, or already was.
     pub fn withdraw(&mut self, number: u64) -> bool {
         self.commands.withdraw(number)
     }
@@ -133,21 +135,21 @@ impl Replica {
         }
     }
 
-    /// Adds or removes a voter: [`Output::Voters`] reports when the change is committed. It waits while too few of the new voters have
-    /// caught up. The log decides between conflicting changes.
-    pub fn change_voter(&mut self, now: Duration, node: u32, votes: bool) {
-        self.shared.now = now;
-        self.voter_changes.requested_changes.insert(node, votes);
-        self.advance();
+    /// Says whether the node isn't ready for a reason outside this replica, so that it is no
+    /// [healthy voter](crate::Status::healthy_voters). It still votes. Returns true if that is
+    /// news.
+    pub fn set_out_of_service(&mut self, now: Duration, is_out: bool) -> bool {
+        let is_news = replace(&mut self.health.is_out_of_service, is_out) != is_out;
+        if is_news {
+            self.shared.now = now;
+            self.advance();
+        }
+        is_news
     }
 
-    /// Cancels [`Replica::change_voter`]. The change may happen nevertheless.
-    pub fn cancel_change(&mut self, node: u32) {
-        self.voter_changes.requested_changes.remove(&node);
-    }
-
-    /// Changes the voters to `wanted`, one at a time. This replaces all earlier requests, and `None` only cancels them. Call it again after
-    /// each [`Output::Voters`].
+    /// Changes the voters to `wanted`, one at a time. A new voter has to catch up first, and a
+    /// removal waits until a majority of the remaining voters is healthy. This call replaces all
+    /// earlier requests, and `None` only cancels them. Repeat it after each [`Output::Voters`].
     pub fn follow_voters(&mut self, now: Duration, wanted: Option<&BTreeSet<u32>>) {
         self.shared.now = now;
         let changes = |wanted: &BTreeSet<u32>| {
@@ -159,6 +161,18 @@ impl Replica {
         };
         self.voter_changes.requested_changes = wanted.map(changes).unwrap_or_default();
         self.advance();
+    }
+
+    /// From now on, lets this disk retire its node's earlier disk only while the voters are
+    /// `among`. Empty voters forbid the retirement. Returns true if that is news.
+    pub fn permit_retirement(&mut self, now: Duration, among: Voters) -> bool {
+        let permit = &mut self.voter_changes.retires_only_among;
+        let is_news = permit.replace(among) != *permit;
+        if is_news {
+            self.shared.now = now;
+            self.advance();
+        }
+        is_news
     }
 
     /// Replaces the voters of [`Config::new`](crate::Config::new), which only matter until the first start.
@@ -219,7 +233,7 @@ impl Replica {
             return;
         }
         (self.shared.now, self.voter_changes.are_voters_reported) = (now, false);
-        self.on_force(voters.clone());
+        self.on_force(self.shared.config.me, voters.clone());
         let (nodes, message) = (
             self.shared.links.nodes().collect::<Vec<_>>(),
             Message::Force(voters),
@@ -227,5 +241,14 @@ impl Replica {
         for node in nodes {
             self.shared.send(node, &message);
         }
+    }
+
+    /// Withdraws [`Replica::force`], unless a forced term has already been proposed.
+    pub fn cancel_force(&mut self) {
+        self.carry_out(
+            self.elector
+                .is_discovering()
+                .then_some(Transition::Discover),
+        );
     }
 }

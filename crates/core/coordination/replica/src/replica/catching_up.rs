@@ -110,6 +110,11 @@ fn donors(shared: &Shared, following: &Following) -> Vec<u32> {
     let needed = shared.tail.before().index.max(following.first_index);
     let has_all = |node: &&u32| following.stored_by(**node) >= needed && **node != shared.config.me;
     let mut donors: Vec<u32> = following.members.iter().filter(has_all).copied().collect();
+    // A member that is stuck at the same command has no snapshot from beyond that command.
+    let past = shared.members_past_stall();
+    if !past.is_empty() && shared.is_left_behind() {
+        donors = past.into_iter().collect();
+    }
     let is_readable = |node: &u32| {
         shared
             .hellos

@@ -11,7 +11,7 @@ use super::transition::Transition;
 use crate::Failure;
 use crate::following::Following;
 use crate::format::message::{Admission, Proposal};
-use crate::format::stored::{Change, LogCondition, Term};
+use crate::format::stored::{Change, Doubt, LogCondition, Term};
 use crate::output::{CommandExcerpt, Output};
 
 impl Replica {
@@ -159,8 +159,8 @@ impl Replica {
         None
     }
 
-    /// Handles an operator's decision that these voters go on alone.
-    pub(super) fn on_force(&mut self, voters: BTreeSet<u32>) {
+    /// Handles an operator's decision on node `caller` that these voters go on alone.
+    pub(super) fn on_force(&mut self, caller: u32, voters: BTreeSet<u32>) {
         if self
             .shared
             .following
@@ -174,7 +174,7 @@ impl Replica {
             return;
         }
         self.carry_out((!self.elector.is_discovering()).then_some(Transition::Discover));
-        let vote = self.elector.force(&mut self.shared, voters);
+        let vote = self.elector.force(&mut self.shared, caller, voters);
         self.carry_out(vote);
     }
 
@@ -193,7 +193,7 @@ impl Replica {
 
     /// Empties the log, and forgets the snapshots that are in progress.
     fn drop_log(&mut self) {
-        self.comparisons.was_in_doubt = false;
+        self.comparisons.doubt = Doubt::None;
         self.shared.rebase(None);
         self.applier.reset(&mut self.shared);
         self.catch_up.clear();

@@ -115,15 +115,15 @@ impl Commands {
         self.offset + self.first_in_session()
     }
 
-    /// Withdraws a command. Returns true if it will never be applied; false if it may be, or already was.
+    /// See [`Replica::withdraw`](crate::Replica::withdraw).
     pub(super) fn withdraw(&mut self, number: u64) -> bool {
         let number = number.saturating_sub(self.offset);
-        let is_unsent = number > self.sent && number <= self.last;
-        if is_unsent {
-            let at = to_usize(number - self.first_in_session());
-            self.pending[at] = None;
+        if let Some(at) = number.checked_sub(self.first_in_session())
+            && let Some(payload) = self.pending.get_mut(to_usize(at))
+        {
+            *payload = None;
         }
-        is_unsent
+        number > self.sent && number <= self.last
     }
 
     /// Returns the commands that wait for an answer.

@@ -1,8 +1,9 @@
 //! Compares the members' whole states, so that damage and an `apply` that isn't deterministic are noticed, and don't spread.
 //!
 //! The sequencer appends an entry, after which each member computes a digest of its state and sends it to the other members. A member whose
-//! state differs from another member's state gives no snapshot, unless more members share its digest than the other digest. Nothing else
-//! follows from a difference, because the digest itself may be at fault.
+//! state differs from another member's state gives no snapshot, unless more members share its
+//! digest than the other digest. If more members share the other digest, the member also stops
+//! serving. A tie stops nobody, because the digest itself may be at fault.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -14,7 +15,7 @@ use ringwright_map::VecMap;
 use super::applying::{Applier, Compaction};
 use super::digests::RecentDigests;
 use crate::format::message::{Request, TermMessage};
-use crate::format::stored::{Change, EntryKind};
+use crate::format::stored::{Change, Doubt, EntryKind};
 use crate::output::{CommandExcerpt, Output};
 use crate::shared::{BACKLOG_MAX, Shared};
 
@@ -71,8 +72,11 @@ pub(super) struct Comparisons {
     equal: VecMap<u32, u64>,
     /// The members whose states differ from this member's state. The value is true once this member's state counts as the right one.
     differing: VecMap<u32, bool>,
-    /// True if the state was in doubt before a restart, and has neither been confirmed nor replaced since.
-    pub(super) was_in_doubt: bool,
+    /// The doubt from before a restart, or the finding that the state is wrong. It lasts until the
+    /// state is confirmed or replaced.
+    pub(super) doubt: Doubt,
+    /// The index of the last comparison that has changed `doubt`.
+    judged: u64,
     /// For each member that fetches a snapshot from here, the index of the log's last entry and the time when it first asked.
     transfers: VecMap<u32, (u64, Duration)>,
 }
@@ -185,7 +189,17 @@ impl Comparisons {
         let (Some(own), Some(command)) = (round.digest_of(shared.config.me), &round.command) else {
             return;
         };
-        self.was_in_doubt &= round.count(own) < 2;
+        let most = round.digests.values().flatten().map(|it| round.count(*it));
+        let most = most.max().unwrap_or(0);
+        // A late digest must not overturn the result of a later comparison.
+        if most >= 2 && index >= self.judged {
+            self.judged = index;
+            self.doubt = if round.count(own) < most {
+                Doubt::Wrong
+            } else {
+                Doubt::None
+            };
+        }
         let digests: Vec<_> = round
             .digests
             .iter()
@@ -215,15 +229,30 @@ impl Comparisons {
         }
     }
 
-    /// Returns true if this member's state differs from another member's state, and isn't known to be the right one.
-    pub(super) fn is_in_doubt(&self) -> bool {
-        self.was_in_doubt || self.differing.values().any(|is_right| !is_right)
+    /// Returns what is known against this member's state.
+    pub(super) fn doubt(&self, shared: &Shared) -> Doubt {
+        if shared.is_store_ahead() {
+            Doubt::Wrong
+        } else if self.differing.values().any(|is_right| !is_right) {
+            self.doubt.max(Doubt::Disputed)
+        } else {
+            self.doubt
+        }
     }
 
-    /// Stores whether the state is in doubt, so that a restart doesn't make this member a donor again.
-    pub(super) fn save_doubt(&self, shared: &mut Shared) {
-        if shared.log.is_in_doubt != self.is_in_doubt() {
-            shared.save(Change::Doubt(self.is_in_doubt()));
+    /// Stores the doubt, so that a restart doesn't let this member serve or donate again.
+    pub(super) fn save_doubt(&mut self, shared: &mut Shared) {
+        let doubt = self.doubt(shared);
+        // A store that is ahead leaves commands out, and so stays wrong when the log overtakes it.
+        // An only voter commits nothing meanwhile, and no comparison could ever clear its doubt.
+        if shared.is_store_ahead() {
+            if shared.voters.len() == 1 {
+                return;
+            }
+            self.doubt = Doubt::Wrong;
+        }
+        if shared.log.doubt != doubt {
+            shared.save(Change::Doubt(doubt));
         }
     }
 
@@ -232,13 +261,13 @@ impl Comparisons {
         self.differing
             .values_mut()
             .for_each(|is_right| *is_right = true);
-        self.was_in_doubt = false;
+        self.doubt = Doubt::None;
         self.save_doubt(shared);
     }
 
     /// Notes a member's request for a snapshot, and asks for a comparison at its first request. Returns false if this member is no donor.
     pub(super) fn may_donate(&mut self, shared: &mut Shared, to: u32) -> bool {
-        if self.is_in_doubt() {
+        if self.doubt(shared) != Doubt::None {
             shared.outputs.push_back(Output::NoDonor(to));
             return false;
         }

@@ -13,7 +13,7 @@ use super::applying::Applier;
 use super::comparing::Comparisons;
 use crate::archive::{Archive, Limits};
 use crate::format::message::{Fetch, Message, Piece, encode};
-use crate::format::stored::{Entry, Position, Snapshot, SnapshotFile};
+use crate::format::stored::{Doubt, Entry, Position, Snapshot, SnapshotFile};
 use crate::log::to_usize;
 use crate::output::{ArchivePart, Output, Part};
 use crate::shared::Shared;
@@ -150,7 +150,8 @@ impl Pin {
                 let len = to_usize(file.len.saturating_sub(offset)).min(part_bytes);
                 // The comparison runs beside the transfer, and only holds back its end.
                 let is_last = offset + len as u64 >= file.len;
-                if comparisons.is_in_doubt() || is_last && comparisons.awaits_comparison(shared, to)
+                if comparisons.doubt(shared) != Doubt::None
+                    || is_last && comparisons.awaits_comparison(shared, to)
                 {
                     self.send(shared, to, Piece::Wait, None);
                     return None;

@@ -154,6 +154,7 @@ pub(super) fn on_append(shared: &mut Shared, after: Position, entries: Vec<Entry
 pub(super) fn on_roster(shared: &mut Shared, roster: Roster) {
     if let Some(following) = shared.following.as_mut() {
         (following.members, following.stored) = (roster.members, roster.stored);
+        following.ready = roster.ready;
         (following.voters_index, shared.voters) = (roster.voters_index, roster.voters);
     }
 }

@@ -23,6 +23,9 @@ pub enum NotReady {
     Unavailable(UnavailabilityReason),
     /// This node can't apply the command with this index.
     Stalled(u64),
+    /// This node's state is wrong: more nodes share another state, or its store has commands that
+    /// were never committed. The node answers no calls until its files are replaced.
+    WrongState,
     /// This node's disk is full or failing, or takes seconds for a write.
     Disk,
     /// This node is still fetching, loading or applying what was committed before it joined.
@@ -39,6 +42,11 @@ impl core::fmt::Display for NotReady {
             Self::Electing => "the members are electing a sequencer",
             Self::Unavailable(reason) => return reason.fmt(f),
             Self::Stalled(index) => return write!(f, "this node can't apply command {index}"),
+            Self::WrongState => {
+                "this node's data are wrong: if another node has the right data, stop this node, \
+                 move the replica's files and its store away but keep them, and start it again; \
+                 otherwise restore a backup, or `trust` this state"
+            }
             Self::Disk => "this node's disk is full, failing or very slow",
             Self::CatchingUp => "this node is catching up",
             Self::Lagging => "this node's state lags seconds behind the committed commands",
@@ -69,6 +77,8 @@ pub(super) struct Health {
     sequencer: Option<u32>,
     /// How often this process has seen the role move to another node.
     pub(super) sequencer_changes: u64,
+    /// See [`Replica::set_out_of_service`](crate::Replica::set_out_of_service).
+    pub(super) is_out_of_service: bool,
 }
 
 fn patience(shared: &Shared) -> Duration {
@@ -198,15 +208,19 @@ impl Health {
             .min()
     }
 
-    /// Returns the voters whose disks have stored all entries that are overdue.
+    /// Returns the voters that report to be ready, and whose disks have stored all entries that are
+    /// overdue. The second condition catches a voter that can't report any more.
     pub(super) fn healthy_voters(&self, shared: &Shared, now: Duration) -> BTreeSet<u32> {
         let needed = self.overdue(shared, now).end.max(1);
-        let stored = shared.following.iter().flat_map(|it| &it.stored);
-        stored
-            .filter(|(node, (disk, index))| {
-                *index >= needed && shared.voters.has_vote(**node, *disk)
+        let Some(following) = &shared.following else {
+            return BTreeSet::new();
+        };
+        let keeps_up = |node: &u32| {
+            let stored = following.stored.get(node);
+            stored.is_some_and(|&(disk, index)| {
+                index >= needed && shared.voters.has_vote(*node, disk)
             })
-            .map(|(node, _)| *node)
-            .collect()
+        };
+        following.ready.iter().copied().filter(keeps_up).collect()
     }
 }

@@ -21,7 +21,7 @@ mod voters;
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::mem::take;
+use core::mem::{replace, take};
 use core::time::Duration;
 
 use bytes::Bytes;
@@ -29,7 +29,7 @@ use bytes::Bytes;
 use crate::Config;
 use crate::apply::Applied;
 use crate::following::Following;
-use crate::format::message::{Hello, Message, Signal, SignalKind, TermMessage};
+use crate::format::message::{Hello, Message, Request, Signal, SignalKind, TermMessage};
 use crate::format::stored::{Log, SnapshotFile};
 use crate::output::{ArchivePart, Output, Part, Stop};
 use crate::peers::{Packet, Peers};
@@ -120,8 +120,9 @@ impl Replica {
             voter_changes: VoterChanges::default(),
             health: Health::default(),
         };
-        replica.comparisons.was_in_doubt =
-            replica.shared.log.is_in_doubt && !replica.shared.log.is_empty();
+        if !replica.shared.log.is_empty() {
+            replica.comparisons.doubt = replica.shared.log.doubt;
+        }
         replica.applier.reset(&mut replica.shared);
         replica.commands.begin_session(&mut replica.shared);
         replica
@@ -374,7 +375,7 @@ impl Replica {
             Message::Retired(disk) if disk == shared.disk => {
                 return Some(Transition::Stop(Stop::Retired));
             }
-            Message::Force(voters) => self.on_force(voters),
+            Message::Force(voters) => self.on_force(from, voters),
             Message::InTerm(term, message)
                 if shared.following.as_ref().is_some_and(|it| it.term == term) =>
             {
@@ -583,8 +584,9 @@ impl Replica {
         let next = self
             .applier
             .on_committed(&mut self.shared)
-            .or_else(|| self.voter_changes.advance(&mut self.shared));
+            .or_else(|| self.voter_changes.advance(&mut self.shared, &self.health));
         self.carry_out(next);
+        self.report_readiness();
         self.take_own_requests();
         let shared = &mut self.shared;
         self.commands.resume(shared);
@@ -608,6 +610,18 @@ impl Replica {
                 .and_then(|it| it.consider_next_term(shared, &mut self.elector)),
         };
         self.carry_out(next);
+    }
+
+    /// Tells the sequencer if this member has become ready, or has ceased to be.
+    fn report_readiness(&mut self) {
+        // Missing commits are no fault of the member that notices them.
+        let is_ready = matches!(self.not_ready(), None | Some(NotReady::NoCommits))
+            && !self.health.is_out_of_service;
+        if let Some(following) = &mut self.shared.following
+            && replace(&mut following.reported_ready, is_ready) != is_ready
+        {
+            self.shared.request(Request::Ready(is_ready));
+        }
     }
 
     /// Handles the requests that this member has made to itself as the sequencer.

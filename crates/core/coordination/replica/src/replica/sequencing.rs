@@ -123,6 +123,7 @@ impl Sequencer {
                 voters_index: proposal.last.index + 1,
                 members: BTreeSet::new(),
                 stored: [(me, (shared.disk, 0))].into_iter().collect(),
+                ready: BTreeSet::new(),
             },
             proposal: proposal.clone(),
         }
@@ -202,6 +203,7 @@ impl Sequencer {
         let number = follower.admission;
         let following = term(shared.following.as_mut());
         following.stored.insert(node, (disk, 0));
+        following.ready.remove(&node);
         following.probes.on_answer(node);
         // The member may have come back with another disk, so that this sequencer has no majority any more.
         following.probes.request();
@@ -256,6 +258,15 @@ impl Sequencer {
                 if let Some(follower) = self.followers.get_mut(&from) {
                     follower.is_paused = is_paused;
                 }
+            }
+            Request::Ready(is_ready) => {
+                let ready = &mut term(shared.following.as_mut()).ready;
+                if is_ready {
+                    ready.insert(from);
+                } else {
+                    ready.remove(&from);
+                }
+                self.publish_roster();
             }
             // The successor's log must stay complete. Members repeat their requests in the next term.
             _ if self.handover.is_some() => {}
@@ -576,5 +587,6 @@ fn roster(shared: &Shared) -> Roster {
         voters_index: following.voters_index,
         members: following.members.clone(),
         stored: following.stored.clone(),
+        ready: following.ready.clone(),
     }
 }

@@ -8,7 +8,7 @@ use super::Replica;
 use super::health::NotReady;
 use crate::Failure;
 use crate::election::UnavailabilityReason;
-use crate::format::stored::{LogCondition, Voters};
+use crate::format::stored::{Doubt, LogCondition, Voters};
 use crate::output::CommandExcerpt;
 use crate::voter::Identity;
 
@@ -65,7 +65,8 @@ pub struct Status {
     pub stall: Option<(CommandExcerpt, Failure)>,
     /// The members on which a command has had another effect, with the first such command.
     pub differences: BTreeMap<u32, CommandExcerpt>,
-    /// The voters that follow the term and keep up with storing its entries.
+    /// The voters that are ready, and keep up with storing the term's entries. Draining and
+    /// removing a node rely on these voters.
     pub healthy_voters: BTreeSet<u32>,
     /// For each member, the index of its state's last command. For other nodes, this is their last report that has arrived.
     pub commands_by_node: BTreeMap<u32, u64>,
@@ -106,6 +107,9 @@ impl Replica {
 
     /// Returns why this node can't serve commands and reads now, if it can't.
     pub fn not_ready(&self) -> Option<NotReady> {
+        if self.has_wrong_state() {
+            return Some(NotReady::WrongState);
+        }
         match self
             .health
             .not_ready(&self.shared, &self.elector, self.shared.now)
@@ -114,6 +118,12 @@ impl Replica {
             Some(NotReady::CatchingUp) if self.catch_up.has_write_failed => Some(NotReady::Disk),
             other => other,
         }
+    }
+
+    /// Returns true if the state is [known to be wrong](NotReady::WrongState), so that the caller
+    /// must not answer calls from it.
+    pub fn has_wrong_state(&self) -> bool {
+        self.comparisons.doubt(&self.shared) == Doubt::Wrong
     }
 
     /// Returns true if this member's state has lagged for seconds, while another member's state is further.
@@ -184,13 +194,11 @@ impl Replica {
         }
     }
 
-    /// Returns true if the replica was created with files, but no present member has any of its data. [Forcing](Replica::force) such a
-    /// replica would begin its history again, with an empty state.
+    /// Returns true if the replica has files, but no present member has any of its data.
+    /// [Forcing](Replica::force) such a replica would begin its history again, with an empty state.
     pub fn is_all_data_absent(&self) -> bool {
         let election = self.elector.election(&self.shared);
-        self.recorded_history().is_some()
-            && !self.is_volatile()
-            && election.is_some_and(|it| !it.has_data())
+        !self.is_volatile() && election.is_some_and(|it| !it.has_data())
     }
 
     /// Returns true if this log has its node's vote among the committed voters.
@@ -288,7 +296,7 @@ impl Replica {
             epoch: self.shared.progress.epoch,
             version: self.shared.progress.version,
             is_upgrading: self.shared.is_ahead(),
-            is_in_doubt: self.comparisons.is_in_doubt(),
+            is_in_doubt: self.comparisons.doubt(&self.shared) != Doubt::None,
             lag: BTreeMap::new(),
             log_condition: self.shared.log.condition,
             log_bytes: (self.shared.log.bytes() + self.shared.tail.bytes) as u64,

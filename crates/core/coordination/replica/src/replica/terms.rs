@@ -37,8 +37,8 @@ struct Discovery {
     grace: Option<Duration>,
     /// The nodes whose hellos have arrived since this exchange began.
     heard: BTreeSet<u32>,
-    /// The voters that an operator has chosen.
-    forced: Option<BTreeSet<u32>>,
+    /// The node on which an operator has chosen new voters, and those voters.
+    forced: Option<(u32, BTreeSet<u32>)>,
 }
 
 /// The phase of a replica; see the diagram in the crate's documentation.
@@ -147,7 +147,8 @@ impl Elector {
     /// See [`Replica::proposed_creation`](crate::Replica::proposed_creation).
     pub(super) fn proposed_creation(&self, shared: &Shared) -> Option<Creation> {
         if let Some(following) = &shared.following {
-            // An operator has forced the first start. Without a record, a majority of empty logs could create the replica again.
+            // A recovery has gone on from a registry without the record. Without a record, a
+            // majority of empty logs could create the replica again.
             let is_unrecorded = shared.config.needs_creation && shared.config.creation.is_none();
             let is_due = is_unrecorded && following.is_sequencer && shared.serves();
             return is_due.then(|| Creation {
@@ -215,8 +216,8 @@ impl Elector {
         Election::new(
             (&shared.hellos, &discovery.heard),
             shared.history_id(),
-            discovery.forced.as_ref(),
-            (&shared.config, &shared.log),
+            discovery.forced.as_ref().map(|(_, voters)| voters),
+            &shared.config,
         )
     }
 
@@ -260,6 +261,10 @@ impl Elector {
         match (&mut self.phase, &mut shared.following) {
             (Phase::Discovering(discovery), _) => {
                 discovery.heard.insert(from);
+                // A node begins a new session when its operator's call ends.
+                discovery
+                    .forced
+                    .take_if(|(caller, _)| *caller == from && is_new);
                 if is_new && shared.log.is_empty() {
                     // The member may have changed its settings for the first start. The time for a proposal begins now.
                     self.note_progress(shared);
@@ -469,11 +474,12 @@ impl Elector {
     pub(super) fn force(
         &mut self,
         shared: &mut Shared,
+        caller: u32,
         voters: BTreeSet<u32>,
     ) -> Option<Transition> {
         self.note_progress(shared);
         if let Phase::Discovering(discovery) = &mut self.phase {
-            discovery.forced = Some(voters);
+            discovery.forced = Some((caller, voters));
         }
         self.propose_term(shared)
     }

@@ -5,6 +5,7 @@
 
 use ringwright_map::VecMap;
 
+use super::health::Health;
 use super::transition::Transition;
 use crate::following::Following;
 use crate::format::message::Request;
@@ -20,11 +21,13 @@ pub(super) struct VoterChanges {
     pub(super) are_voters_reported: bool,
     /// Requested changes: true to add a voter, false to remove it.
     pub(super) requested_changes: VecMap<u32, bool>,
+    /// See [`Replica::permit_retirement`](crate::Replica::permit_retirement); `None` permits all.
+    pub(super) retires_only_among: Option<Voters>,
 }
 
 impl VoterChanges {
     /// Reports the last change once it is committed, and proposes the next.
-    pub(super) fn advance(&mut self, shared: &mut Shared) -> Option<Transition> {
+    pub(super) fn advance(&mut self, shared: &mut Shared, health: &Health) -> Option<Transition> {
         let following = shared.following.as_ref()?;
         let (after, proposed) = (following.voters_index, following.proposed);
         if following.commit_index < after {
@@ -43,7 +46,7 @@ impl VoterChanges {
             if shared.voters.has_retired(me, shared.disk, generation) {
                 return Some(Transition::Stop(Stop::Retired));
             }
-            // After a restart, this member must still know which disks are retired, and whether it is one of two voters.
+            // After a restart, this member must still know which disks are retired.
             shared.save_committed();
             shared
                 .outputs
@@ -51,7 +54,7 @@ impl VoterChanges {
         }
         if let Some(following) = &shared.following
             && proposed != after
-            && let Some(voters) = self.next_voters(shared, following)
+            && let Some(voters) = self.next_voters(shared, following, health)
         {
             assert!(
                 shared.voters.may_become(&voters),
@@ -67,38 +70,41 @@ impl VoterChanges {
     }
 
     /// Returns the next change that this member wants, and that a majority of the new voters is ready to store.
-    fn next_voters(&self, shared: &Shared, following: &Following) -> Option<Voters> {
-        let is_ready = |node| following.stored_by(node) > 0;
+    fn next_voters(
+        &self,
+        shared: &Shared,
+        following: &Following,
+        health: &Health,
+    ) -> Option<Voters> {
+        let has_caught_up = |node| following.stored_by(node) > 0;
         let generation = shared.log.history.generation_after(following.voters_index);
         let with_disk = |node, disk| shared.voters.with(node, Some(Voter { disk, generation }));
         let me = shared.config.me;
-        let own = shared.voters.get(me).filter(|_| is_ready(me));
+        let may_retire = || {
+            let permit = self.retires_only_among.as_ref();
+            permit.is_none_or(|among| *among == shared.voters)
+        };
+        let own = shared.voters.get(me).filter(|_| has_caught_up(me));
         let own = own.and_then(|voter| match voter.disk {
             Some(disk) if disk == shared.disk => None,
-            Some(_) => Some(with_disk(me, None)),
+            Some(_) => may_retire().then(|| with_disk(me, None)),
             None => Some(with_disk(me, Some(shared.disk))),
         });
         let requested = self.requested_changes.iter().filter_map(|(&node, &votes)| {
-            if !votes {
-                return Some(shared.voters.with(node, None));
+            if votes {
+                return has_caught_up(node).then(|| with_disk(node, following.disk_of(node)));
             }
-            if !is_ready(node) {
-                return None;
-            }
-            // In a cluster of two, one voter may continue alone if the other is wiped. So both must store that there are three voters now.
-            // Adding the third without a disk forces that, as a majority then needs both. The third voter takes its vote itself afterwards.
-            // Generation 0 retires no disk, even a disk that has voted before.
-            let without_disk = Voter {
-                disk: None,
-                generation: 0,
-            };
-            Some(match shared.voters.len() {
-                2 => shared.voters.with(node, Some(without_disk)),
-                _ => with_disk(node, following.disk_of(node)),
-            })
+            // A change is in force as soon as it is in a log. If the remaining voters couldn't
+            // commit a removal, nobody could take it back either.
+            let (rest, healthy) = (
+                shared.voters.with(node, None),
+                health.healthy_voters(shared, shared.now),
+            );
+            rest.is_majority(|voter, _| healthy.contains(&voter))
+                .then_some(rest)
         });
         own.into_iter()
             .chain(requested)
-            .find(|voters| following.is_majority(voters, is_ready))
+            .find(|voters| following.is_majority(voters, has_caught_up))
     }
 }

@@ -1,6 +1,6 @@
 //! Changes of the log, which the caller has to store, and the limits on what may wait in memory.
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use core::time::Duration;
 
 use super::Shared;
@@ -74,16 +74,34 @@ impl Shared {
             && self.progress.stall.is_none()
     }
 
-    /// Returns true if this member is stuck at a command that it can't apply, while a majority has long moved on. Only a snapshot from
-    /// another member helps then.
+    /// Returns true if this member is stuck at a command that it can't apply, and the entries
+    /// behind that command have used up their share of the memory.
+    pub(crate) fn is_stalled_for_long(&self) -> bool {
+        self.progress.stall.is_some()
+            && self.log.bytes() > self.log_bytes() + self.config.buffer_bytes * UNAPPLIED_BUFFERS
+    }
+
+    /// Returns true if this member is stalled for long, while other members have moved on. It then
+    /// takes no more entries, and fetches a snapshot. If nobody has moved on, the log stays open
+    /// for the entry that skips the command.
     pub(crate) fn is_left_behind(&self) -> bool {
-        let is_long =
-            self.log.bytes() > self.log_bytes() + self.config.buffer_bytes * UNAPPLIED_BUFFERS;
-        let Some(following) = &self.following else {
+        let Some(following) = self
+            .following
+            .as_ref()
+            .filter(|_| self.is_stalled_for_long())
+        else {
             return false;
         };
         let is_ahead = |node| following.stored_by(node) > self.log.last().index;
-        self.progress.stall.is_some() && is_long && following.is_majority(&self.voters, is_ahead)
+        following.is_majority(&self.voters, is_ahead) || !self.members_past_stall().is_empty()
+    }
+
+    /// Returns the members that have applied the command at which this member is stuck.
+    pub(crate) fn members_past_stall(&self) -> BTreeSet<u32> {
+        let stall = self.progress.stall.as_ref();
+        stall.map_or_else(BTreeSet::new, |(command, _)| {
+            self.members_past(command.index)
+        })
     }
 
     /// Returns the latest voters in the log, or else the first voters.

@@ -20,7 +20,6 @@ impl Shared {
             disk: self.disk,
             generation: self.log.generation,
             voters: self.voters.clone(),
-            are_nodes_committed: self.committed_voters.nodes() == self.voters.nodes(),
             consent: self.config.consent,
             version: self.config.version,
             commands: self.config.commands,
@@ -87,6 +86,7 @@ impl Shared {
     pub(crate) fn dismiss(&mut self, node: u32) {
         if let Some(following) = self.following.as_mut().filter(|it| it.is_sequencer) {
             following.stored.remove(&node);
+            following.ready.remove(&node);
         }
     }
 
@@ -127,9 +127,10 @@ impl Shared {
 
     /// Returns true if the hello's sender may belong to a clone of the whole cluster, of which this member is an original.
     ///
-    /// When all disks are copied, the copies retire the originals among themselves, in a forced term. Nothing shows whether the cluster was
-    /// moved or cloned. So a disk that this log doesn't know as a voter must not disable this member. After a real move, the originals are
-    /// switched off, or lack a majority.
+    /// When an operator recovers copies of all disks, the copies retire the originals in a forced
+    /// term. Nothing shows whether the cluster was moved or cloned. So a disk that this log doesn't
+    /// know as a voter must not disable this member. After a real move, the originals are switched
+    /// off, or lack a majority.
     pub(crate) fn is_from_clone(&self, from: u32, hello: &Hello) -> bool {
         let is_replaced = |node, disk| {
             hello

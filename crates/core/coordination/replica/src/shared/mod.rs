@@ -150,6 +150,13 @@ impl Shared {
             && !self.progress.is_invalid
     }
 
+    /// Returns true if the state's own store claims commands that were never committed. A store
+    /// only takes committed commands, and a replica that serves has all of those from before its
+    /// start.
+    pub(crate) fn is_store_ahead(&self) -> bool {
+        self.progress.commands < self.config.stored && self.serves()
+    }
+
     /// Returns the next random number, by xorshift64*.
     pub(crate) fn random(&mut self) -> u64 {
         self.random ^= self.random >> 12;

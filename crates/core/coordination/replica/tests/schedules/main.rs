@@ -111,7 +111,10 @@ impl Schedule {
         let now = world.clock(at);
         match &mut world.hosts[at].replica {
             Some(replica) if kind == 21 && self.changes => {
-                replica.change_voter(now, u32::try_from(node).unwrap(), votes);
+                let (mut wanted, node) = (replica.voters().nodes(), u32::try_from(node).unwrap());
+                wanted.retain(|voter| *voter != node);
+                wanted.extend(votes.then_some(node));
+                replica.follow_voters(now, Some(&wanted));
             }
             _ if kind > 6 => world.read(at),
             _ => {

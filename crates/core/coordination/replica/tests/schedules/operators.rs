@@ -45,6 +45,7 @@ fn a_cluster_and_its_clone_ignore_each_other() {
             clone.hosts[at].disk.doubt(LogCondition::Copied);
         }
         clone.connect(0..3);
+        clone.force(0, [0, 1, 2].into());
         assert!((0..3).all(|at| clone.commits(at)));
         let (mut world, other) = if seed % 2 == 0 {
             (original, clone)
@@ -138,6 +139,27 @@ fn one_log_of_three_is_no_proof_until_an_operator_says_so() {
     }
 }
 
+/// The remaining log may be an old copy, or belong to a machine that was removed long ago.
+#[test]
+fn copies_and_the_survivor_of_a_pair_wait_for_an_operator() {
+    for seed in 0..60 {
+        let count = 2 + usize::from(seed % 2 == 1);
+        let mut world = World::new(seed, count);
+        assert!(world.commits(0));
+        world.connect(0..count);
+        (0..count).for_each(|at| world.crash(at));
+        (1..count).for_each(|at| world.hosts[at].disk = Disk::default());
+        if count == 3 {
+            world.hosts[0].disk.doubt(LogCondition::Copied);
+        }
+        world.connect(0..count);
+        assert_eq!(
+            unavailability(&world, 0),
+            Some(UnavailabilityReason::TooDamaged)
+        );
+    }
+}
+
 /// The virtual machine of host 1 is reverted, which nothing on its disk shows. It then commits with host 2, which has missed a command.
 #[test]
 fn a_replica_with_commands_that_the_others_have_lost_takes_their_state() {
@@ -208,7 +230,7 @@ fn crashed_while_shrinking(seed: u64, survivor: usize, active: &[usize]) -> Opti
     let replica = world.hosts[0].replica.as_mut();
     replica
         .filter(|it| it.is_sequencer())?
-        .change_voter(now, 2, false);
+        .follow_voters(now, Some(&[0, 1].into()));
     (0..3)
         .filter(|at| !active.contains(at))
         .for_each(|at| world.partition(&[at].into()));
@@ -218,34 +240,6 @@ fn crashed_while_shrinking(seed: u64, survivor: usize, active: &[usize]) -> Opti
     }
     world.crash(survivor);
     Some(world)
-}
-
-/// Without host 2, host 1 can't know whether the other two hosts have gone on as a majority of three.
-#[test]
-fn a_removed_voter_helps_if_a_disk_is_lost_during_its_removal() {
-    let mut helped = 0;
-    for seed in 0..200 {
-        let Some(mut world) = crashed_while_shrinking(seed, 1, &[0, 1, 2]) else {
-            continue;
-        };
-        if seed % 2 == 1 {
-            // If these hosts don't have the change, they commit a command that host 1 lacks.
-            world.connect([0, 2]);
-            world.commits(0);
-        }
-        world.crash(0);
-        world.hosts[0].disk = Disk::default();
-        world.connect([0, 1]);
-        helped += u32::from(unavailability(&world, 1) == Some(UnavailabilityReason::TooDamaged));
-        world.connect(0..3);
-        assert!(
-            (0..3).all(|at| world.commits(at)),
-            "{seed}: {}",
-            world.describe()
-        );
-        assert_eq!(world.list_of(0), Some(&world.list), "{seed}");
-    }
-    assert!(helped > 100, "{helped}");
 }
 
 /// Only host 0 has the removal in its log. So the replaced disk of host 1 and the removed voter are still a majority of three voters, and

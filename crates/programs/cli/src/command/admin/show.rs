@@ -31,10 +31,6 @@ pub(super) fn status(overview: &Overview) -> String {
     let margin = match tolerated {
         None => String::new(),
         Some(0) => " No further node may fail.".into(),
-        // A replica that isn't open here has a voter less, and this node knows nothing of its other voters.
-        Some(_) if !overview.closed.is_empty() => {
-            " Ask a node with all replicas open how many may fail.".into()
-        }
         Some(count) => format!(" {} may fail.", counted(count, "more node")),
     };
     let answer = overview
@@ -123,9 +119,9 @@ fn replicas(overview: &Overview) -> String {
     }
     lines.extend(
         overview
-            .closed
+            .undeclared
             .iter()
-            .map(|name| format!("replica {name}: not open on this node")),
+            .map(|name| format!("replica {name}: not declared on this node; its files are kept")),
     );
     lines.join("\n")
 }
@@ -157,7 +153,11 @@ fn remarks(replica: &Replica, member: &Member) -> Vec<String> {
         (!member.is_voter, "no voter".into()),
         (
             member.is_voter && !member.is_healthy && replica.sequencer.is_some(),
-            format!("LAGS: entries not stored: {}", member.unstored),
+            if member.unstored == 0 {
+                "NOT ready: its own `status` says why".into()
+            } else {
+                format!("LAGS: entries not stored: {}", member.unstored)
+            },
         ),
         // The indices jump in a new epoch, so their difference says nothing about an empty node.
         (
@@ -177,7 +177,8 @@ fn remarks(replica: &Replica, member: &Member) -> Vec<String> {
 
 /// Says what a recovery with the `present` nodes would do.
 pub(super) fn recovery(overview: &Overview, present: &BTreeSet<u32>) -> String {
-    if !overview.replicas.iter().any(|it| it.is_unavailable) {
+    let is_unavailable = overview.replicas.iter().any(|it| it.is_unavailable);
+    if !is_unavailable && overview.needed_disks.is_empty() {
         return "Nothing to recover: a majority of the voters is present. `status` shows other faults.".into();
     }
     // The ring takes seconds longer than a replica to give a node up.
@@ -185,7 +186,12 @@ pub(super) fn recovery(overview: &Overview, present: &BTreeSet<u32>) -> String {
     if members.any(|(id, it)| !it.is_present && present.contains(id)) {
         return "The members are still changing. Run this command again in a few seconds.".into();
     }
-    let absent = &overview.peers.keys().copied().collect() - present;
+    // An empty node knows no peers, but has heard of the voters from the other nodes.
+    let voters = overview
+        .replicas
+        .iter()
+        .flat_map(|replica| replica.members.keys());
+    let absent = &overview.peers.keys().chain(voters).copied().collect() - present;
     let mut lines = vec![
         format!(
             "Going on with node {} MAY LOSE acknowledged commands. Nothing was changed yet.",
@@ -205,11 +211,24 @@ pub(super) fn recovery(overview: &Overview, present: &BTreeSet<u32>) -> String {
             format!("{}: this node's log is empty, damaged or a copy, so ALL commands after {kept} may be lost; a backup may have more", replica.name)
         } else if replica.is_unavailable { format!("{}: keeps the commands up to {kept} at least; later commands are lost unless a present node has stored them", replica.name) } else { format!("{}: is left as it is", replica.name) });
     }
-    lines.extend(overview.closed.iter().map(|name| {
-        format!("{name}: isn't open on this node, and needs this command again where it is open")
+    let doubted = overview.replicas.iter().filter(|it| it.is_in_doubt);
+    lines.extend(doubted.map(|replica| {
+        format!(
+            "{}: this node's state has DIFFERED from another node's, and may be wrong",
+            replica.name
+        )
+    }));
+    lines.extend(overview.undeclared.iter().map(|name| {
+        format!("{name}: isn't declared here; its files are kept, but the missing disks may have commands that they lack")
     }));
     lines.push(String::new());
-    if !absent.is_empty() {
+    if !overview.needed_disks.is_empty() {
+        lines.push(format!(
+            "The earlier disk of node {} would be given up.",
+            list(&overview.needed_disks, ", ")
+        ));
+    }
+    if is_unavailable && !absent.is_empty() {
         lines.push(format!("Node {} would be shut out. If any of these disks can come back, wait for it instead. Otherwise make sure that these nodes are off for good, or there may be two leaders.", list(&absent, ", ")));
     }
     lines.push(format!(
