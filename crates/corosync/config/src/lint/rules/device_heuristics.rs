@@ -8,8 +8,9 @@ pub(super) const RULE: Rule = Rule {
     concerns: "every version with a quorum device",
     summary: "a heuristic of the quorum device is never run",
     explanation: "corosync-qdevice skips a command whose name has a dot, and reports the result of the other commands. Without a \
-        `mode` it runs no command. A node that would fail the test can then get the device's vote.",
-    remedy: "name each command like `exec_ping_gateway`, and set `mode` to `on` or `sync`",
+        `mode` it runs no command. A node that would fail the test can then get the device's vote. \
+        A program without a path isn't looked up in `PATH`, so that heuristic always fails.",
+    remedy: "name each command like `exec_ping_gateway`, give its program's full path, and set `mode` to `on` or `sync`",
     check: Check::Cluster(check),
     fix: None,
 };
@@ -23,8 +24,12 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
             let Some(name) = path.strip_prefix(COMMAND) else {
                 continue;
             };
+            let command = config.cmap.text(path).unwrap_or_default();
+            let program = command.split_whitespace().next();
             let why = if name.contains('.') {
                 "its name has a dot"
+            } else if program.is_some_and(|program| !program.contains('/')) {
+                "its program has no path: the heuristic always fails"
             } else if config.cmap.get(MODE).is_none() {
                 "`mode` isn't set"
             } else {
