@@ -1,8 +1,12 @@
 //! `ringwright collect` and `ringwright explain` without arguments, through a real sshd on each host.
+//!
+//! These tests also carry out each remedy that `explain` calls certain.
 
 use std::fs;
 
-use ringwright_testbed::{Lab, RINGWRIGHT, program};
+use ringwright_testbed::{Kind, Lab, RINGWRIGHT, program};
+
+use super::knet;
 
 /// Starts sshd on these hosts, and lets host 1 log in with its system-wide configuration of ssh.
 fn start_sshd(lab: &Lab, hosts: &[usize]) {
@@ -64,9 +68,86 @@ fn explain_collects_from_all_nodes_and_finds_the_firewall() {
     for part in [
         "Collected from 3 of 3 nodes",
         "Cause  The firewall of n3 blocks packets from all other nodes.",
-        "Sure   certain",
+        "Do     Let 5405/udp pass on n3, in its permanent rules too.\nSure   certain\n",
     ] {
         assert!(shown.contains(part), "{shown}");
+    }
+    lab.shell(3, "iptables -w -I INPUT -p udp --dport 5405 -j ACCEPT");
+    lab.until_quorum(&[1, 2, 3], true);
+}
+
+/// Checks that `explain` is certain of a remedy, given the log of host 3 as the journal has it.
+fn assert_remedy(lab: &Lab, remedy: &str) {
+    let prefix = match lab.kind(3) {
+        Kind::Corosync => "n3 corosync[7]: ",
+        Kind::Ringwright => "n3 ringwrightd[7]: ",
+    };
+    let log = lab.log(3);
+    let lines = log.lines().flat_map(|line| [prefix, line, "\n"]);
+    fs::write(lab.dir(1).join("n3.log"), lines.collect::<String>()).unwrap();
+    let shown = ringwright(lab, "explain n3.log");
+    assert!(
+        shown.contains(remedy) && shown.contains("Sure   certain\n"),
+        "{shown}{log}"
+    );
+}
+
+#[test]
+#[ignore = "runs real daemons in network namespaces"]
+fn a_node_without_a_key_joins_after_the_remedy() {
+    for (kinds, remedy) in [
+        (
+            "RCC",
+            "Copy another node's authkey to n3, and start corosync there.",
+        ),
+        (
+            "RCR",
+            "Copy another node's authkey to n3, and start the daemon there.",
+        ),
+    ] {
+        let lab = knet::up("nokey", kinds);
+        let key = |host| lab.dir(host).join("etc/authkey");
+        fs::remove_file(key(3)).unwrap();
+        lab.start_all();
+        lab.wait(3, "daemon");
+        assert_remedy(&lab, remedy);
+        fs::copy(key(1), key(3)).unwrap();
+        lab.start(3);
+        lab.until_quorum(&[1, 2, 3], true);
+    }
+}
+
+#[test]
+#[ignore = "runs real daemons in network namespaces"]
+fn a_link_has_its_new_address_after_the_remedy() {
+    for kinds in ["RCC", "RCR"] {
+        let lab = knet::up("readdress", kinds);
+        lab.start_all();
+        lab.until_quorum(&[1, 2, 3], true);
+        lab.ip(2, "address add 192.168.56.77/24 dev eth0");
+        for host in lab.hosts() {
+            let conf = knet::conf(lab.hosts(), knet::ENCRYPTED);
+            lab.configure(host, &conf.replace("192.168.56.3", "192.168.56.77"));
+        }
+        lab.exec(2, &["corosync-cfgtool", "-R"]);
+        lab.until("the reload is refused", || {
+            lab.log(3).contains("192.168.56.77").then_some(())
+        });
+        assert_remedy(
+            &lab,
+            "If the change is intended, restart corosync on one node after another.",
+        );
+        for host in lab.hosts() {
+            lab.stop(host, "TERM");
+            lab.start(host);
+            lab.until_quorum(&[1, 2, 3], true);
+        }
+        lab.until("the link works", || {
+            let links = lab.shell(3, "corosync-cfgtool -n");
+            links
+                .contains("192.168.56.77) enabled connected")
+                .then_some(())
+        });
     }
 }
 

@@ -20,7 +20,7 @@ pub(crate) fn conf(hosts: impl IntoIterator<Item = usize> + Clone, totem: &str) 
     text
 }
 
-const ENCRYPTED: &str = "crypto_cipher: aes256\n crypto_hash: sha256";
+pub(crate) const ENCRYPTED: &str = "crypto_cipher: aes256\n crypto_hash: sha256";
 
 fn second(host: usize) -> String {
     format!("10.0.1.{}", host + 1)
@@ -33,7 +33,7 @@ fn share(lab: &Lab, key: u8) {
     }
 }
 
-fn up(name: &str, kinds: &str) -> Lab {
+pub(crate) fn up(name: &str, kinds: &str) -> Lab {
     let lab = Lab::up(name, kinds);
     share(&lab, 7);
     for host in lab.hosts() {

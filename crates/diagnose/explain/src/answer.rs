@@ -66,6 +66,9 @@ pub(crate) struct Answer {
     pub(crate) check: String,
     /// What to do about the cause.
     pub(crate) remedy: String,
+    /// True if a test carries the remedy out on real hosts.
+    #[serde(rename = "remedy_tested")]
+    is_remedy_tested: bool,
     /// The danger of the remedy, if it can destroy data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) warning: Option<&'static str>,
@@ -76,8 +79,18 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
+    #[cfg(test)]
     pub(crate) fn confidence(&self) -> Confidence {
         self.confidence
+    }
+
+    /// Says how sure the answer is. Evidence can only prove a cause, and not its remedy.
+    pub(crate) fn rating(&self) -> &'static str {
+        if self.confidence == Confidence::Certain && !self.is_remedy_tested {
+            "certain of the cause, but the remedy is untested"
+        } else {
+            self.confidence.text()
+        }
     }
 
     /// Writes the five parts, each on a line if the terminal is wide enough; with `verbose`, further details.
@@ -108,7 +121,7 @@ impl Answer {
         if let Some(warning) = self.warning {
             write_part(out, "Risk", warning, BOLD)?;
         }
-        write_part(out, "Sure", self.confidence.text(), Style::new())?;
+        write_part(out, "Sure", self.rating(), Style::new())?;
         write_part(out, "Why", &brief(&self.why), Style::new())?;
         if verbose && !self.more.is_empty() {
             write_part(out, "More", &self.more, Style::new())?;

@@ -210,7 +210,8 @@ impl Case {
             .iter()
             .filter_map(|host| host.resources.last())
             .collect();
-        all.sort_by_key(|(_, it)| it.quorate == Some(false));
+        // Beside Pacemaker, `ringwright status` lists no resources.
+        all.sort_by_key(|(_, status)| (status.defers_to_pacemaker, status.quorate == Some(false)));
         all
     }
 

@@ -25,6 +25,8 @@ pub enum LogEvent {
     Stopped,
     /// The process was killed or has crashed, with the cause that the host logged.
     Died(String),
+    /// ringwright's daemon reports a fatal error or a panic, with this message.
+    Failed(String),
     /// The host starts.
     Boots,
     /// The token hasn't arrived for this many milliseconds.
@@ -350,7 +352,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             Some(LogEvent::Reload(it[1].parse().ok()?))
         }),
         (
-            r"^((?:Cannot configure new interface definitions|Unable to create temporary icmap).*)",
+            r"^((?:Cannot configure new interface definitions|[Nn]ew config has different|Unable to create temporary icmap).*)",
             |it| Some(LogEvent::ReloadRefused(it[1].to_owned())),
         ),
         (r"^Unable to reload config file: (.*)", |it| {
@@ -387,7 +389,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
 static SURROUNDINGS: LazyLock<Table> = LazyLock::new(|| {
     let all: [(&str, EventBuilder); 10] = [
         (
-            r"^corosync\.service: Main process exited, code=exited, status=([1-9]\d*)",
+            r"^(?:corosync|ringwright)\.service: Main process exited, code=exited, status=([1-9]\d*)",
             |it| Some(LogEvent::Ended(it[1].parse().ok())),
         ),
         (r"Killed process \d+ \((corosync|ringwrightd)\)", |_| {
@@ -408,12 +410,13 @@ static SURROUNDINGS: LazyLock<Table> = LazyLock::new(|| {
             },
         ),
         (
-            r"^corosync\.service: (?:A process of this unit has been killed by the OOM killer|Failed with result 'oom-kill')",
+            r"^(?:corosync|ringwright)\.service: (?:A process of this unit has been killed by the OOM killer|Failed with result 'oom-kill')",
             |_| Some(LogEvent::Died("the kernel killed it, out of memory".into())),
         ),
-        (r"^corosync\.service: Watchdog timeout", |_| {
-            Some(LogEvent::Died("systemd's watchdog killed it".into()))
-        }),
+        (
+            r"^(?:corosync|ringwright)\.service: Watchdog timeout",
+            |_| Some(LogEvent::Died("systemd's watchdog killed it".into())),
+        ),
         (
             r"^Stopping (?:corosync\.service|Corosync Cluster Engine)",
             |_| Some(LogEvent::Stopped),
@@ -442,7 +445,7 @@ static OURS: LazyLock<Table> = LazyLock::new(|| {
             Some(LogEvent::PacketLoss)
         }),
         (
-            r"its config_version (\d+) is older than the cluster's (\d+)",
+            r"config_version (\d+) is older than the cluster's (\d+)",
             |it| {
                 Some(LogEvent::OldFile {
                     newest: it[2].parse().ok()?,
@@ -538,6 +541,13 @@ static OURS: LazyLock<Table> = LazyLock::new(|| {
 
 /// Exit status of corosync if it refuses its file.
 const REFUSED_STATUS: u8 = 8;
+/// Exit status of either daemon after a fatal error.
+const FATAL_STATUS: u8 = 15;
+/// Exit status of either daemon if another daemon already runs on the host.
+pub(crate) const RUNS_ALREADY_STATUS: u8 = 18;
+
+/// Part of either daemon's message if another daemon already runs on the host.
+pub const RUNS_ALREADY: &str = "already running";
 
 /// Parses a captured group as a list of node ids.
 fn nodes(found: &Captures<'_>, group: usize) -> BTreeSet<u32> {
@@ -632,6 +642,28 @@ impl LogEvent {
             .map(Self::DeviceFails)
     }
 
+    /// Parses a fatal message of ringwright's daemon. The daemon prints them all with one prefix,
+    /// so a new message needs no new pattern.
+    fn of_failure(text: &str) -> Option<Vec<Self>> {
+        // Errors in the file or the command line, and panics, precede that last message.
+        static REASON: LazyLock<Regex> = LazyLock::new(|| {
+            pattern(r"^(?:error(?:\[[\w-]+\])?: (.*)|(thread '.*' panicked at .*))")
+        });
+        let Some(message) = text.strip_prefix("ringwright: ") else {
+            let (_, [reason]) = REASON.captures(text)?.extract();
+            return Some(vec![Self::Failed(reason.to_owned())]);
+        };
+        Some(if message.contains(RUNS_ALREADY) {
+            vec![Self::Ended(Some(RUNS_ALREADY_STATUS))]
+        } else {
+            // Only systemd logs the exit and its status, and its lines may be missing.
+            vec![
+                Self::Failed(message.to_owned()),
+                Self::Ended(Some(FATAL_STATUS)),
+            ]
+        })
+    }
+
     /// Parses a line; most lines contain no event or one.
     pub fn parse(line: &Line<'_>) -> Vec<Self> {
         if let Some(event) = Self::of_device(line) {
@@ -640,6 +672,9 @@ impl LogEvent {
         let table = match line.program {
             "corosync" => &*MESSAGES,
             "ringwrightd" => {
+                if let Some(events) = Self::of_failure(line.text) {
+                    return events;
+                }
                 let found = OURS
                     .iter()
                     .filter(|(pattern, _)| pattern.is_match(line.text))

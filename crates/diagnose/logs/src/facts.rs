@@ -192,7 +192,7 @@ fn describe_event(case: &Case, event: &LogEvent) -> Option<String> {
         LogEvent::Paused(_) => "its process was not scheduled".into(),
         LogEvent::LongPacketsLost(_) => "long packets get lost".into(),
         LogEvent::Fenced(node) => format!("{node} is fenced"),
-        LogEvent::Error(text) => format!("error: {text}"),
+        LogEvent::Error(text) | LogEvent::Failed(text) => format!("error: {text}"),
         LogEvent::Members(_)
         | LogEvent::Vanished(_)
         | LogEvent::Ready

@@ -269,8 +269,26 @@ pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<HostEviden
     {
         host.id = Some(*id);
     }
+    find_stopped_pacemakers(&mut merged);
     align_clocks(&mut merged);
     merged
+}
+
+/// Marks the hosts on which ringwright's daemon runs without the Pacemaker that the cluster uses.
+/// `ringwright collect` doesn't run `crm_mon` there, so only the list of processes shows it.
+fn find_stopped_pacemakers(hosts: &mut [HostEvidence]) {
+    let mut statuses = hosts.iter().flat_map(|host| &host.resources);
+    if statuses.any(|(_, status)| status.defers_to_pacemaker || !status.is_ringwright) {
+        for host in hosts {
+            if host
+                .resources
+                .iter()
+                .any(|(_, status)| status.is_ringwright)
+            {
+                host.no_pacemaker = host.no_pacemaker.or(host.state.lacks_pacemaker);
+            }
+        }
+    }
 }
 
 /// Gives a host the state that its commands have shown, and the id of its node if `ringwright collect` has named that node.

@@ -70,6 +70,8 @@ pub struct Incident {
     span: (f64, f64),
     /// True if the ring is whole, so that a link which failed before `span` is what has to be explained.
     is_about_links: bool,
+    /// True if the ring and its links work now, so that no fault before `span` matters.
+    is_ring_intact: bool,
 }
 
 impl Incident {
@@ -86,6 +88,11 @@ impl Incident {
     /// Returns the seconds between the incident and the time that the user asked for.
     pub fn distance(&self, asked: RequestedTime) -> f64 {
         asked.distance(self.begins, self.ends)
+    }
+
+    /// Leaves out the lines that belong to a `later` period.
+    pub fn end_before(&mut self, later: &Self) {
+        self.span.1 = later.span.0;
     }
 
     /// Returns true if a line with this time belongs to the incident. Lines without a time always do.
@@ -203,6 +210,7 @@ pub fn split(case: &Case) -> Vec<Incident> {
             is_grave,
             span: (from, f64::MAX),
             is_about_links: false,
+            is_ring_intact: false,
         });
     }
     all
@@ -235,7 +243,14 @@ pub fn choose(all: &[Incident], asked: Option<RequestedTime>) -> Option<usize> {
 
 /// For a ring that lacks nodes or links now, returns the index of the incident in which it lost them. Also returns the period that can
 /// explain the loss: it leaves out the faults that were mended before, and lasts until now. Returns `None` if no log shows a whole ring.
-pub fn lasting_loss(case: &Case, all: &[Incident]) -> Option<(usize, Incident)> {
+///
+/// `is_ring_intact` means that only the votes, fencing or resources are out of order. The period
+/// then begins when the ring's last fault was mended.
+pub fn lasting_loss(
+    case: &Case,
+    all: &[Incident],
+    is_ring_intact: bool,
+) -> Option<(usize, Incident)> {
     let nodes = expected_nodes(case);
     let times = |is: &dyn Fn(&LogEvent) -> bool| {
         let entries = case.hosts.iter().flat_map(|host| &host.log);
@@ -267,10 +282,11 @@ pub fn lasting_loss(case: &Case, all: &[Incident]) -> Option<(usize, Incident)> 
     let lost = lost.or(all
         .last()
         .map(|it| it.ends)
-        .filter(|_| case.is_collected || is_about_links))?;
+        .filter(|_| case.is_collected || is_about_links || is_ring_intact))?;
     let index = all.iter().position(|it| it.contains_time(Some(lost)))?;
     let mut incident = Incident {
         is_about_links,
+        is_ring_intact,
         ..all[index]
     };
     incident.span.1 = f64::MAX;
@@ -365,6 +381,13 @@ fn carried_over_state(before: &[Entry]) -> Vec<Entry> {
 }
 
 impl Case {
+    /// Returns true if a host has no daemon, and the tools show all other nodes in one ring.
+    fn is_only_missing(&self, host: &HostEvidence) -> bool {
+        let rings = self.hosts.iter().filter_map(HostEvidence::last_quorum);
+        let largest = rings.map(|(_, quorum)| quorum.members.len()).max();
+        host.no_daemon.is_some() && largest.is_some_and(|len| len + 1 == self.nodes.len())
+    }
+
     /// Returns the case reduced to one incident. The outputs of tools are only kept if it is the `current` incident, because they show the
     /// present state.
     #[must_use]
@@ -381,7 +404,9 @@ impl Case {
         let is_logged = self.hosts.iter().any(|it| is_there(&it));
         let host = |host: &HostEvidence| {
             let mut incident = *incident;
-            if current && is_logged && !is_there(&host) && rings.offset(&host.log).is_none() {
+            // If only one node is missing, the end of its log says why, however long ago that was.
+            let is_apart = || rings.offset(&host.log).is_none() || self.is_only_missing(host);
+            if current && is_logged && !is_there(&host) && is_apart() {
                 let mut times = host.log.iter().rev().filter_map(|it| it.at);
                 let last = times.next().unwrap_or_default();
                 let first = times.try_fold(last, |later, at| {
@@ -426,7 +451,9 @@ impl Case {
         // Faults from the hour before are kept: a fault that was also logged then, without consequences, is weaker evidence.
         let hour = incident.span.0 - 3600.0..incident.span.0;
         let is_before = |it: &Note| {
-            it.role() == Some(Role::Fault) && it.at.is_some_and(|at| hour.contains(&at.0))
+            !incident.is_ring_intact
+                && it.role() == Some(Role::Fault)
+                && it.at.is_some_and(|at| hour.contains(&at.0))
         };
         let timed = self
             .notes

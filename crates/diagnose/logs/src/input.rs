@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::event::{LogEvent, RingChange};
+use super::event::{LogEvent, RUNS_ALREADY, RUNS_ALREADY_STATUS, RingChange};
 use super::line::Line;
 pub use super::line::Place;
 use super::notes::{Context, Notes};
@@ -29,11 +29,6 @@ const CHOSEN_MAX: usize = 60;
 
 /// The maximum number of copies that are made for a `message repeated N times` line of syslog.
 const COPIES_MAX: usize = 50;
-
-/// Part of corosync's error message if another corosync already runs on the host.
-pub const RUNS_ALREADY: &str = "already running";
-/// corosync's exit status in that case.
-const RUNS_ALREADY_STATUS: u8 = 18;
 
 /// Part of corosync's messages if /dev/shm or the disk is full.
 pub const NO_SPACE: &str = "No space left on device";

@@ -71,6 +71,10 @@ pub struct HostState {
     pub processes: Option<Place>,
     /// The state of the daemon's process, as the first letter that `ps` prints for it.
     pub daemon: Option<(char, Place)>,
+    /// The heading of a list of processes that would include Pacemaker, and doesn't.
+    pub lacks_pacemaker: Option<Place>,
+    /// True if `corosync-qdevice-tool` shows a connection to the quorum device's server.
+    pub is_device_connected: bool,
     /// The line that shows that a tool got no answer from the daemon in time.
     pub tool_timeout: Option<Place>,
     /// The file systems that the cluster needs and that are full, by their mount points.
@@ -130,13 +134,22 @@ impl HostState {
             }
             ["ps", "-C", names, ..] if names.starts_with("corosync,ringwrightd") => match words[..]
             {
-                ["PID", "STAT", ..] => self.processes = Some(place),
+                ["PID", "STAT", ..] => {
+                    self.processes = Some(place);
+                    self.lacks_pacemaker = names.contains("pacemakerd").then_some(place);
+                }
+                [_, state, .., "pacemakerd"] if !state.starts_with('Z') => {
+                    self.lacks_pacemaker = None;
+                }
                 // A zombie has ended, and only waits for its parent.
                 [_, state, .., "corosync" | "ringwrightd"] if !state.starts_with('Z') => {
                     self.daemon = state.chars().next().zip(Some(place));
                 }
                 _ => {}
             },
+            ["corosync-qdevice-tool", ..] if words.first() == Some(&"State:") => {
+                self.is_device_connected = words[1..] == ["Connected"];
+            }
             ["df", "-P", ..] => {
                 if let [_, _, _, "0", "100%", mount] = words[..] {
                     self.full.insert(mount.to_owned(), place);

@@ -295,7 +295,12 @@ impl Story {
 
     /// Returns the message for the user if no cause was found.
     pub fn without_cause(&self) -> &'static str {
-        self.summary
+        // A whole ring is no answer to a resource that doesn't run.
+        if self.summary == HEALTHY && !self.symptoms.is_empty() {
+            "These files don't show a cause."
+        } else {
+            self.summary
+        }
     }
 
     /// Describes the present state, if the evidence shows it. Without an answer, [`Story::without_cause`] already says that all is well.
@@ -334,7 +339,10 @@ impl Story {
         } else {
             String::new()
         };
-        let incident = self.incident.as_deref().unwrap_or_default();
+        let incidents = self.incident.as_ref().map_or_else(
+            || "`--at TIME` explains the incidents that are over".to_owned(),
+            |time| format!("That was at {time}. `--at TIME` explains the others"),
+        );
         [
             ("How it went".into(), self.shown_chain(verbose)),
             (
@@ -357,10 +365,7 @@ impl Story {
                 "Warnings that the dictionary doesn't know".into(),
                 &self.unknown[..],
             ),
-            (
-                format!("{far}That was at {incident}. `--at TIME` explains the others{more}"),
-                &self.other_incidents[..],
-            ),
+            (format!("{far}{incidents}{more}"), &self.other_incidents[..]),
         ]
     }
 
@@ -393,7 +398,7 @@ impl Story {
                 if self
                     .symptoms
                     .first()
-                    .is_some_and(|it| it.layer == Layer::Resources && !it.is_minor) =>
+                    .is_some_and(|it| it.layer == Layer::Resources) =>
             {
                 Vec::new()
             }

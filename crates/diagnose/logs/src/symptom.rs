@@ -35,7 +35,8 @@ pub struct Symptom {
     /// The nodes that are missing from a ring with most nodes. It is empty if no side is clearly the healthy side.
     #[serde(skip)]
     pub outside: BTreeSet<u32>,
-    /// True if this state is intended or does no harm yet, so that it rules out no cause.
+    /// True if this state is intended or does no harm yet. It is only explained if nothing else
+    /// is wrong.
     #[serde(skip)]
     pub is_minor: bool,
 }
@@ -271,13 +272,13 @@ fn resources(case: &Case) -> Option<Symptom> {
     } else {
         Symptom {
             is_minor: true,
-            ..symptom(partial_service(status)?)
+            ..symptom(partial_service(case, status)?)
         }
     })
 }
 
 /// Describes resources that don't run in full, which constraints or an operator may intend.
-fn partial_service(status: &Resources) -> Option<String> {
+fn partial_service(case: &Case, status: &Resources) -> Option<String> {
     let unpromoted = status
         .roles
         .iter()
@@ -287,7 +288,10 @@ fn partial_service(status: &Resources) -> Option<String> {
         .gaps
         .iter()
         .filter(|(name, nodes)| status.runs.contains_key(*name) && !nodes.is_disjoint(&available));
+    // If the ring lacks these nodes too, that is the symptom.
+    let unmanaged = status.offline.iter().filter(|_| case.is_healed());
     let lists = [
+        ("In the ring, but offline for resources", joined(unmanaged)),
         ("Not promoted", joined(unpromoted.map(|it| it.0))),
         ("Remote nodes offline", joined(&status.remote_offline)),
         (

@@ -353,6 +353,8 @@ pub struct Resources {
     pub reasons: BTreeMap<String, String>,
     /// True if the output is from `ringwright status`.
     pub is_ringwright: bool,
+    /// True if `ringwright status` says that Pacemaker manages the resources.
+    pub defers_to_pacemaker: bool,
     /// The resource that the following lines describe.
     subject: Option<String>,
     /// True within ringwright's list of the nodes that wait to be fenced.
@@ -474,6 +476,7 @@ impl Resources {
                 r"^\s*(?:\* | )(\S+?)(?:[_ ](migrate_to|migrate_from|[a-z]+)_\d+| (?:\S+-interval )?(\w+)) on (\S+) (?:returned )?(?:'([^']+)'(?:.*reason='([^']+)'| \(([^)]+)\) at)?|could not be executed \(([^)]+)\))",
             )
         });
+        self.defers_to_pacemaker |= line.starts_with("Resources: managed by Pacemaker");
         if self.read_resource(line) {
             return;
         }

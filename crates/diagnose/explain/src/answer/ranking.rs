@@ -6,8 +6,21 @@ use super::{Answer, Confidence};
 use crate::claim::{Claim, Kind, Support};
 use crate::logs::untrusted::printable;
 
-/// Commands that can destroy data if the diagnosis is wrong, each with the warning that goes with it.
-const DANGEROUS: [(&str, &str); 4] = [
+/// The remedies that a test in `testbed/tests/lab/collect.rs` carries out on real hosts. No other
+/// remedy is called certain. `HOST` stands for the names of nodes.
+const TESTED: [&str; 4] = [
+    "Let 5405/udp pass on HOST, in its permanent rules too.",
+    "Copy another node's authkey to HOST, and start corosync there.",
+    "Copy another node's authkey to HOST, and start the daemon there.",
+    "If the change is intended, restart corosync on one node after another.",
+];
+
+/// Remedies that can destroy data or have nodes fenced, each with the warning that goes with it.
+const DANGEROUS: [(&str, &str); 5] = [
+    (
+        "one node after another",
+        "Unless another link works, nodes lose each other and may be fenced.",
+    ),
     (
         "stonith confirm",
         "If that node still runs, two nodes write to the same data.",
@@ -74,8 +87,13 @@ pub(crate) fn rate(kind: Kind, mut claim: Claim, coverage: Coverage) -> Answer {
         .find(|(command, _)| claim.remedy.contains(command))
         .map(|(_, warning)| *warning);
     let is_withheld = warning.is_some() && support != Support::Proof;
+    let is_remedy_tested = TESTED.iter().any(|tested| {
+        let (start, end) = tested.split_once("HOST").unwrap_or((tested, ""));
+        claim.remedy.starts_with(start) && claim.remedy.ends_with(end)
+    });
     Answer {
         confidence,
+        is_remedy_tested,
         cause: claim.cause,
         check: claim.check,
         remedy: if is_withheld {
@@ -157,6 +175,20 @@ mod tests {
                 ("inference", "possible")
             ]
         );
+    }
+
+    #[test]
+    fn only_a_remedy_that_a_test_carries_out_is_certain() {
+        let tests = include_str!("../../../../../testbed/tests/lab/collect.rs");
+        let rating = |remedy: &str| {
+            let claim = claim(Support::Proof, remedy);
+            rate(Kind::Fault, claim, Coverage::AllNodes).rating()
+        };
+        for remedy in TESTED.map(|remedy| remedy.replace("HOST", "n3")) {
+            assert!(tests.contains(&remedy), "no test carries out: {remedy}");
+            assert_eq!(rating(&remedy), "certain");
+        }
+        assert!(rating("Copy another node's authkey to n3, reload.").ends_with("untested"));
     }
 
     #[test]

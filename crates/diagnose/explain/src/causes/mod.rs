@@ -137,7 +137,7 @@ const CATALOGUE: &[Row] = &[
     Log(ANYTHING, Fault, process::no_space),
     Log(HOST, Fault, process::runs_already),
     Log(RING, Symptom, process::does_not_answer),
-    Log(ANYTHING, Fault, lines::reported_error),
+    Log(MACHINE, Fault, lines::reported_error),
     Log(RESOURCES, Fault, lines::reported_scheduler_error),
     Log(HOST, Symptom, process::restarted),
     Several(MACHINE, Fault, lines::reported_suspicions),
@@ -196,19 +196,25 @@ pub(crate) fn in_logs(
     other_claims: &OtherClaims,
 ) -> (Vec<Answer>, Facts) {
     let all = Case::new(input, cluster);
-    let incidents = incident::split(&all);
-    let is_lasting = symptom::present(&all)
+    let mut incidents = incident::split(&all);
+    let symptoms = symptom::present(&all);
+    let is_in_ring = symptoms
         .iter()
-        .any(|it| matches!(it.layer, Layer::Members | Layer::Links));
-    let lasting =
-        incident::lasting_loss(&all, &incidents).filter(|_| asked.is_none() && is_lasting);
+        .any(|symptom| matches!(symptom.layer, Layer::Members | Layer::Links));
+    // In logs alone, a missing quorum may be the only sign of a ring that keeps breaking.
+    let is_ring_intact = !is_in_ring
+        && symptoms.first().is_some_and(|first| {
+            first.layer != Layer::Quorum || first.is_minor || all.is_collected
+        });
+    let lasting = incident::lasting_loss(&all, &incidents, is_ring_intact)
+        .filter(|_| asked.is_none() && (is_in_ring || is_ring_intact));
     let nearest = || {
         incident::choose(&incidents, asked)
             .filter(|_| incidents.len() > 1)
             .map(|it| (it, incidents[it]))
     };
     let Some((chosen, incident)) = lasting.or_else(nearest) else {
-        return with_facts(&all, true, other_claims);
+        return with_facts(&all, asked.is_none(), other_claims);
     };
     let is_current = asked.is_none() || chosen + 1 == incidents.len();
     let (answers, mut facts) = with_facts(
@@ -216,11 +222,16 @@ pub(crate) fn in_logs(
         asked.is_none(),
         other_claims,
     );
+    // The answer leaves out a mended incident, so the user needs its time to ask about it.
+    let is_mended = is_ring_intact && incident.begins != incidents[chosen].begins;
+    if is_mended {
+        incidents[chosen].end_before(&incident);
+    }
     let others = incidents
         .iter()
         .enumerate()
         .rev()
-        .filter(|(index, it)| *index != chosen && it.is_trouble());
+        .filter(|(index, it)| (*index != chosen || is_mended) && it.is_trouble());
     // If there are too many, drop the slight incidents first. List the rest from the latest backwards.
     let mut others: Vec<_> = others.collect();
     others.sort_by_key(|(_, it)| it.is_slight());
@@ -237,7 +248,7 @@ pub(crate) fn in_logs(
             text: first.map_or_else(|| "Slight trouble; no node was lost.".into(), |it| it.cause),
         }
     };
-    facts.story.incident = (incidents.len() > 1).then(|| incident.begins.dated());
+    facts.story.incident = (incidents.len() > 1 && !is_mended).then(|| incident.begins.dated());
     facts.story.other_incidents = others.into_iter().map(line).collect();
     (answers, facts)
 }

@@ -73,7 +73,11 @@ pub(super) fn rank(
     mut claims: Vec<(Scope, Kind, Claim)>,
     coverage: Coverage,
 ) -> Vec<Answer> {
-    let symptoms: Vec<_> = symptoms.iter().filter(|it| !it.is_minor).collect();
+    let are_all_minor = symptoms.iter().all(|symptom| symptom.is_minor);
+    let symptoms: Vec<_> = symptoms
+        .iter()
+        .filter(|symptom| are_all_minor || !symptom.is_minor)
+        .collect();
     // A missing node and a missing vote cost the quorum together, so either may be the answer.
     for group in symptoms.chunk_by(|one, next| (one.layer, next.layer) == (Members, Quorum)) {
         let fitting = claims
@@ -89,8 +93,13 @@ pub(super) fn rank(
             return answers;
         }
     }
-    // The ring works, so its earlier faults don't keep a resource from running.
-    if symptoms.first().is_some_and(|it| it.layer == Resources) {
+    // The ring works, so its earlier faults have ended, and aren't the cause of the symptom. Logs
+    // alone don't show that: they may end in a ring that is about to break again.
+    let is_ring_whole = |first: &&Symptom| {
+        let is_measured = case.is_collected && case.is_healed() && first.layer != Members;
+        first.layer == Resources || first.is_minor || is_measured
+    };
+    if symptoms.first().is_some_and(is_ring_whole) {
         return Vec::new();
     }
     // The remaining claims may be true, but nothing shows that they are what is wrong now.

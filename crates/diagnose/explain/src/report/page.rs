@@ -130,7 +130,7 @@ fn causes_in_short(page: &mut Page, answers: &[Answer], story: &Story) {
         ("Check", check.as_str()),
         ("Do", &first.remedy),
         ("Risk", first.warning.unwrap_or_default()),
-        ("Sure", first.confidence().text()),
+        ("Sure", first.rating()),
         ("Why", &first.why),
         ("More", &first.more),
         ("Now", &now),

@@ -17,7 +17,7 @@ fn collected_faults_are_explained() {
             found.first().map_or("", |it| it.confidence().text()),
             first(&found)
         );
-        if answer != wanted.trim() {
+        if answer.trim() != wanted.trim() {
             wrong.push(format!("{fault}| {answer}"));
         }
     }

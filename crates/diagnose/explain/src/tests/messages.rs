@@ -87,6 +87,22 @@ Dec 22 08:00:08 db2 corosync[7]:   [CFG   ] Cannot configure new interface defin
     assert!(!found[0].check.contains("corosync -t"), "{found:#?}");
 }
 
+/// With udpu, the log doesn't name the nodes that it waits for.
+#[test]
+fn a_ring_that_has_not_grown_still_waits_for_all() {
+    for (present, members, waits) in [
+        (1, "[1]: 1", true),
+        (2, "[2]: 1 2", true),
+        (2, "[3]: 1 2 3", false),
+    ] {
+        let found = text(&format!(
+            "[VOTEQ ] Waiting for all cluster members. Current votes: {present} expected_votes: 3\n\
+             [QUORUM] Members{members}\n"
+        ));
+        assert_eq!(first(&found).contains("waits"), waits, "{found:#?}");
+    }
+}
+
 /// knet notices a lost node before the token is given up.
 #[test]
 fn log_may_end_when_links_go_down() {

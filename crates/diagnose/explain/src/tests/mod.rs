@@ -2,6 +2,7 @@
 
 mod collected;
 mod damaged;
+mod fatal;
 mod fragments;
 mod journals;
 mod messages;

@@ -7,7 +7,7 @@ use proptest::test_runner::{RngAlgorithm, TestRng};
 use regex::Regex;
 use ringwright_config::lint::ClusterConfigs;
 
-use super::{faults, first, is_log, text};
+use super::{faults, first, is_log, text, votes};
 use crate::answer::{self, Answer, Length};
 use crate::causes::{OtherClaims, in_logs};
 use crate::logs::symptom::Layer;
@@ -254,4 +254,93 @@ fn a_link_that_is_down_for_days_comes_before_a_later_mended_incident() {
             text(&(down.clone() + &repair + &mended_incident("n1", (3, ""), start + 300_000.0)));
         assert_eq!(first(&found).contains("link 1 "), is_down, "{found:#?}");
     }
+}
+
+/// Returns what `ringwright collect` has from a node of a whole ring: its log and its tools.
+fn collected(node: u32, log: &str, tools: &str) -> String {
+    let heading = format!("# ringwright collect: node n{node}\n");
+    let quorum = votes(node, &[1, 2, 3], "Quorate Qdevice");
+    format!("{heading}{log}{heading}{quorum}{tools}")
+}
+
+#[test]
+fn a_mended_incident_is_not_the_cause_of_a_minor_symptom() {
+    let end = Moment::parse("Jun 10 08:00:00 ").unwrap().0.0;
+    let status = |lines: &str| {
+        format!(
+            "n1# crm_mon -1 -r\nOnline: [ n1 n2 n3 ]\n * web (ocf:heartbeat:nginx): Started n1\n\
+             {lines}\nFailed Resource Actions:\n * web monitor on n1 returned 'not running'\n"
+        )
+    };
+    let clone = " * Clone Set: c [db]:\n  * Started: [ n1 n2 ]\n  * Stopped: [ n3 ]";
+    for (tools, wanted) in [
+        (status(" * Clone Set: c [db]:\n  * Unpromoted: [ n1 ]"), ""),
+        (status(clone), ""),
+        (
+            status(clone) + " * db start on n3 returned 'error'\n",
+            "The start of db has failed on n3; it now runs on n1, n2.",
+        ),
+        (status("Node List:\n * RemoteOFFLINE: [ r ]"), ""),
+        (status(" * OFFLINE: [ n3 ]").replace(" n2 n3 ", " n2 "), ""),
+        (status(" * db (ocf:heartbeat:pgsql): Stopped"), ""),
+        (
+            status(" * db (ocf:heartbeat:pgsql): Stopped (disabled)"),
+            "db doesn't run: it is disabled.",
+        ),
+        (
+            "         0          0            Qdevice (votes 1)\n".to_owned(),
+            "The quorum device is lost: the next lost node takes the quorum.",
+        ),
+    ] {
+        for cause in MENDED {
+            let files = (1..=3).map(|node| {
+                let log = mended_incident(&format!("n{node}"), (1, cause), end);
+                collected(node, &log, if node == 1 { &tools } else { "" })
+            });
+            let found = text(&files.collect::<String>());
+            assert_eq!(first(&found), wanted, "{tools}{cause}");
+            assert!(found.len() <= 1, "{found:#?}");
+        }
+    }
+}
+
+#[test]
+fn the_port_of_a_connected_quorum_server_is_not_blamed() {
+    for error in [
+        "",
+        "Can't connect to qnetd host. (-5986): Network address not available",
+        "Can't initialize non blocking client connection",
+    ] {
+        for (state, is_blamed) in [("Connected", false), ("Connect failed", true)] {
+            let log = format!("Jun 10 08:00:00 n1 corosync-qdevice[9]: {error}\n");
+            let tools = format!(
+                "         0          0            Qdevice (votes 1)\n\
+                 n1# corosync-qdevice-tool -sv\nState:\t\t\t{state}\n"
+            );
+            let found = text(&collected(1, &log, &tools));
+            let names_port = found.iter().any(|answer| answer.remedy.contains("5403"));
+            assert!(!found.is_empty() && names_port == is_blamed, "{found:#?}");
+        }
+    }
+}
+
+#[test]
+fn an_old_fatal_error_explains_the_only_missing_node() {
+    let whole = "ringwrightd[7]: ring 1.9: members[3]: 1 2 3; joined[2]: 2 3";
+    let others = (1..=2).map(|node| {
+        format!(
+            "# ringwright collect: node n{node}\nJun 10 08:00:00 n{node} {whole}\n\
+             Jun 10 09:00:00 n{node} ringwrightd[7]: ring 1.d: members[2]: 1 2; joined[0]:\n\
+             Jun 12 09:00:00 n{node} ringwrightd[7]: looking for members: the token was lost\n\
+             Jun 12 09:00:01 n{node} ringwrightd[7]: ring 1.11: members[2]: 1 2; joined[0]:\n{}",
+            votes(node, &[1, 2], "Quorate")
+        )
+    });
+    let found = text(&format!(
+        "{}# ringwright collect: node n3\nJun 10 08:00:00 n3 {whole}\n\
+         Jun 10 09:00:00 n3 ringwrightd[7]: ringwright: a reason\n\
+         n3# ps -C corosync,ringwrightd -o pid,stat,comm\n PID STAT COMMAND\n",
+        others.collect::<String>()
+    ));
+    assert_eq!(first(&found), "ringwrightd ended on n3: a reason.");
 }

@@ -60,7 +60,7 @@ fn with_vote(case: &Case, has_vote: bool) -> Option<(&HostEvidence, Place)> {
     })
 }
 
-/// Returns the last error of a host's device daemon, unless the host has the vote by now.
+/// Returns the last error of a host's device daemon, unless it is connected or has the vote by now.
 fn last_error(host: &HostEvidence) -> Option<&Entry> {
     let is_error = |event: &LogEvent| {
         matches!(
@@ -76,7 +76,12 @@ fn last_error(host: &HostEvidence) -> Option<&Entry> {
             has_vote && voted.is_some_and(|voted| voted.at > last.at)
         }),
     };
-    (!is_over).then_some(last)
+    (!is_over && !host.state.is_device_connected).then_some(last)
+}
+
+/// Returns true if some host reaches the device's server, which therefore runs with an open port.
+fn is_server_up(case: &Case) -> bool {
+    with_vote(case, true).is_some() || case.hosts.iter().any(|host| host.state.is_device_connected)
 }
 
 /// Returns the outage, unless the missing nodes were stopped cleanly.
@@ -200,9 +205,10 @@ fn server_unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Claim 
         },
         cause: if is_stopped { LOST_FIRST } else { LOST }.to_owned(),
         check: "corosync-qdevice-tool -sv  # on each node".to_owned(),
-        remedy: match with_vote(case, true) {
-            Some(_) => format!("Open the path from {name} to the server's port 5403/tcp."),
-            None => "Start corosync-qnetd on its server, and open port 5403/tcp there.".to_owned(),
+        remedy: if is_server_up(case) {
+            format!("Open the path from {name} to the server's port 5403/tcp.")
+        } else {
+            "Start corosync-qnetd on its server, and open port 5403/tcp there.".to_owned()
         },
         why,
         more:
@@ -217,12 +223,22 @@ fn vote_missing(case: &Case) -> Option<Claim> {
     let name = case.host_name(host);
     let quorum = host.last_quorum().map(|(_, quorum)| quorum);
     let look = "Read that log; if it has no error, check corosync-qnetd and 5403/tcp.";
-    let (what, remedy) = if quorum.is_some_and(|quorum| quorum.is_device_dead) {
+    let is_dead = quorum.is_some_and(|quorum| quorum.is_device_dead);
+    let (what, remedy) = if host.state.is_device_connected {
+        (
+            format!("The quorum device is connected, but its server gives {name} no vote."),
+            "Reconnect any missing node; see that the `heuristics` commands succeed.",
+        )
+    } else if is_dead {
         (
             format!("The quorum device is lost: {name} can't reach its server, or doesn't try."),
-            "Open 5403/tcp on the server; if corosync-qdevice has stopped, start it.",
+            if is_server_up(case) {
+                "Start its corosync-qdevice, or repair its path to the server."
+            } else {
+                "Open 5403/tcp on the server; if corosync-qdevice has stopped, start it."
+            },
         )
-    } else if with_vote(case, true).is_some() {
+    } else if is_server_up(case) {
         (
             format!("The quorum device works, but gives {name} no vote."),
             "Fix what that log names; compare the `device` sections of the nodes.",

@@ -15,6 +15,9 @@ use crate::logs::input::Place;
 
 const CONF: &str = "/etc/corosync/corosync.conf";
 
+/// The start of corosync's message if a reload changes a link that is in use.
+const REFUSED_LINK: &str = "Cannot configure new interface";
+
 /// A node exited because another has a newer `config_version`.
 pub(crate) fn outdated_config_version(case: &Case) -> Option<Claim> {
     let found = case.hosts.iter().find_map(|host| {
@@ -427,6 +430,9 @@ pub(crate) fn reload_refused(case: &Case) -> Option<Claim> {
         let mut last = None;
         for entry in &host.log {
             match &entry.event {
+                // corosync's first line about a link names the change, and its second doesn't.
+                LogEvent::ReloadRefused(text)
+                    if last.is_some() && text.starts_with(REFUSED_LINK) => {}
                 LogEvent::ReloadRefused(text) => last = Some((host, entry, text)),
                 // A later one may have succeeded.
                 LogEvent::Starts | LogEvent::Reload(_) => last = None,
@@ -436,16 +442,25 @@ pub(crate) fn reload_refused(case: &Case) -> Option<Claim> {
         last
     })?;
     let name = case.host_name(host);
-    // Such a file has no error by itself.
-    let (check, more) = if text.starts_with("Cannot configure new interface") {
+    // Such a file has no error by itself. The last two texts are from ringwright's daemon.
+    let changes = [
+        REFUSED_LINK,
+        "config has different",
+        "cannot move from",
+        "cannot change its id",
+    ];
+    let (check, remedy, more) = if changes.iter().any(|change| text.contains(change)) {
         (
             format!("corosync-cmapctl nodelist.  # on {name}: compare it with its file"),
-            "An address, port or `nodeid` that is in use can't be changed. To change a link, remove it, reload, and add it again; another \
-             one must work meanwhile.",
+            "If the change is intended, restart corosync on one node after another.",
+            "An address, port or `nodeid` that is in use can't be changed by a reload. To change a \
+             link without restarts, remove it, reload, and add it again; another link must work \
+             meanwhile.",
         )
     } else {
         (
             format!("corosync -t  # on {name}"),
+            "Fix its corosync.conf, then `corosync-cfgtool -R` again.",
             "The node that requested the reload gets no error: `corosync-cfgtool -R` prints `Done`.",
         )
     };
@@ -453,10 +468,11 @@ pub(crate) fn reload_refused(case: &Case) -> Option<Claim> {
         support: Support::Proof,
         cause: format!("{name} refused the last reload, and keeps its old settings."),
         check,
-        remedy: "Fix its corosync.conf, then `corosync-cfgtool -R` again.".to_owned(),
+        remedy: remedy.to_owned(),
         why: format!(
             "{} ({}).",
-            text.trim_start_matches("parser error: "),
+            text.trim_start_matches("parser error: ")
+                .trim_end_matches('.'),
             case.cite(entry.place)
         ),
         more: more.to_owned(),

@@ -13,6 +13,7 @@ use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
 use crate::logs::known::{KnownMessage, Role};
 use crate::logs::notes::Note;
+use crate::logs::symptom;
 
 /// Another program's log line may explain a problem that begins up to `.0` seconds after the line, or up to `.1` seconds before it.
 const NOTE_SPAN: (f64, f64) = (60.0, 15.0);
@@ -175,7 +176,13 @@ fn has_recovered(case: &Case, note: &Note) -> bool {
 
 /// A program of the cluster reports an error.
 pub(crate) fn reported_error(case: &Case) -> Option<Claim> {
-    best_error(case, |it| !it.is_about_resources())
+    best_error(case, |note| {
+        let is_connected = case
+            .host_that_logged(note)
+            .is_some_and(|host| host.state.is_device_connected);
+        // The errors of a quorum device have ended if it is connected to its server now.
+        !(note.is_about_resources() || note.program == "corosync-qdevice" && is_connected)
+    })
 }
 
 /// The resource manager reports an error about resources. A status in which they all run shows that the error is over.
@@ -185,7 +192,15 @@ pub(crate) fn reported_scheduler_error(case: &Case) -> Option<Claim> {
             it.stopped.is_subset(&it.disabled) && it.unclean.is_empty()
         })
         .is_some();
-    best_error(case, |it| !is_over && it.is_about_resources())
+    // The failure of a resource that runs again isn't the cause of another symptom.
+    let has_symptom = !symptom::present(case).is_empty();
+    let runs_again = |note: &Note| {
+        let resource = note.subjects.split([' ', ':']).next().unwrap_or_default();
+        has_symptom && find_in_status(case, |status| status.runs.contains_key(resource)).is_some()
+    };
+    best_error(case, |note| {
+        !is_over && note.is_about_resources() && !runs_again(note)
+    })
 }
 
 /// Returns a claim for the most informative of the errors that `counts` accepts. Errors that another rule evaluates are left out.

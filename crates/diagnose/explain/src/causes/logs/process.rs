@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::view::time;
 use crate::claim::{Claim, Support};
 use crate::logs::case::{Case, Outage, losses};
-use crate::logs::event::LogEvent;
+use crate::logs::event::{LogEvent, RUNS_ALREADY};
 use crate::logs::host::HostEvidence;
-use crate::logs::input::{Entry, NO_SPACE, Place, RUNS_ALREADY};
+use crate::logs::input::{Entry, NO_SPACE, Place};
 use crate::logs::known::{KnownMessage, Role};
+use crate::logs::symptom;
 
 /// The columns available for the text of one part of an answer, beside its label.
 const TEXT_MAX: usize = 73;
@@ -292,8 +293,70 @@ fn fatal_error(host: &HostEvidence) -> Option<(&HostEvidence, &Entry, &String)> 
     (!text.contains(RUNS_ALREADY)).then_some((host, error, text))
 }
 
-/// corosync refuses to start.
+/// ringwright's daemon has ended with an error. Its messages are written for operators, so the
+/// cause quotes the message.
+fn own_failure(case: &Case, host: &HostEvidence) -> Option<Claim> {
+    // These two messages only follow the line that gives the reason.
+    let is_vague = |text: &str| text.ends_with("errors above") || text.ends_with("was aborted");
+    let failures = host.log.iter().enumerate().rev();
+    let mut failures = failures.filter_map(|(index, entry)| match &entry.event {
+        LogEvent::Failed(text) => Some((index, entry, text)),
+        _ => None,
+    });
+    let last = failures.next()?;
+    let reason = failures.next().filter(|_| is_vague(last.2));
+    let (_, entry, text) = reason
+        .filter(|before| before.0 + 1 == last.0)
+        .unwrap_or(last);
+    let later = || host.log[last.0..].iter().map(|entry| &entry.event);
+    // A panic in another thread needn't end the process.
+    let has_ended = later()
+        .find(|event| event.ends_process())
+        .map_or(host.no_daemon.is_some(), |end| {
+            matches!(end, LogEvent::Ended(Some(_)))
+        });
+    let is_over = host.state.daemon.is_some()
+        || later().any(|event| matches!(event, LogEvent::Starts | LogEvent::Boots));
+    // After a new start, the error only explains an outage that has ended too.
+    let explains_outage =
+        case.outage.is_some() && case.is_healed() && case.is_recent(entry.at, 60.0);
+    if !has_ended || is_over && !explains_outage {
+        return None;
+    }
+    let name = case.host_name(host);
+    let known = KnownMessage::matching(text, "ringwrightd")
+        .filter(|known| known.role == Role::Error && !known.meaning.contains('$'));
+    let (check, remedy) = known.map_or(
+        (
+            "journalctl -t ringwrightd -n 30  # on HOST",
+            "Fix what the message names, then start corosync on HOST.",
+        ),
+        |known| (known.check, known.remedy),
+    );
+    // The file's name would push the reason out of the first line.
+    let reason = text
+        .split_once("corosync.conf: ")
+        .filter(|(_, reason)| !reason.starts_with(char::is_uppercase))
+        .map_or(text.as_str(), |(_, reason)| reason);
+    Some(Claim {
+        support: Support::Proof,
+        // A command from a foreign file is never passed on.
+        cause: format!(
+            "ringwrightd ended on {name}: {}.",
+            reason.trim_end_matches([':', '.']).replace(['`', '$'], "")
+        ),
+        check: KnownMessage::fill(check, &name, ""),
+        remedy: KnownMessage::fill(remedy, &name, "").replace("start corosync", "start the daemon"),
+        why: format!("Its log says so ({}).", case.cite(entry.place)),
+        more: String::new(),
+    })
+}
+
+/// The daemon refuses to start, or ends with an error.
 pub(crate) fn does_not_start(case: &Case) -> Option<Claim> {
+    if let Some(claim) = case.hosts.iter().find_map(|host| own_failure(case, host)) {
+        return Some(claim);
+    }
     let refused = case
         .hosts
         .iter()
@@ -416,6 +479,10 @@ pub(crate) fn runs_already(case: &Case) -> Option<Claim> {
 pub(crate) fn no_space(case: &Case) -> Option<Claim> {
     let in_log = case
         .last_with(NO_SPACE)
+        // `ringwright collect` has run `df`, so an older line doesn't explain a present symptom.
+        .filter(|(_, entry)| {
+            !case.is_collected || entry.at.is_none() || symptom::present(case).is_empty()
+        })
         .map(|(host, entry)| (host, "/dev/shm or the disk".to_owned(), entry.place));
     let in_tool = case.hosts.iter().find_map(|host| {
         let (mount, place) = host.state.full.first_key_value()?;

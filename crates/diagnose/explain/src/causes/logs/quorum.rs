@@ -149,10 +149,15 @@ fn waiting_for_all<'a>(case: &Case, host: &'a HostEvidence) -> Option<WaitingHos
             && quorum.total >= quorum.needed
             && quorum.needed > 0
     });
-    // An excerpt may lack the line about quorum.
+    let counted = host.log.iter().rev().find_map(|entry| match entry.event {
+        LogEvent::WaitsForAll { votes, .. } => Some(votes as usize),
+        _ => None,
+    });
+    // An excerpt may lack the line about quorum, so a ring of all known nodes ends the wait too.
+    // With udpu a log doesn't name the absent nodes, so that ring must also have grown.
     let is_about = |event: &LogEvent| match event {
         LogEvent::WaitsForAll { .. } | LogEvent::Quorate(_) | LogEvent::Ended(_) => true,
-        LogEvent::Members(members) => *members == case.nodes,
+        LogEvent::Members(members) => *members == case.nodes && Some(members.len()) > counted,
         _ => false,
     };
     let (place, votes, expected) = if let Some((place, quorum)) = blocked {

@@ -9,6 +9,7 @@ use super::view::has_ring_trouble;
 use crate::claim::{Claim, Support};
 use crate::logs::case::Case;
 use crate::logs::input::Place;
+use crate::logs::symptom;
 use crate::logs::tools::{FailedAction, Resources};
 
 /// Looks at the last status output of each host, and returns the first for which `is` holds.
@@ -236,7 +237,17 @@ pub(crate) fn has_no_place(case: &Case) -> Option<Claim> {
 /// Returns the failure that explains most. A status lists a failure until it is cleaned up, even if the resource has long been restarted.
 fn main_failure<'a>(case: &Case, status: &'a Resources) -> Option<&'a FailedAction> {
     if status.stopped.is_empty() {
-        return status.failures.first();
+        // A failure from which the resource has recovered isn't the cause of anything else.
+        let is_all_well = symptom::present(case).is_empty();
+        return status.failures.iter().find(|failure| {
+            let (gaps, roles) = (
+                status.gaps.get(&failure.resource),
+                status.roles.get(&failure.resource),
+            );
+            is_all_well
+                || gaps.is_some_and(|nodes| nodes.contains(&failure.node))
+                || failure.action == "promote" && roles.is_some_and(|roles| !roles.contains(&true))
+        });
     }
     let is_down = |it: &&FailedAction| {
         status.stopped.contains(&it.resource) && !status.disabled.contains(&it.resource)
