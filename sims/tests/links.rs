@@ -7,10 +7,11 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use ringwright_sims::scenario::{Case, Run};
-use ringwright_sims::script::text;
-use ringwright_sims::{Implementation, Settings, Setup, Step};
-use ringwright_stack::Instant;
+use ringwright_sims::script::{ScriptCommand, text};
+use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, Step};
+use ringwright_stack::{Instant, NodeId};
 
+use crate::patience::settings;
 use Implementation::{Corosync3_1_7 as COROSYNC, Ringwright as RINGWRIGHT};
 
 /// Returns a file for three nodes on knet; `links` are the first three numbers of the addresses of each link.
@@ -204,6 +205,54 @@ fn a_paused_relay_changes_no_ring() {
             "{script}"
         );
     }
+}
+
+/// Cuts the paths from the nodes `cut_off` to the node `corosync` for `millis`, and checks that the
+/// ring goes on after the repair. The last node of `cut_off` passes the token to corosync.
+fn repair_paths(nodes: u32, corosync: u32, cut_off: &[u32], millis: u64) {
+    let conf = conf_for(nodes, &["10.0.0"], "  token: 8000\n");
+    let mut c = ScriptedCluster::started(settings(&conf, &[corosync], 7));
+    c.until_one_ring();
+    // The daemons weren't yet running when the processes first joined the group.
+    for node in [2, corosync].map(NodeId) {
+        let (pid, group) = (1, "all".to_owned());
+        c.apply(&ScriptCommand::Join { node, pid, group });
+    }
+    // libknet is slow to notice anything in its first seconds.
+    c.pass(Duration::from_secs(20));
+    let rings = c.rings(2).len();
+    c.cut(cut_off, &[corosync])
+        .pass(Duration::from_millis(millis))
+        .heal();
+    let tokens = |c: &ScriptedCluster| {
+        let pair = [cut_off[cut_off.len() - 1], corosync];
+        pair.map(|node| c.node(node).engine().ring().stats().orf_token_rx)
+    };
+    let (before, end) = (tokens(&c), c.now() + c.settings().timing.token() * 2);
+    let what = format!("{nodes} nodes, cut for {millis} ms");
+    while c.now() < end {
+        let message = c.multicast(2, 20);
+        c.pass(Duration::from_millis(200));
+        assert!(c.delivered(corosync).contains(&message), "{what}");
+    }
+    assert_eq!(c.rings(2).len(), rings, "{what}");
+    // Copies of a token make real corosync hold the token too early.
+    let [passed, received] = [0, 1].map(|index| tokens(&c)[index] - before[index]);
+    assert!(
+        received <= passed + passed / 10,
+        "{what}: {received} of {passed} tokens"
+    );
+}
+
+/// libknet drops messages until three of its own pings are answered.
+#[test]
+fn a_returning_path_to_corosync_does_not_stop_the_ring() {
+    // After the shorter cuts, only corosync's end of the link is down, or neither end.
+    for millis in [500, 2500, 3900, 20_000] {
+        repair_paths(3, 1, &[3], millis);
+    }
+    // Node 2 must keep to its relay, node 4, although node 1 has a link again.
+    repair_paths(5, 3, &[1, 2], 20_000);
 }
 
 #[test]

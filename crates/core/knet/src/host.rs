@@ -81,6 +81,8 @@ pub(crate) struct PeerHost {
     pub(crate) relay_answered: Option<Instant>,
     /// True if the node has sent a message while we were starting, which shows that its end of a link is up.
     pub(crate) has_sent: bool,
+    /// Until this time, the node's libknet may still drop what arrives on a link that has returned.
+    pub(crate) recovering_until: Instant,
 }
 
 impl PeerHost {
@@ -103,6 +105,7 @@ impl PeerHost {
             relay_asked: None,
             relay_answered: None,
             has_sent: false,
+            recovering_until: Instant::ZERO,
         }
     }
 
@@ -152,6 +155,28 @@ impl PeerHost {
     /// Returns true if no link that is up has answered for a while, so that messages should also go through a relay.
     pub(crate) fn is_silent(&self, now: Instant) -> bool {
         self.all_up_links(|link| link.is_silent(now))
+    }
+
+    /// Returns true if all paths to the node were broken when a ping left on this link at `sent`.
+    /// A node that was only paused answers its oldest ping first, which left before any silence.
+    pub(crate) fn was_cut_at(&self, sent: Instant, number: u8) -> bool {
+        if self.is_direct() {
+            return self.is_silent(sent);
+        }
+        // The links to a node that is starting are down too, and its relay route is still new.
+        let fell_silent = |link: &Link| link.number == number && link.is_expected_back(sent);
+        self.links.iter().any(fell_silent) || matches!(self.reported, Reach::Relayed(_))
+    }
+
+    /// Returns true if the node may still drop what is sent directly, although a link has returned.
+    pub(crate) fn is_recovering(&self, now: Instant) -> bool {
+        now < self.recovering_until
+    }
+
+    /// Returns the member through which messages have to go, because the links can't be relied on.
+    pub(crate) fn needed_relay(&self, now: Instant) -> Option<NodeId> {
+        let (relay, _) = self.relay_route?;
+        (self.is_silent(now) || self.is_recovering(now)).then_some(relay)
     }
 
     /// Returns true if all links that are up are suspected.

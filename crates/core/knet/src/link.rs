@@ -40,6 +40,9 @@ const PING_REPEATS: u32 = 16;
 /// up for that long.
 const MISSED_TIMEOUTS: u32 = 10;
 
+/// libknet rounds its ping interval up to a multiple of this time.
+const LIBKNET_TICK: Duration = Duration::from_millis(200);
+
 /// The availability of other paths to a node, apart from one link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Redundancy {
@@ -438,6 +441,13 @@ impl Link {
     /// Returns true if the node has got enough pongs to bring up its end of the link.
     pub(crate) fn is_up_at_peer(&self) -> bool {
         self.stats.sent.pong.packets > self.timing.pong_count.into()
+    }
+
+    /// Returns how long libknet may need to bring up its end once the path works: the time for
+    /// `pong_count` + 1 pings, and for one more in case a ping is lost.
+    pub(crate) fn libknet_recovery_time(&self) -> Duration {
+        let period = self.timing.ping_interval.saturating_add(LIBKNET_TICK);
+        period.saturating_mul(self.timing.pong_count.saturating_add(2))
     }
 
     pub(crate) fn bring_up(&mut self, now: Instant) {

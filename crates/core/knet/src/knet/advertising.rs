@@ -84,7 +84,7 @@ impl Knet {
         let to = self.hosts[index].id;
         let others = self.hosts.iter().filter(|host| host.id != to);
         let routes: Vec<_> = others
-            .map(|host| self.route_to(host, to).encode())
+            .map(|host| self.route_to(now, host, to).encode())
             .collect();
         self.send_routes(now, index, &routes);
     }
@@ -110,12 +110,13 @@ impl Knet {
     ///
     /// A large cluster only has routes with one relay. Otherwise the routes to a lost node would grow hop by hop, each time with a packet
     /// on every link.
-    fn route_to(&self, host: &PeerHost, neighbour: NodeId) -> Route {
+    fn route_to(&self, now: Instant, host: &PeerHost, neighbour: NodeId) -> Route {
         let node = wire_id(host.id);
+        // A link on which the node still drops messages must not attract those of other members.
         let near = host
             .links
             .iter()
-            .filter(|link| link.is_up)
+            .filter(|link| link.is_up && !host.is_recovering(now))
             .map(|link| self.payload_of(link));
         match (near.min(), host.relay_route) {
             (Some(payload), _) => Route {

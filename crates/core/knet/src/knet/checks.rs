@@ -122,7 +122,7 @@ impl Knet {
                 .hops
                 .checked_sub(1)
                 .ok_or(DropReason::Misdirected)?;
-            if let Some((next, true)) = self.next_hop(from, to)? {
+            if let Some((next, true)) = self.next_hop(now, from, to)? {
                 self.forward(now, next, Body::RelayedPing(ping), |_| ());
             }
             return Ok(());

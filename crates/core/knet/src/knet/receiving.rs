@@ -329,12 +329,21 @@ impl Knet {
         let Ok(sent) = u64::try_from(read_clock(ping.time)).map(Instant::from_nanos) else {
             return;
         };
+        let was_cut = self.hosts[index].was_cut_at(sent, ping.link);
         let link = self.hosts[index].link(ping.link);
-        if !link.is_some_and(|link| link.on_pong(now, sent)) {
+        let Some(recovery_time) = link.and_then(|link| {
+            link.on_pong(now, sent)
+                .then(|| link.libknet_recovery_time())
+        }) else {
             return;
-        }
+        };
         self.on_answer(now, index, sent, ping.number);
         let host = &mut self.hosts[index];
+        // libknet drops our messages until enough of its own pings are answered, and doesn't say
+        // when that is. One lost ping can take its end down, even if our end has stayed up.
+        if was_cut && host.relay_route.is_some() && !host.numbers.is_checked() {
+            host.recovering_until = now + recovery_time;
+        }
         let is_needed = host.redundancy(ping.link) == Redundancy::Unreachable
             && (host.is_direct() || host.relay_route.is_none());
         let Some(link) = host.link(ping.link) else {

@@ -75,6 +75,11 @@ impl Knet {
         for (index, relayed) in relay_routes {
             let host = &mut self.hosts[index];
             host.relay_route = relayed;
+            if relayed.is_none() {
+                // The link is the only path now. Members that lost the node together would
+                // otherwise withdraw their routes in turn, each in favour of the other's.
+                host.recovering_until = Instant::ZERO;
+            }
             let reach = host.reach();
             if reach == host.reach.0 {
                 continue;
@@ -96,11 +101,10 @@ impl Knet {
         self.wake = now;
     }
 
-    /// Returns true if messages to the host at `index` also go through its relay.
+    /// Returns true if messages to the host at `index` go through its relay.
     pub(super) fn uses_relay(&self, now: Instant, index: usize) -> bool {
         let host = &self.hosts[index];
-        let relay = host.relay_route.filter(|_| host.is_silent(now));
-        let relay = relay.and_then(|(relay, _)| self.find(relay));
+        let relay = host.needed_relay(now).and_then(|relay| self.find(relay));
         // If the best relay is silent too, the fault is probably on this node, or everything is slow. Copies would then only add load.
         relay.is_some_and(|relay| !host.is_direct() || !self.hosts[relay].is_silent(now))
     }
@@ -236,7 +240,7 @@ impl Knet {
             .hops
             .checked_sub(1)
             .ok_or(DropReason::Misdirected)?;
-        let Some((next, understands_relaying)) = self.next_hop(from, to)? else {
+        let Some((next, understands_relaying)) = self.next_hop(now, from, to)? else {
             return Ok(());
         };
         if understands_relaying {
@@ -257,12 +261,19 @@ impl Knet {
     /// Returns the neighbour that gets a packet which `from` has sent here for `to`, and whether it is a ringwright node.
     pub(super) fn next_hop(
         &mut self,
+        now: Instant,
         from: NodeId,
         to: NodeId,
     ) -> Result<Option<(NodeId, bool)>, DropReason> {
         let host = &self.hosts[self.find(to).ok_or(DropReason::Misdirected)?];
         self.outbox.stats.forwarded += 1;
-        let next = if host.is_direct() {
+        // Members that lost the node together may have routes through each other. A longer route,
+        // or a route back to the sender, may be such a loop. Then the link is the better chance.
+        let avoids_link = host.is_recovering(now)
+            && host
+                .relay_route
+                .is_some_and(|(next, route)| next != from && route.hops == 1);
+        let next = if host.is_direct() && !avoids_link {
             Some((to, !host.routes.is_empty()))
         } else {
             host.relay_route.map(|(next, _)| (next, true))

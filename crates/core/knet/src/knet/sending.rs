@@ -56,13 +56,21 @@ impl Knet {
         let is_ordered = message[FRAME_TYPE] == Kind::Mcast.number();
         let first = hosts.start + place / fragments;
         for index in (first..hosts.end).chain(hosts.start..first) {
+            let uses_relay = self.uses_relay(now, index);
             let host = &mut self.hosts[index];
-            let links = host.choose(now, &self.config);
+            // The node may accept both copies, and libknet can't tell that they are one message.
+            // corosync counts each copy of a token as an idle rotation, so it would hold the token
+            // before the other members know that they have to ask for it.
+            let links = if uses_relay && host.is_recovering(now) {
+                LinkSet::default()
+            } else {
+                host.choose(now, &self.config)
+            };
             for bytes in &self.datagrams {
                 send_on_links(&mut self.outbox, host, now, links, bytes, is_ordered);
             }
             self.wake = self.wake.min(host.next_ping(links, now));
-            if self.uses_relay(now, index) {
+            if uses_relay {
                 for data in fragments_of(number, to, message, self.payload) {
                     self.send_through_relay(now, index, data, |packet| {
                         fill_in_target(packet, &data, to);
@@ -161,7 +169,7 @@ pub(super) fn send_on_links(
     }
     // A datagram that also goes through a relay isn't kept. It would be stale by the time the link goes down, and a message of an earlier
     // ring breaks the current ring.
-    let is_relayed = host.relay_route.is_some() && host.is_silent(now);
+    let is_relayed = host.needed_relay(now).is_some();
     let is_redundant =
         host.relay_route.is_some() || host.links.iter().filter(|link| link.is_up).count() > 1;
     if is_redundant && !is_relayed {
