@@ -45,11 +45,7 @@ impl WorkingSet<'_> {
         self.apply_locks();
         let locations = core::mem::take(&mut self.locations);
         for l in locations.iter().rev() {
-            self.with_cause(
-                l.rsc,
-                |_| Cause::Location(l.id.clone()),
-                |c| c.apply_location(l.rsc, l),
-            );
+            self.with_cause(l.rsc, |_| l.cause.clone(), |c| c.apply_location(l.rsc, l));
         }
         self.locations = locations;
         for rsc in self.top.clone() {

@@ -1,51 +1,47 @@
 //! Applies node health. Health agents set node attributes whose names start with `#health` to `red`, `yellow`, `green` or a score.
-//! Depending on `node-health-strategy`, their sum is added to every resource's score on that node.
+//! Depending on `node-health-strategy`, their sum counts like a location constraint of every
+//! resource on that node. So a group is charged once, and not once for each member.
+
+use alloc::vec;
 
 use crate::arena::NodeId;
+use crate::cib::value::is_true;
 use crate::cib::{INFINITY, Score, score};
 use crate::reason::Cause;
-use crate::state::WorkingSet;
+use crate::state::{Discovery, Location, Role, WorkingSet};
 
 impl WorkingSet<'_> {
     pub(crate) fn apply_health(&mut self) {
         let strategy = self.config.health.to_ascii_lowercase();
-        match strategy.as_str() {
-            "migrate-on-red" | "only-green" => {
-                self.config.health_red = -INFINITY;
-                self.config.health_yellow = if strategy == "only-green" {
-                    -INFINITY
-                } else {
-                    0
-                };
-                self.config.health_green = 0;
+        let config = &mut self.config;
+        (config.health_red, config.health_yellow, config.health_green) = match strategy.as_str() {
+            "migrate-on-red" => (-INFINITY, 0, 0),
+            "only-green" => (-INFINITY, -INFINITY, 0),
+            "progressive" | "custom" => {
+                (config.health_red, config.health_yellow, config.health_green)
             }
-            "progressive" | "custom" => {}
-            _ => return,
-        }
+            _ => {
+                // A rule can still read a colour through `score-attribute`, and then gets 0.
+                (config.health_red, config.health_yellow, config.health_green) = (0, 0, 0);
+                return;
+            }
+        };
         for node in self.nodes_all() {
             let health = self.health(node, &strategy);
-            if health == 0 {
-                continue;
-            }
-            for top in self.top.clone() {
-                self.with_cause(
-                    top,
-                    |_| Cause::Health,
-                    |c| c.apply_health_to(top, node, health),
-                );
+            for &rsc in &self.top {
+                // An exempt resource is still drawn to a node whose health is positive.
+                let is_exempt = health < 0 && is_true(self.rscs[rsc].meta("allow-unhealthy-nodes"));
+                if health != 0 && !is_exempt {
+                    self.locations.push(Location {
+                        cause: Cause::Health,
+                        rsc,
+                        role: Role::Unknown,
+                        discovery: Discovery::Always,
+                        nodes: vec![(node, health)],
+                    });
+                }
             }
         }
-    }
-
-    fn apply_health_to(&mut self, rsc: crate::arena::RscId, node: NodeId, health: Score) {
-        let unhealthy_allowed = self.rscs[rsc]
-            .meta("allow-unhealthy-nodes")
-            .and_then(crate::cib::value::parse_bool)
-            .unwrap_or(false);
-        if unhealthy_allowed {
-            return;
-        }
-        self.add_location_score(rsc, node, health);
     }
 
     /// Returns the sum of a node's health attributes, as a score.

@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use crate::arena::{NodeId, RscId};
 use crate::cib::value::{is_score, parse_score};
 use crate::cib::{self, Attrs, Expression, INFINITY, Rule, Score, Text};
+use crate::reason::Cause;
 use crate::rule::RuleContext;
 use crate::state::{Discovery, Location, Role, WorkingSet};
 
@@ -122,12 +123,20 @@ impl WorkingSet<'_> {
 
     /// Parses a score, which may be the name of a health score.
     pub(crate) fn score_word(&self, word: &str) -> Score {
-        match word {
-            "red" => self.config.health_red,
-            "yellow" => self.config.health_yellow,
-            "green" => self.config.health_green,
-            _ => parse_score(word),
-        }
+        self.colour_score(word).unwrap_or_else(|| parse_score(word))
+    }
+
+    /// Returns the score of `red`, `yellow` or `green`, in upper or lower case.
+    fn colour_score(&self, word: &str) -> Option<Score> {
+        let colours = [
+            ("red", self.config.health_red),
+            ("yellow", self.config.health_yellow),
+            ("green", self.config.health_green),
+        ];
+        let found = colours
+            .iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(word));
+        found.map(|&(_, score)| score)
     }
 
     /// Returns the nodes on which a rule passes, each with its score.
@@ -151,9 +160,9 @@ impl WorkingSet<'_> {
                     let value = self.nodes[node].attr(&context.expand(name));
                     if self.rules.bans_without_score_attribute() {
                         value.map_or(-INFINITY, |v| self.score_word(v))
-                    } else if let Some(value) = value.filter(|v| {
-                        is_score(v.trim()) || matches!(v.trim(), "red" | "yellow" | "green")
-                    }) {
+                    } else if let Some(value) = value
+                        .filter(|v| is_score(v.trim()) || self.colour_score(v.trim()).is_some())
+                    {
                         self.score_word(value)
                     } else {
                         continue;
@@ -182,7 +191,7 @@ impl WorkingSet<'_> {
             self.rscs[rsc].promoted_locations.push(index);
         }
         self.locations.push(Location {
-            id: Text::from(of.attrs.id()),
+            cause: Cause::Location(Text::from(of.attrs.id())),
             rsc,
             role,
             discovery,

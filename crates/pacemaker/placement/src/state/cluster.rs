@@ -22,11 +22,11 @@ pub(crate) struct TicketState {
     pub(crate) standby: bool,
 }
 
-/// A location constraint, expanded for one resource.
+/// A location constraint or the health of a node, expanded for one resource.
 #[derive(Clone, Debug)]
 pub(crate) struct Location {
-    /// The id of the constraint.
-    pub(crate) id: Text,
+    /// The origin of the scores: a constraint, or health.
+    pub(crate) cause: Cause,
     /// The resource.
     pub(crate) rsc: RscId,
     /// The role to which the location applies; `Unknown` for all roles.

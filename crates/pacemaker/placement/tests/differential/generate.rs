@@ -87,6 +87,7 @@ pub(crate) fn cluster(seed: u64) -> Cib {
     };
     c.options();
     c.add_nodes();
+    c.add_health();
     c.add_resources();
     c.add_constraints();
     history::add(&mut c);
@@ -181,6 +182,27 @@ impl GeneratedCluster {
         if self.rng.chance(80) {
             let dc = (1 + self.rng.below(count)).to_string();
             self.with(|b| b.attribute("dc-uuid", &dc));
+        }
+    }
+
+    /// Gives a third of the clusters a health strategy, and health attributes on their nodes.
+    fn add_health(&mut self) {
+        if !self.rng.chance(33) {
+            return;
+        }
+        for (name, values) in HEALTH_OPTIONS {
+            if *name == "node-health-strategy" || self.rng.chance(60) {
+                let value = self.rng.pick(values);
+                self.with(|builder| builder.option(name, value));
+            }
+        }
+        for node in self.online.clone() {
+            for name in ["#health-cpu", "#health-disk"] {
+                if self.rng.chance(45) {
+                    let value = self.rng.pick(&HEALTH_VALUES);
+                    self.with(|builder| builder.transient(&node, name, value));
+                }
+            }
         }
     }
 
@@ -286,7 +308,7 @@ impl GeneratedCluster {
         }
         for (name, values) in PRIMITIVE_META {
             let chance = match *name {
-                "priority" | "resource-stickiness" => 15,
+                "priority" | "resource-stickiness" | "allow-unhealthy-nodes" => 15,
                 "is-managed" | "allow-migrate" => 8,
                 _ => 3,
             };
@@ -455,7 +477,7 @@ impl GeneratedCluster {
             Rule::any(expressions)
         };
         let rule = if self.rng.chance(15) {
-            rule.set("score-attribute", "weight")
+            rule.set("score-attribute", self.rng.pick(&["weight", "#health-cpu"]))
         } else {
             let score = self.score();
             rule.score(score)
@@ -603,6 +625,29 @@ impl GeneratedCluster {
     }
 }
 
+const HEALTH_OPTIONS: &[(&str, &[&str])] = &[
+    (
+        "node-health-strategy",
+        &[
+            "progressive",
+            "progressive",
+            "Progressive",
+            "migrate-on-red",
+            "only-green",
+            "custom",
+            "none",
+        ],
+    ),
+    ("node-health-base", &["5", "100", "-5"]),
+    ("node-health-green", &["1", "20"]),
+    ("node-health-yellow", &["-1", "-10", "-60"]),
+    ("node-health-red", &["-100", "-INFINITY"]),
+];
+
+const HEALTH_VALUES: [&str; 9] = [
+    "green", "Green", "yellow", "yellow", "YELLOW", "red", "Red", "-20", "30",
+];
+
 const PRIMITIVE_META: &[(&str, &[&str])] = &[
     ("priority", &["1", "5", "10"]),
     ("resource-stickiness", &["0", "1", "50", "INFINITY"]),
@@ -618,6 +663,7 @@ const PRIMITIVE_META: &[(&str, &[&str])] = &[
     ("allow-migrate", &["true", "true"]),
     ("critical", &["false"]),
     ("requires", &["nothing", "quorum", "fencing"]),
+    ("allow-unhealthy-nodes", &["true"]),
 ];
 
 const GROUP_META: &[(&str, &[&str])] = &[
@@ -625,6 +671,7 @@ const GROUP_META: &[(&str, &[&str])] = &[
     ("resource-stickiness", &["50"]),
     ("target-role", &["Stopped"]),
     ("is-managed", &["false"]),
+    ("allow-unhealthy-nodes", &["true"]),
 ];
 
 const CLONE_META: &[(&str, &[&str])] = &[
@@ -639,6 +686,7 @@ const CLONE_META: &[(&str, &[&str])] = &[
     ("resource-stickiness", &["0", "10"]),
     ("target-role", &["Stopped", "Unpromoted"]),
     ("priority", &["5"]),
+    ("allow-unhealthy-nodes", &["true"]),
 ];
 
 /// Returns a completed operation.
