@@ -342,4 +342,22 @@ fn moves_keep_their_constraint_only_if_needed() {
     assert!(is_constrained());
     run("resource clear ClusterIP --wait=60");
     assert_eq!(holders(&lab), [1]);
+    // A move removes its own constraint, with or without a target, and leaves earlier bans.
+    run("resource defaults update resource-stickiness=100");
+    run("resource ban ClusterIP n3");
+    run("node unstandby n3 --wait=60");
+    for (line, holder) in [
+        ("resource move ClusterIP n2", 2),
+        ("resource move ClusterIP", 1),
+    ] {
+        run(line);
+        assert_eq!(holders(&lab), [holder]);
+        let constraints = run("constraint");
+        assert!(constraints.contains("cli-ban-ClusterIP-on-n3"), "{line}");
+        assert_eq!(constraints.matches("cli-").count(), 1, "{constraints}");
+    }
+    assert_eq!(
+        run("resource move ClusterIP n3"),
+        "cli-ban-ClusterIP-on-n3 is deleted\nClusterIP runs on n3\n"
+    );
 }

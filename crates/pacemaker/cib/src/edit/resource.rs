@@ -334,7 +334,10 @@ pub fn move_to(cib: &mut Cib, relocation: &Relocation<'_>) -> EditResult<String>
         return refuse(format!("{id} {runs} on {node} already"));
     }
     let rsc = find::constraint_target(cib, relocation.resource);
-    clear(cib, relocation.resource, None)?;
+    // As in Pacemaker, an earlier move and a ban from the target end. Other bans stay.
+    clear_if(cib, relocation.resource, |constraint| {
+        constraint.attrs().id().starts_with("cli-prefer-") || names_node(constraint, node)
+    })?;
     let id = format!("cli-prefer-{rsc}");
     relocation.replace_location(cib, &id, &rsc, node, INFINITY);
     Ok(format!(

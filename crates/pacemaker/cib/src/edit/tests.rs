@@ -243,10 +243,17 @@ fn clear_undoes_moves_and_bans() {
     );
     let message = resource::move_to(&mut cib, &relocation("ip", Some("secondary"))).unwrap();
     assert_eq!(message, "ip prefers secondary until `resource clear ip`");
-    // Moving removes the ban; constraints on a resource within a clone refer to the clone.
+    // The ban from another node stays; constraints on a resource within a clone refer to the clone.
     resource::ban(&mut cib, &relocation("db", Some("secondary"))).unwrap();
     let ids: Vec<&str> = cib.constraints.iter().map(|c| c.attrs().id()).collect();
-    assert_eq!(ids, ["cli-prefer-ip", "cli-ban-c-on-secondary"]);
+    assert_eq!(
+        ids,
+        [
+            "cli-ban-ip-on-primary",
+            "cli-prefer-ip",
+            "cli-ban-c-on-secondary"
+        ]
+    );
     assert!(
         resource::clear(&mut cib, "db", Some("primary"))
             .unwrap()

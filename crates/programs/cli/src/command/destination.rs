@@ -72,7 +72,6 @@ impl Destination {
                 it.attrs.get("uname") == Some(node) && it.attrs.get("crmd") == Some("offline")
             })
         });
-        let hint = format!("`ringwright resource clear {id}` removes the constraint");
         if after == before || after.is_empty() {
             self.target
                 .configuration
@@ -83,15 +82,19 @@ impl Destination {
         }
         let mut out = anstream::stdout().lock();
         let after = after.join(", ");
-        if stays_without_constraint(&now, &id)? {
+        write!(out, "{}", describe_lifted_bans(&cib, &now))?;
+        // The constraint prefers the target, or else bans the node that the resource has left.
+        // Earlier bans from other nodes must stay.
+        let node = self.node.as_ref().unwrap_or(&before[0]);
+        if stays_without_constraint(&now, &id, node)? {
             self.target
                 .configuration
-                .change(|cib| resource::clear(cib, &id, None))?;
+                .change(|cib| resource::clear(cib, &id, Some(node)))?;
             writeln!(out, "{id} {runs} on {after}")?;
         } else {
             writeln!(
                 out,
-                "{id} {runs} on {after} as long as its constraint exists; {hint}"
+                "{id} {runs} on {after} until `ringwright resource clear {id} {node}`"
             )?;
         }
         Ok(())
@@ -160,7 +163,9 @@ impl Destination {
                 current_nodes: &current_nodes,
                 until,
             };
-            edit(cib, &relocation)
+            let before = cib.clone();
+            let description = edit(cib, &relocation)?;
+            Ok(describe_lifted_bans(&before, cib) + &description)
         })
     }
 
@@ -215,10 +220,22 @@ fn is_inside(cib: &Cib, id: &str, instance: &str) -> bool {
     resource::inside(cib, id).contains(&base_id(instance))
 }
 
-/// Returns true if a resource would stay in place without the constraints of `move` and `ban`.
-fn stays_without_constraint(cib: &Cib, id: &str) -> Result<bool, Failure> {
+/// Returns a line for each ban that is gone. A move lifts the ban from its target.
+fn describe_lifted_bans(before: &Cib, after: &Cib) -> String {
+    let exists = |id: &str| after.constraints.iter().any(|kept| kept.attrs().id() == id);
+    let ids = before
+        .constraints
+        .iter()
+        .map(|earlier| earlier.attrs().id());
+    ids.filter(|id| id.starts_with("cli-ban-") && !exists(id))
+        .flat_map(|id| [id, " is deleted\n"])
+        .collect()
+}
+
+/// Returns true if a resource would stay in place without its `move` or `ban` that names `node`.
+fn stays_without_constraint(cib: &Cib, id: &str, node: &str) -> Result<bool, Failure> {
     let mut free = cib.clone();
-    resource::clear(&mut free, id, None)?;
+    resource::clear(&mut free, id, Some(node))?;
     let placed = place(&free, &Options::default()).map_err(|refused| {
         Failure::new(format!("{}: not supported", refused.features.join(", ")))
     })?;
