@@ -1,7 +1,8 @@
 //! Reads corosync.conf at startup, and finds this host's entry in its nodelist.
 //!
-//! If the host isn't listed, or doesn't have its address yet, the daemon waits here instead of exiting. This module also derives the cmap
-//! keys from the file. Reloading is in the module `file`.
+//! If the host isn't listed, doesn't have its address yet, or can't resolve a name, the daemon
+//! waits here instead of exiting. This module also derives the cmap keys from the file. Reloading
+//! is in the module `file`.
 
 use std::net::{IpAddr, ToSocketAddrs};
 use std::path::Path;
@@ -64,13 +65,24 @@ pub(super) fn read(path: &Path) -> Result<Config, Failure> {
     })
 }
 
-/// How often a daemon that isn't in the nodelist yet checks the file.
+/// How often a daemon whose node can't start yet checks the file, and looks up missing names.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Why the node can't start yet.
+enum Obstacle {
+    /// Names in the nodelist don't resolve, as the text says. At boot, a name server may be late.
+    Unresolved(String),
+    /// No entry of the nodelist matches this host.
+    NotListed,
+    /// The file can't be used, for this reason.
+    Refused(String),
+}
 
 /// Finds this host in the nodelist as corosync does, unless the command line names the node.
 ///
-/// If no entry matches, this waits for a new address, and reads the file again on SIGHUP or when it is modified. An unusable file only ends
-/// the daemon if it is the `first` that the daemon has read; otherwise the error is logged.
+/// This waits until all names resolve and an entry matches, and reads the file again on SIGHUP or
+/// when it is modified. An unusable file only ends the daemon if it is the `first` that the daemon
+/// has read; otherwise the error is logged.
 pub(super) async fn find(
     options: &Options,
     mut config: Config,
@@ -79,44 +91,48 @@ pub(super) async fn find(
     mut first: bool,
 ) -> Result<LocalNode, Failure> {
     let path = options.config.display();
-    let mut is_warned = false;
+    let mut warned = String::new();
     // Unless this is the first file, read it again at once: it may have changed while the previous node was leaving its ring.
-    let mut read = modified(&options.config).filter(|_| first);
-    if first {
-        resolve(&mut config).await?;
-    }
+    let mut seen = modified(&options.config).filter(|_| first);
     loop {
         let addresses = interfaces.borrow_and_update().usable_addresses();
-        match own_settings(options, &config, &addresses) {
-            Ok(Some(settings)) => return Ok(LocalNode { settings, config }),
-            Ok(None) => {}
-            Err(why) if first => {
-                return Err(Failure::with_status(
-                    status::CONFIG,
-                    format!("{path}: {why}"),
-                ));
+        let obstacle = match local_node(options, config.clone(), &addresses).await {
+            Ok(found) => return Ok(found),
+            Err(obstacle) => obstacle,
+        };
+        let is_unresolved = matches!(obstacle, Obstacle::Unresolved(_));
+        let warning = match obstacle {
+            Obstacle::Refused(why) if first => {
+                return Err(Failure::with_status(status::CONFIG, why));
             }
-            Err(why) => error!("{path}: {why}"),
-        }
-        if !std::mem::replace(&mut is_warned, true) {
-            warn!(
+            Obstacle::Refused(why) => {
+                error!("{why}");
+                format!("waiting until {path} is changed")
+            }
+            Obstacle::Unresolved(names) => format!("{names}\nwaiting until these names resolve"),
+            Obstacle::NotListed => format!(
                 "no node of the nodelist is this host, by its name or one of its addresses: waiting for an address, or until \
                  {path} lists it; --name or --nodeid says which node it is"
-            );
+            ),
+        };
+        if warning != warned {
+            warning.lines().for_each(|line| warn!("{line}"));
+            warned = warning;
         }
         tokio::select! {
             changed = interfaces.changed() => changed.map_err(|_| Failure::with_status(
                 status::CONFIG,
                 "this host is not in the nodelist, and the kernel has stopped reporting address changes",
             ))?,
+            () = sleep(POLL_INTERVAL), if is_unresolved => {}
             () = async {
                 tokio::select! {
                     _ = hangups.recv() => {}
-                    () = wait_until_modified(&options.config, read) => {}
+                    () = wait_until_modified(&options.config, seen) => {}
                 }
             } => {
-                read = modified(&options.config);
-                match reload(&options.config).await {
+                seen = modified(&options.config);
+                match read(&options.config) {
                     Ok(new) => {
                         info!("{path} reloaded");
                         (config, first) = (new, false);
@@ -141,37 +157,37 @@ async fn wait_until_modified(path: &Path, read: Option<SystemTime>) {
     }
 }
 
-async fn reload(path: &Path) -> Result<Config, Failure> {
-    let mut config = read(path)?;
-    resolve(&mut config).await?;
-    Ok(config)
-}
-
-/// Returns the settings for this host's node; `None` if the node can't be determined yet.
-fn own_settings(
+/// Resolves the names in `config`, and returns the settings for this host's node.
+async fn local_node(
     options: &Options,
-    config: &Config,
+    mut config: Config,
     addresses: &[IpAddr],
-) -> Result<Option<Settings>, String> {
-    let Some(node) = local_entry(options, config, addresses) else {
-        return match (&options.name, options.nodeid) {
-            (Some(name), _) => Err(format!("the nodelist has no node called {name}")),
-            (None, Some(id)) => Err(format!("the nodelist has no node {id}")),
-            (None, None) => Ok(None),
+) -> Result<LocalNode, Obstacle> {
+    if let Err(InvalidConfig { diagnostics }) = from_conf::resolve(&mut config).await {
+        let lines: Vec<_> = diagnostics.iter().map(ToString::to_string).collect();
+        // Other errors, such as a missing node id, may only follow from a missing address.
+        let is_unresolved = diagnostics
+            .iter()
+            .any(|found| found.code == "unresolved-address");
+        let obstacle = if is_unresolved {
+            Obstacle::Unresolved
+        } else {
+            Obstacle::Refused
         };
+        return Err(obstacle(lines.join("\n")));
+    }
+    let refused = |why: String| Obstacle::Refused(format!("{}: {why}", options.config.display()));
+    let Some(node) = local_entry(options, &config, addresses) else {
+        return Err(match (&options.name, options.nodeid) {
+            (Some(name), _) => refused(format!("the nodelist has no node called {name}")),
+            (None, Some(id)) => refused(format!("the nodelist has no node {id}")),
+            (None, None) => Obstacle::NotListed,
+        });
     };
     let me = node.id;
-    let me = me.ok_or_else(|| format!("node {} has no id", node.label()))?;
-    let settings = from_conf::settings(config, me);
-    settings.map(Some).map_err(|error| error.to_string())
-}
-
-async fn resolve(config: &mut Config) -> Result<(), Failure> {
-    let resolved = from_conf::resolve(config).await;
-    resolved.map_err(|InvalidConfig { diagnostics }| {
-        let lines: Vec<_> = diagnostics.iter().map(ToString::to_string).collect();
-        Failure::with_status(status::CONFIG, lines.join("\n"))
-    })
+    let me = me.ok_or_else(|| refused(format!("node {} has no id", node.label())))?;
+    let settings = from_conf::settings(&config, me).map_err(|error| refused(error.to_string()))?;
+    Ok(LocalNode { settings, config })
 }
 
 /// Returns this host's entry: the one named by `--name` or `--nodeid`, or else the one that matches its host name or addresses.

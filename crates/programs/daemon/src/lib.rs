@@ -81,6 +81,10 @@ const BLOCKING_CALLS_WAIT: Duration = Duration::from_secs(5);
 /// ring.
 const STOP_WAIT: Duration = Duration::from_mins(5);
 
+/// The answer to commands while the node can't start.
+const WAITING: &str =
+    "the node waits for its entry in the nodelist, or for a name: see the daemon's log";
+
 /// Runs the program `ringwrightd`.
 pub fn ringwrightd() -> ExitCode {
     // The daemon also starts this executable as a helper process, the guard of the floating addresses.
@@ -158,7 +162,8 @@ async fn run_nodes(
         let found = tokio::select! {
             found = conf::find(options, config, interfaces.clone(), hangups, first) => found?,
             () = stop.requested() => return Ok(Ended::Left),
-            never = server::refuse_all(listener, "this host is not in the nodelist yet: see the daemon's log", &mut reloading) => never,
+            never = server::refuse_all(listener, WAITING, &mut reloading) => never,
+            never = systemd::keep_alive() => match never {},
         };
         if let Some(client) = reloading {
             server::confirm_reload(client).await;

@@ -26,6 +26,15 @@ pub(super) async fn start() {
     send(NotifyState::Ready).await;
 }
 
+/// Sends keep-alives while there is no node yet. Otherwise systemd would end a daemon that waits.
+pub(super) async fn keep_alive() -> std::convert::Infallible {
+    while let Some(period) = watchdog_enabled() {
+        send(NotifyState::Watchdog).await;
+        sleep(period / 3).await;
+    }
+    std::future::pending().await
+}
+
 /// Reports the daemon as ready once the node is in a ring. Then sends keep-alives for as long as the node's loop responds.
 pub(super) async fn notify_state(handle: &NodeHandle) {
     let in_ring = handle.until(|node| node.engine().is_synchronised());
