@@ -16,7 +16,7 @@ Exit statuses:
   15   unrecoverable error
   16   the state directory cannot be created, or other users can access it
   17   the lock next to the control socket cannot be taken
-  18   a daemon with this control socket is already running
+  18   corosync, or a daemon with this control socket, is already running
   20   votequorum refuses its options
   21   the stored ring id cannot be read
   255  an operator on another node killed this node";

@@ -17,19 +17,24 @@ use tracing::warn;
 /// Creates the links, and returns the paths with which agents are run. If that fails, agents run without these commands.
 pub(crate) fn paths(control: &Path) -> Paths {
     let directory = control.with_extension("agents");
+    let mut paths = Paths::default();
+    // The packaged unit passes its name, which is corosync.service if it stands in for corosync.
+    if let Ok(unit) = env::var("RINGWRIGHT_UNIT") {
+        paths.unit = unit;
+    }
     match create_links(&directory) {
         Ok(program) => Paths {
             program: Some(program),
             commands: Some(directory),
             control: Some(control.to_owned()),
-            ..Paths::default()
+            ..paths
         },
         Err(error) => {
             warn!(
                 "agents can't set node attributes: {}: {error}",
                 directory.display()
             );
-            Paths::default()
+            paths
         }
     }
 }

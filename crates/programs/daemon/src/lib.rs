@@ -64,7 +64,7 @@ mod status {
     pub(crate) const STATE_DIR: u8 = 16;
     /// The lock next to the control socket can't be taken.
     pub(crate) const LOCK: u8 = 17;
-    /// Another daemon is using this control socket.
+    /// Another daemon is using this control socket, or corosync is running.
     pub(crate) const RUNNING: u8 = 18;
     /// votequorum rejects its options.
     pub(crate) const QUORUM: u8 = 20;
@@ -135,6 +135,7 @@ async fn start(options: &Options) -> Result<Ended, Failure> {
     scheduling::apply(config.scheduling);
     descriptors::raise_limit();
     let _lock = lock::take(&options.control)?;
+    let _corosync_lock = lock::exclude_corosync(&options.control)?;
     let listener = ringwright_runtime::control::listen(&options.control).map_err(|error| {
         let path = options.control.display();
         Failure::with_status(status::FATAL, format!("control socket {path}: {error}"))

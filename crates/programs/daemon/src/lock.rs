@@ -1,13 +1,53 @@
 //! A lock file that ensures that only one daemon uses a control socket. The daemon takes it before it replaces a socket that an earlier
-//! process has left behind.
+//! process has left behind. The host's daemon also takes corosync's lock.
 
 use std::fs::{File, TryLockError};
 use std::path::Path;
 
+use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::libc;
+use ringwright_control::default_path;
 use ringwright_runtime::private_files;
 use ringwright_term::Failure;
 
 use super::status;
+
+/// The file that corosync locks while it runs.
+const COROSYNC_LOCK: &str = "/run/corosync.pid";
+
+/// Takes corosync's lock until the result is dropped, so that neither daemon starts beside the
+/// other. They would compete for the same ports, and clients would reach only the first daemon.
+pub(super) fn exclude_corosync(socket: &Path) -> Result<Option<File>, Failure> {
+    // A daemon with a socket of its own is one of several on this host, such as in a test.
+    if socket != default_path() {
+        return Ok(None);
+    }
+    // Only root can open the file, and the daemon of another user doesn't stand in for corosync.
+    let Ok(file) = private_files::open_or_create(Path::new(COROSYNC_LOCK)) else {
+        return Ok(None);
+    };
+    // corosync takes a POSIX record lock, which doesn't conflict with `File::try_lock`.
+    #[expect(clippy::cast_possible_truncation, reason = "both constants are small")]
+    let whole_file = libc::flock {
+        l_type: libc::F_WRLCK as libc::c_short,
+        l_whence: libc::SEEK_SET as libc::c_short,
+        l_start: 0,
+        l_len: 0,
+        l_pid: 0,
+    };
+    match fcntl(&file, FcntlArg::F_SETLK(&whole_file)) {
+        Ok(_) => Ok(Some(file)),
+        Err(Errno::EAGAIN | Errno::EACCES) => Err(Failure::with_status(
+            status::RUNNING,
+            "corosync is already running on this host: stop it first",
+        )),
+        Err(error) => Err(Failure::with_status(
+            status::LOCK,
+            format!("{COROSYNC_LOCK}: {error}"),
+        )),
+    }
+}
 
 /// Locks a file next to the socket until the result is dropped; the kernel releases the lock if the daemon dies.
 pub(super) fn take(socket: &Path) -> Result<File, Failure> {

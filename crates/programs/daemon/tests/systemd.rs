@@ -8,13 +8,14 @@ use ringwright_testbed::alone::{ip, under_systemd};
 use ringwright_testbed::program;
 
 /// The members of one group in the order of their start, each with the dependencies of its unit.
+/// `DAEMON` stands for the daemon's unit.
 const UNITS: [(&str, &str); 9] = [
     ("first", "Requires=middle.service\nAfter=middle.service"),
-    ("lock", "Requires=corosync.service\nAfter=corosync.service"),
+    ("lock", "Requires=DAEMON\nAfter=DAEMON"),
     ("plain", ""),
-    ("after", "After=ringwright.service"),
-    ("bound", "BindsTo=corosync.service\nAfter=corosync.service"),
-    ("part", "PartOf=ringwright.service"),
+    ("after", "After=DAEMON"),
+    ("bound", "BindsTo=DAEMON\nAfter=DAEMON"),
+    ("part", "PartOf=DAEMON"),
     ("late", "After=multi-user.target"),
     ("indirect", "Requires=middle.service\nAfter=middle.service"),
     ("last", ""),
@@ -49,38 +50,44 @@ fn write_service(name: &str, dependencies: &str) {
     write(&format!("{name}.service"), &text);
 }
 
-fn install() {
+/// Installs the packaged file as a unit of its own, or as a drop-in if `daemon` is corosync's unit.
+fn install(daemon: &str) {
     ip("link set lo up");
     fs::write("/run/corosync.conf", CONF).unwrap();
     let packaged = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../../../packaging/ringwright.service"
     );
-    write("ringwright.service", &fs::read_to_string(packaged).unwrap());
+    let packaged = fs::read_to_string(packaged).unwrap();
+    let corosync = fs::read_to_string("/lib/systemd/system/corosync.service").unwrap();
+    write("corosync.service", &corosync);
+    if daemon == "corosync.service" {
+        write("corosync.service.d/10-ringwright.conf", &packaged);
+    } else {
+        write(daemon, &packaged);
+    }
     let here = format!(
         "[Unit]\nConditionPathExists=\n[Service]\nExecStartPre=\nExecStart=\n\
          ExecStart={} --nodeid 1 -c /run/corosync.conf --state-dir /run/state\n",
         env!("CARGO_BIN_EXE_ringwrightd")
     );
-    write("ringwright.service.d/here.conf", &here);
+    write(&format!("{daemon}.d/here.conf"), &here);
     write("network-online.target", "[Unit]");
-    write("multi-user.target", "[Unit]\nWants=ringwright.service");
+    write("multi-user.target", &format!("[Unit]\nWants={daemon}"));
     write("shutdown.target", "[Unit]\nDefaultDependencies=no");
+    run("systemctl daemon-reload");
+}
+
+fn create_resources(daemon: &str) {
     // The cluster doesn't know this unit, which needs the ring.
-    write_service(
-        "middle",
-        "Requires=corosync.service\nAfter=corosync.service",
-    );
+    write_service("middle", &format!("Requires={daemon}\nAfter={daemon}"));
     for (name, dependencies) in UNITS {
-        write_service(name, dependencies);
+        write_service(name, &dependencies.replace("DAEMON", daemon));
     }
-    run(
-        "ln -s ringwright.service /run/systemd/system/corosync.service
-        systemctl daemon-reload
+    run("systemctl daemon-reload
         systemctl start multi-user.target
         RINGWRIGHT status wait 60
-        RINGWRIGHT property set stonith-enabled=false",
-    );
+        RINGWRIGHT property set stonith-enabled=false");
     for (name, _) in UNITS {
         run(&format!(
             "RINGWRIGHT resource create {name} systemd:{name} --group all"
@@ -100,29 +107,92 @@ fn order_of(commands: &str) -> String {
 #[test]
 #[ignore = "needs root, for a systemd of its own"]
 fn units_stop_in_the_order_of_their_constraints() {
-    if !under_systemd("systemd::units_stop_in_the_order_of_their_constraints") {
-        return;
+    if under_systemd("systemd::units_stop_in_the_order_of_their_constraints") {
+        check_order_of_units("ringwright.service");
     }
-    install();
+}
+
+#[test]
+#[ignore = "needs root, for a systemd of its own"]
+fn units_stop_in_order_in_corosyncs_unit_too() {
+    if under_systemd("systemd::units_stop_in_order_in_corosyncs_unit_too") {
+        check_order_of_units("corosync.service");
+    }
+}
+
+fn check_order_of_units(daemon: &str) {
+    install(daemon);
+    create_resources(daemon);
     let stops = "-last -indirect -late -part -bound -after -plain -lock -first -middle";
     let starts = "+first +lock +plain +after +bound +part +late +indirect +last";
     let started = |verb| {
         let order = order_of(&format!(
-            "timeout 60 systemctl {verb} ringwright; RINGWRIGHT status wait 60"
+            "timeout 60 systemctl {verb} {daemon}; RINGWRIGHT status wait 60"
         ));
         // systemd starts this unit when it likes.
         order.replace("+middle ", "")
     };
     assert_eq!(started("restart"), format!("{stops} {starts}"));
-    assert_eq!(order_of("timeout 60 systemctl stop ringwright"), stops);
+    assert_eq!(
+        order_of(&format!("timeout 60 systemctl stop {daemon}")),
+        stops
+    );
     assert_eq!(started("start"), starts);
     // After a crash, the new daemon finds units with their drop-ins in place.
-    run("systemctl kill --kill-who=main --signal=KILL ringwright
-        timeout 60 sh -c 'until systemctl show ringwright | grep -x NRestarts=1; do sleep 0.1; done'
-        systemctl start ringwright
-        RINGWRIGHT status wait 60");
+    run(&format!(
+        "systemctl kill --kill-who=main --signal=KILL {daemon}
+        timeout 60 sh -c 'until systemctl show {daemon} | grep -x NRestarts=1; do sleep 0.1; done'
+        systemctl start {daemon}
+        RINGWRIGHT status wait 60"
+    ));
     let shutdown = "systemctl start --job-mode=replace-irreversibly shutdown.target";
     assert_eq!(order_of(&format!("timeout 60 {shutdown}")), stops);
-    let ended = run("systemctl show --value --property ActiveState,Result ringwright");
+    let ended = run(&format!(
+        "systemctl show --value --property ActiveState,Result {daemon}"
+    ));
     assert_eq!(ended, "success\ninactive\n");
+}
+
+#[test]
+#[ignore = "needs root, for a systemd of its own"]
+fn neither_daemon_starts_beside_the_other() {
+    if !under_systemd("systemd::neither_daemon_starts_beside_the_other") {
+        return;
+    }
+    install("ringwright.service");
+    write(
+        "corosync.service.d/here.conf",
+        "[Service]\nPrivateTmp=no\nExecStart=\nExecStart=/usr/sbin/corosync -f -c /run/corosync.conf\n",
+    );
+    run("mount -t tmpfs state /var/lib/corosync");
+    for (first, second) in [("corosync", "ringwright"), ("ringwright", "corosync")] {
+        let status = run(&format!(
+            "systemctl start {first}
+            systemctl start {second} && exit 1
+            systemctl show --value --property ExecMainStatus {second}
+            systemctl is-active {first}
+            systemctl stop {first}"
+        ));
+        assert_eq!(status, "18\nactive\n", "{second} beside {first}");
+    }
+}
+
+#[test]
+#[ignore = "needs root, for a systemd of its own"]
+fn the_daemon_waits_for_the_name_of_a_peer() {
+    if !under_systemd("systemd::the_daemon_waits_for_the_name_of_a_peer") {
+        return;
+    }
+    install("ringwright.service");
+    let peer = "nodelist {\nnode {\nnodeid: 2\nring0_addr: peer.invalid\n}";
+    fs::write("/run/corosync.conf", CONF.replace("nodelist {", peer)).unwrap();
+    // The daemon also has to serve systemd's watchdog while it waits.
+    let restarts = run(": >/run/hosts; mount --bind /run/hosts /etc/hosts
+        systemctl start ringwright
+        export show='systemctl show --property WatchdogTimestampMonotonic ringwright'
+        timeout 60 sh -c 'first=$($show); while [ $($show) = $first ]; do sleep 0.1; done'
+        echo 127.0.0.2 peer.invalid >/run/hosts
+        timeout 60 sh -c 'until RINGWRIGHT members; do sleep 0.1; done' >/dev/null
+        systemctl show --value --property NRestarts ringwright");
+    assert_eq!(restarts, "0\n");
 }

@@ -24,6 +24,8 @@ pub struct Paths {
     pub init: PathBuf,
     /// The runtime directory of systemd, `/run/systemd`, with the drop-ins of units. The system bus is in `dbus` beside it.
     pub systemd: PathBuf,
+    /// The unit in which the daemon runs, `ringwright.service`.
+    pub unit: String,
 }
 
 impl Default for Paths {
@@ -37,6 +39,7 @@ impl Default for Paths {
             fence: "/usr/sbin".into(),
             init: "/etc/init.d".into(),
             systemd: "/run/systemd".into(),
+            unit: "ringwright.service".into(),
         }
     }
 }

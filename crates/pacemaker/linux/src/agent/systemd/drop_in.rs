@@ -1,7 +1,7 @@
 //! The files that tell systemd that the cluster is in charge of a unit. They are under `/run`, and so gone after a reboot.
 //!
 //! When the daemon or the host is stopped, systemd must leave the cluster's units to the cluster, which knows their constraints. Ordering
-//! them before `ringwright.service` would do that, but forms a cycle with any unit that comes after the daemon, directly or not. So they
+//! them before the daemon's unit would do that, but forms a cycle with any unit that comes after the daemon, directly or not. So they
 //! are ordered before [`RESOURCES`], a unit that comes after the daemon and that no other unit waits for. systemd stops it first. Its stop
 //! asks the daemon to stop all resources, and the node stays in the ring until systemd has stopped whatever else needs it.
 
@@ -15,9 +15,6 @@ use crate::agent::paths::Paths;
 /// systemd reads drop-ins in the order of their names, and the last one wins. `systemctl edit` writes `override.conf`.
 const NAME: &str = "zz-ringwright.conf";
 
-/// The daemon's unit.
-const DAEMON: &str = "ringwright.service";
-
 /// The unit that stands for all resources of this host.
 const RESOURCES: &str = "ringwright-resources.service";
 
@@ -29,6 +26,8 @@ const NO_RESTARTS: &str = "[Service]\nRestart=no\n";
 pub(super) struct DropIn {
     /// The directory of the unit's drop-ins.
     directory: PathBuf,
+    /// The daemon's unit.
+    daemon: String,
     /// The contents of the drop-in.
     text: String,
     /// The contents of the unit [`RESOURCES`]. `None` in a program without a control socket, which that unit could not reach.
@@ -44,11 +43,13 @@ impl DropIn {
             ""
         };
         let command = paths.program.as_deref().zip(paths.control.as_deref());
-        let resources = command.map(|(program, control)| resources_unit(program, control));
+        let daemon = paths.unit.as_str();
+        let resources = command.map(|(program, control)| resources_unit(daemon, program, control));
         // Units stop in the reverse order of their start.
-        let later = resources.as_ref().map_or(DAEMON, |_| RESOURCES);
+        let later = resources.as_ref().map_or(daemon, |_| RESOURCES);
         Self {
             directory: paths.systemd.join(format!("system/{unit}.d")),
+            daemon: daemon.to_owned(),
             text: format!(
                 "# ringwright runs this unit, and removes this file when it stops it.\n[Unit]\nBefore={later}\n{service}"
             ),
@@ -66,9 +67,11 @@ impl DropIn {
         let this = self.clone();
         on_disk(move || {
             let is_new = match &this.resources {
-                Some(text) => {
-                    write_resources_unit(&this.directory.with_file_name(RESOURCES), text)?
-                }
+                Some(text) => write_resources_unit(
+                    &this.directory.with_file_name(RESOURCES),
+                    text,
+                    &this.daemon,
+                )?,
                 None => false,
             };
             fs::create_dir_all(&this.directory)?;
@@ -99,15 +102,15 @@ impl fmt::Display for DropIn {
 }
 
 /// Returns the contents of the unit [`RESOURCES`]. Its stop command fails if the daemon has died, which is no failure of this unit.
-fn resources_unit(program: &Path, control: &Path) -> String {
+fn resources_unit(daemon: &str, program: &Path, control: &Path) -> String {
     let (program, control) = (quoted(program), quoted(control));
     format!(
         "\
 # ringwright has written this unit. Its stop lets the cluster stop its resources before systemd stops their units or the daemon.
 [Unit]
 Description=Resources that ringwright runs on this host
-After={DAEMON} dbus.service
-PartOf={DAEMON}
+After={daemon} dbus.service
+PartOf={daemon}
 RefuseManualStop=yes
 IgnoreOnIsolate=yes
 StartLimitIntervalSec=0
@@ -129,9 +132,9 @@ fn quoted(path: &Path) -> String {
 }
 
 /// Writes the unit [`RESOURCES`], and makes it start with the daemon: units in maintenance outlive the daemon, and keep their drop-ins.
-fn write_resources_unit(path: &Path, text: &str) -> io::Result<bool> {
+fn write_resources_unit(path: &Path, text: &str, daemon: &str) -> io::Result<bool> {
     let is_new = update(path, text)?;
-    let wants = path.with_file_name(format!("{DAEMON}.wants"));
+    let wants = path.with_file_name(format!("{daemon}.wants"));
     fs::create_dir_all(&wants)?;
     match symlink(path, wants.join(RESOURCES)) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(is_new),
