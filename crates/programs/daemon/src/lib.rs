@@ -97,7 +97,7 @@ pub fn ringwrightd() -> ExitCode {
     ringwright_term::run(|line: CommandLine| {
         // `Failure::report` would wait for a blocked standard error.
         run(&line.options).or_else(|failure| {
-            log::print(&format!("ringwright: {failure}"));
+            log::report_end(&format!("ringwright: {failure}"));
             Ok(failure.status().into())
         })
     })

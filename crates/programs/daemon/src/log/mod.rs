@@ -14,7 +14,7 @@ use std::time::Duration;
 use ringwright_config::{Debug, Logging};
 use ringwright_term::Failure;
 use tokio::time::Instant;
-use tracing::error;
+use tracing::{Level, error};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::reload::{self, Handle};
@@ -34,6 +34,9 @@ const PANIC_WAIT: Duration = Duration::from_millis(50);
 
 /// The queues of all outputs, once the log has started. The first is the queue of standard error.
 static QUEUES: OnceLock<Vec<Queue>> = OnceLock::new();
+
+/// The queue of the log file, if there is a file.
+static FILE_QUEUE: OnceLock<Queue> = OnceLock::new();
 
 /// Log levels for each output, which can change while the daemon is running.
 #[derive(Clone, Debug, Default)]
@@ -108,6 +111,7 @@ pub(super) fn start(logging: &Logging) -> Result<Levels, Failure> {
         let queue = start_queue("file", file.clone())?;
         levels.file = add(plain(), &queue, &logging.logfile_priority);
         levels.opened = Some((logging.logfile.clone().unwrap_or_default(), file));
+        FILE_QUEUE.get_or_init(|| queue.clone());
         queues.push(queue);
     }
     let limit = RateLimit::default();
@@ -153,6 +157,15 @@ pub(super) fn print(message: &str) {
     match queues().first() {
         Some(stderr) => stderr.push(None, format!("{message}\n")),
         None => anstream::eprintln!("{message}"),
+    }
+}
+
+/// Reports why the daemon ends: on standard error, and in the log file, which may be the only log
+/// that the host keeps.
+pub(super) fn report_end(message: &str) {
+    print(message);
+    if let Some(file) = FILE_QUEUE.get() {
+        file.push(Some(Level::ERROR), format!("ERROR {message}\n"));
     }
 }
 

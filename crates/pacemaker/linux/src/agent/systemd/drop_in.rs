@@ -1,9 +1,11 @@
 //! The files that tell systemd that the cluster is in charge of a unit. They are under `/run`, and so gone after a reboot.
 //!
 //! When the daemon or the host is stopped, systemd must leave the cluster's units to the cluster, which knows their constraints. Ordering
-//! them before the daemon's unit would do that, but forms a cycle with any unit that comes after the daemon, directly or not. So they
-//! are ordered before [`RESOURCES`], a unit that comes after the daemon and that no other unit waits for. systemd stops it first. Its stop
-//! asks the daemon to stop all resources, and the node stays in the ring until systemd has stopped whatever else needs it.
+//! them before the daemon's unit would do that, but forms a cycle with any unit that comes after
+//! the daemon, directly or not. So they are ordered before [`RESOURCES`], a unit that comes after
+//! the daemon and that no other unit waits for. systemd stops it first. Its stop asks the daemon to
+//! stop all resources, and the node stays in the ring until systemd has stopped whatever else needs
+//! it.
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
