@@ -453,7 +453,11 @@ static OURS: LazyLock<Table> = LazyLock::new(|| {
                 })
             },
         ),
-        (r"^node \d+ \(.*\) of ", |_| Some(LogEvent::Starts)),
+        // A daemon that can't find its node yet only logs what it waits for.
+        (
+            r"^node \d+ \(.*\) of |^waiting until |^no node of the nodelist is this host",
+            |_| Some(LogEvent::Starts),
+        ),
         (r"^(?:SIGTERM|SIGINT): leaving", |_| Some(LogEvent::Stopped)),
         (r"^ring \S+: members\[\d+\]: ([\d ]+)", |it| {
             Some(LogEvent::Members(nodes(it, 1)))

@@ -109,3 +109,22 @@ fn an_exit_for_an_outdated_file_is_the_cause() {
         "{found:#?}"
     );
 }
+
+#[test]
+fn a_name_that_the_daemon_waits_for_is_the_cause_until_it_resolves() {
+    let waiting = [
+        "SIGTERM: leaving",
+        "/etc/corosync/corosync.conf:14:15: error: `ring0_addr`: \"n2.example.org\" has no \
+         address that `ip_version` allows",
+        "waiting until these names resolve",
+    ];
+    let found = text(&journal(&waiting));
+    assert!(
+        first(&found).contains("can't resolve n2.example.org"),
+        "{found:#?}"
+    );
+    let ring = "ring 1.9: members[3]: 1 2 3; joined[2]: 1 2";
+    let later = journal(&[ring]).replace("13:45", "13:50");
+    let found = text(&(journal(&waiting) + &later));
+    assert!(!first(&found).contains("resolve"), "{found:#?}");
+}

@@ -532,7 +532,7 @@ pub(crate) fn frozen(case: &Case) -> Option<Claim> {
         let (what, remedy) = match state {
             'T' | 't' => (
                 "was paused by a signal or a debugger, and still is",
-                "`pkill -CONT corosync` there, or end the debugger.",
+                "`pkill -CONT 'corosync|ringwrightd'` there, or end the debugger.",
             ),
             // Any process is in this state for a moment, so it only counts together with a tool that got no answer.
             'D' if host.state.tool_timeout.is_some() => (
