@@ -77,13 +77,13 @@ mod tests {
 
     #[test]
     fn a_newer_peer_is_understood_as_long_as_it_writes_this_format() {
-        assert_eq!(Topic::Replicas.header(), b"rwdirect\x82\0\0\0\0\x01\x01");
+        assert_eq!(Topic::Replicas.header(), b"rwdirect\x82\0\0\0\0\x02\x02");
         let read = |datagram| (Topic::Replicas.content(datagram), unknown_format(datagram));
         assert_eq!(
-            read(b"rwdirect\x82\0\0\0\0\x01\x02hello"),
+            read(b"rwdirect\x82\0\0\0\0\x02\x03hello"),
             (Some(&b"hello"[..]), None)
         );
-        assert_eq!(read(b"rwdirect\x82\0\0\0\0\x02\x02hello"), (None, Some(2)));
+        assert_eq!(read(b"rwdirect\x82\0\0\0\0\x03\x03hello"), (None, Some(3)));
         assert_eq!(read(b"rwdirect\x02\0\0\0\0\x01\x01hello"), (None, Some(0)));
     }
 }
