@@ -22,7 +22,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use turmoil::Sim;
 
 use super::name;
-use program::{BACKUP, Program, Release, Shared};
+use program::{BACKUP, Host, Program, Release, Shared};
 
 /// The time in which a healthy cluster must serve again, in milliseconds.
 const RECOVERY_MS: u64 = 40_000;
@@ -251,7 +251,7 @@ impl Life {
         }
     }
 
-    /// Checks that all machines serve, and that machines with the same release come to the same state.
+    /// Checks that all machines serve, and come to the same state.
     fn check_service(&mut self, ids: &[u32]) {
         let before = self.shared().highest();
         let has_news = |read: Option<(usize, u32)>| read.is_some_and(|it| it.0 > before);
@@ -265,8 +265,13 @@ impl Life {
         self.shared().is_quiet = true;
         self.demand("the states differ", |shared| {
             let hosts = || ids.iter().map(|id| &shared.hosts[id]);
-            hosts().all(|one| {
-                hosts().all(|other| one.release != other.release || one.read == other.read)
+            let first = &shared.hosts[&ids[0]];
+            // During an upgrade, each machine has migrated its own snapshot, so only the lists have
+            // to be equal. The counts since the migration are equal once the upgrade is complete.
+            let is_upgrading = hosts().any(|host| host.release != first.release);
+            let length = |host: &Host| host.read.map(|(length, _)| length);
+            hosts().all(|host| {
+                host.read == first.read || is_upgrading && length(host) == length(first)
             })
         });
         self.shared().is_quiet = false;
@@ -495,6 +500,12 @@ impl Life {
             self.cause(Event::Deploy(self.oldest), &self.peers());
         }
         self.check_service(&self.peers());
+        let mut outdated = self.peers();
+        outdated.retain(|id| self.shared().host(*id).release != Release::Second);
+        if !outdated.is_empty() && outdated != self.peers() {
+            self.cause(Event::Deploy(Release::Second), &outdated);
+            self.check_service(&self.peers());
+        }
     }
 }
 
@@ -527,6 +538,12 @@ fn failure(seed: u64) -> Option<String> {
             story.join(", ")
         )
     })
+}
+
+/// In this seed, two machines migrate different snapshots while the third has the old release.
+#[test]
+fn machines_that_have_migrated_different_snapshots_agree_after_the_upgrade() {
+    assert_eq!(failure(1724), None);
 }
 
 #[test]
