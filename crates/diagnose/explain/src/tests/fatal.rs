@@ -7,6 +7,7 @@ use std::path::Path;
 use regex::Regex;
 
 use super::{first, text};
+use crate::answer::Confidence;
 
 /// Returns the texts of all Rust files below a directory of `crates`.
 fn sources(directory: &str) -> Vec<String> {
@@ -111,7 +112,7 @@ fn an_exit_for_an_outdated_file_is_the_cause() {
 }
 
 #[test]
-fn a_name_that_the_daemon_waits_for_is_the_cause_until_it_resolves() {
+fn a_name_that_the_daemon_waits_for_is_the_likely_cause_until_it_resolves() {
     let waiting = [
         "SIGTERM: leaving",
         "/etc/corosync/corosync.conf:14:15: error: `ring0_addr`: \"n2.example.org\" has no \
@@ -123,8 +124,11 @@ fn a_name_that_the_daemon_waits_for_is_the_cause_until_it_resolves() {
         first(&found).contains("can't resolve n2.example.org"),
         "{found:#?}"
     );
-    let ring = "ring 1.9: members[3]: 1 2 3; joined[2]: 1 2";
-    let later = journal(&[ring]).replace("13:45", "13:50");
-    let found = text(&(journal(&waiting) + &later));
-    assert!(!first(&found).contains("resolve"), "{found:#?}");
+    assert_eq!(found[0].confidence(), Confidence::Likely);
+    let later = journal(&[
+        "ring 1.9: members[3]: 1 2 3; joined[2]: 1 2",
+        "ring 1.9: services are synchronised and ready",
+    ]);
+    let found = text(&(journal(&waiting) + &later.replace("13:45", "13:50")));
+    assert_eq!(found[0].confidence(), Confidence::Possible, "{found:#?}");
 }
