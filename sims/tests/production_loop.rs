@@ -102,6 +102,17 @@ fn a_seed_run_twice_gives_the_same_digest() {
 }
 
 /// Seed 3 is on knet.
+/// In this seed, a knet node's address goes and comes, which wakes two of its tasks at once.
+#[test]
+fn a_change_of_an_address_is_reproducible() {
+    let digest = || {
+        let passed = run::seed::<Turmoil>(Schedule::Random, 7, None);
+        passed.expect("the seed passes").digest
+    };
+    let first = digest();
+    assert!((0..7).all(|_| digest() == first));
+}
+
 #[test]
 fn random_schedules_hold_and_are_reproducible() {
     for seed in 0..4 {

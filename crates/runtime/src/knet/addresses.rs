@@ -12,6 +12,8 @@ use ringwright_map::VecMap;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
+use crate::watch::{Receiver, Sender};
+
 /// A function that returns a channel which reports whether an address is on this machine.
 type Watch = dyn Fn(IpAddr) -> watch::Receiver<bool> + Send + Sync;
 
@@ -35,8 +37,9 @@ type Tasks = VecMap<u8, (IpAddr, AbortHandle)>;
 pub(super) struct Addresses {
     /// The function that monitors an address. If it is `None`, all addresses are assumed to be present.
     watch: Option<Arc<Watch>>,
-    /// Publishes the state of each link's address.
-    states: watch::Sender<AddressStates>,
+    /// Publishes the state of each link's address. Two tasks wait for a change, and tokio's
+    /// channel would wake them in a random order, so that a simulation wouldn't repeat.
+    states: Arc<Sender<AddressStates>>,
     /// The monitoring tasks.
     tasks: Arc<Mutex<Tasks>>,
 }
@@ -68,7 +71,7 @@ impl Addresses {
         };
         Self {
             watch,
-            states: watch::Sender::new([state; LINKS_MAX]),
+            states: Arc::new(Sender::new([state; LINKS_MAX])),
             tasks: Arc::default(),
         }
     }
@@ -113,7 +116,7 @@ impl Addresses {
     }
 
     /// Returns a channel with the state of each address.
-    pub(super) fn states(&self) -> watch::Receiver<AddressStates> {
+    pub(super) fn states(&self) -> Receiver<AddressStates> {
         self.states.subscribe()
     }
 
@@ -138,7 +141,7 @@ impl Addresses {
     }
 }
 
-fn change(states: &watch::Sender<AddressStates>, link: u8, is_present: bool) {
+fn change(states: &Sender<AddressStates>, link: u8, is_present: bool) {
     states.send_modify(|states| {
         let state = &mut states[usize::from(link)];
         state.is_present = is_present;

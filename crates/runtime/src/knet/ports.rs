@@ -9,7 +9,6 @@ use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use ringwright_knet::LINKS_MAX;
-use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -17,6 +16,7 @@ use super::addresses::AddressStates;
 use crate::Counters;
 use crate::udp::echo::Echo;
 use crate::udp::port::Port;
+use crate::watch;
 
 /// The time before a failed socket is replaced. It is short, so that the peers don't notice.
 const RETRY_FIRST: Duration = Duration::from_millis(100);
