@@ -5,6 +5,7 @@ mod checkers;
 mod coordination;
 mod detection;
 mod detector;
+mod digests;
 mod distributions;
 mod earlier_life;
 mod embedded_search;

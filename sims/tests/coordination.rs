@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
 use ringwright_faults::panic_text;
+use ringwright_sims::Digest;
 use schedule::Passed;
 
 #[test]
@@ -46,6 +47,11 @@ fn leaders_and_writes_outlast_replaced_machines() {
     println!("{count} schedules: {total:?}");
     assert!(failed.is_empty(), "these seeds fail: {failed:?}");
     assert!(count == 1 || total.writes > count * 100 && total.retirements > 0);
+}
+
+/// Runs a schedule, and returns its digest.
+pub(crate) fn digest(seed: u64) -> Digest {
+    schedule::run(seed).unwrap().digest
 }
 
 #[test]

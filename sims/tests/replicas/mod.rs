@@ -10,7 +10,7 @@ mod formats;
 mod handles;
 mod health;
 mod identity;
-mod lifecycle;
+pub(crate) mod lifecycle;
 mod own_resources;
 mod own_store;
 mod retries;

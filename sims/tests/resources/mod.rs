@@ -14,7 +14,7 @@ mod operations;
 mod owners;
 mod patience;
 mod quorums;
-mod random;
+pub(crate) mod random;
 mod running;
 mod totals;
 mod watchdog;

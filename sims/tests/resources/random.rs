@@ -9,7 +9,7 @@ use std::time::Duration;
 use ringwright_faults::{FaultGenerator, FaultKind};
 use ringwright_sims::schedule::script_of;
 use ringwright_sims::script::{Link, QdeviceChange};
-use ringwright_sims::{Call, Rng, ScriptedCluster, Step, World};
+use ringwright_sims::{Call, Digest, Rng, ScriptedCluster, Settings, Step, World};
 use ringwright_stack::manager::{Change, ChangeError, Manager};
 use ringwright_stack::{Instant, Node};
 
@@ -572,17 +572,16 @@ fn no_schedule_violates_a_property() {
     );
 }
 
+/// Runs a schedule, and returns its cluster and its digest.
+pub(crate) fn digest(seed: u64) -> (Settings, Digest) {
+    let (_, cluster) = run(seed, environment_faults_of(seed));
+    (cluster.settings().clone(), cluster.world().history().digest)
+}
+
 #[test]
 fn a_schedule_run_twice_gives_the_same_digest() {
-    let digest = |seed| {
-        run(seed, environment_faults_of(seed))
-            .1
-            .world()
-            .history()
-            .digest
-    };
     for seed in 0..8 {
-        assert_eq!(digest(seed), digest(seed), "seed {seed}");
+        assert_eq!(digest(seed).1, digest(seed).1, "seed {seed}");
     }
 }
 

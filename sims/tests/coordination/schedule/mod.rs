@@ -14,7 +14,7 @@ use ringwright_faults::{Fault, FaultGenerator, FaultKind as Kind, SLOW_SYNC, min
 use ringwright_sims::coordination::{Disk, HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine, SHARDS};
 use ringwright_sims::schedule::link_under;
 use ringwright_sims::script::{Link, ScriptCommand, Store};
-use ringwright_sims::{Rng, Settings, Step, World};
+use ringwright_sims::{Digest, Rng, Settings, Step, World};
 use ringwright_stack::coordination::registry::{Loss, PeerChange};
 use ringwright_stack::coordination::replica::{LogCondition, UnavailabilityReason};
 use ringwright_stack::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
@@ -107,6 +107,8 @@ pub(super) struct Passed {
     pub(super) writes: u64,
     /// The replicas that have stopped because their disks were retired.
     pub(super) retirements: u64,
+    /// The digest of everything that happened.
+    pub(super) digest: Digest,
 }
 
 /// The state of one seed's run.
@@ -169,6 +171,7 @@ pub(super) fn run(seed: u64) -> Result<Passed, String> {
         terms,
         writes,
         retirements,
+        digest: run.world.history().digest,
     })
 }
 

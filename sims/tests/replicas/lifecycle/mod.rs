@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use ringwright_faults::{Rng, panic_text};
 use ringwright_runtime::host::Disk as _;
+use ringwright_sims::Digest;
 use ringwright_turmoil::{Files, SimHosts};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
@@ -106,6 +107,8 @@ struct Life {
     audits: u32,
     /// The number of the last directory that a host got in place of its volume.
     last_volume: u32,
+    /// The digest of all acknowledged numbers, each with the time of its acknowledgement.
+    digest: Digest,
 }
 
 impl Life {
@@ -138,6 +141,7 @@ impl Life {
             has_tried_second: false,
             audits: 0,
             last_volume: 0,
+            digest: Digest::default(),
         }
     }
 
@@ -167,6 +171,11 @@ impl Life {
         let end = self.sim.elapsed() + Duration::from_millis(millis);
         while !holds(&self.shared()) && self.sim.elapsed() < end {
             self.sim.step().unwrap();
+            for number in &self.shared.borrow().just_acknowledged {
+                self.digest.number(*number);
+                self.digest
+                    .bytes(&self.sim.elapsed().as_millis().to_le_bytes());
+            }
             self.audit_disks();
         }
         holds(&self.shared())
@@ -524,6 +533,13 @@ fn show_logs() -> Option<impl Sized> {
             .with_target(false);
         log.with_env_filter(filter).set_default()
     })
+}
+
+/// Runs a seed, and returns its digest.
+pub(crate) fn digest(seed: u64) -> Digest {
+    let mut life = Life::new(seed);
+    life.live(&mut Vec::new());
+    life.digest
 }
 
 /// Runs a seed. Returns its violations and its events if it fails.
