@@ -127,9 +127,12 @@ fn a_late_change_of_the_peers_undoes_no_later_decision() {
         let mut lab = Lab::new(3, 1);
         lab.until_quorate(3, 3);
         let change = |lab: &Lab, caller, adds| {
-            lab.begin(caller, async move |node| match adds {
-                true => node.add_peer(4, "n4").await,
-                false => node.remove_peer(4).await,
+            lab.begin(caller, async move |node| {
+                if adds {
+                    node.add_peer(4, "n4").await
+                } else {
+                    node.remove_peer(4).await
+                }
             })
         };
         let early = change(&lab, 1, !adds);

@@ -29,7 +29,7 @@ const PLACEMENT_LIMIT: Duration = Duration::from_secs(90);
 const UNAIDED_LIMIT: Duration = Duration::from_secs(10);
 
 /// The further time that a quorum device may take: for its reconnection, its vote, and a lease.
-const DEVICE_LIMIT: Duration = Duration::from_secs(60);
+const DEVICE_LIMIT: Duration = Duration::from_mins(1);
 
 /// The time for which the cluster must then stay quiet.
 const QUIET_TIME: Duration = Duration::from_secs(12);

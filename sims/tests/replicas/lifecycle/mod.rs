@@ -382,15 +382,15 @@ impl Life {
         self.shared().host(caller).ghost_order = Some(adds);
         let millis = self.rng.below(100);
         self.until(millis, |_| false);
-        others
-            .iter()
-            .for_each(|id| self.sim.partition(name(caller), name(*id)));
+        for id in &others {
+            self.sim.partition(name(caller), name(*id));
+        }
         self.shared().host(caller).ghost_order = None;
         self.until(100, |_| false);
         decide(self);
-        others
-            .iter()
-            .for_each(|id| self.sim.repair(name(caller), name(*id)));
+        for id in &others {
+            self.sim.repair(name(caller), name(*id));
+        }
         self.check_service(&self.peers());
         self.until(1000, |_| false);
         let has_ghost = self.shared().host(others[0]).has_ghost;

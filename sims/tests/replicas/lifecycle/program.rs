@@ -201,7 +201,7 @@ impl Program {
             sleep(POLL).await;
             let (known, leaving) = (members.borrow().clone(), self.shared.borrow().leaving);
             self.host(|host| {
-                (host.voters, host.has_ghost) = (known.voters, known.peers.contains_key(&GHOST))
+                (host.voters, host.has_ghost) = (known.voters, known.peers.contains_key(&GHOST));
             });
             let newest = *self.shared.borrow().peers.last().unwrap();
             if self.shared.borrow().wants_founding && self.me == newest {
