@@ -125,8 +125,8 @@ impl Node {
     /// Start the new node before or after this call, with all peers in its list. It only gets its
     /// vote once it runs, so a wrong address can't cost the cluster its majority. If the node is
     /// already among [`Members::present`], this call waits until it votes. Otherwise the call
-    /// returns at once, and [`Members::voters`] shows when the node votes. Don't rely on its disk
-    /// before that.
+    /// returns at once, and [`Members::voters`] shows when the node votes. Don't rely on the new
+    /// node's disk until the node votes.
     ///
     /// The new node has to declare each stored replica that this node has declared, and catch up
     /// with it.

@@ -112,7 +112,8 @@ impl Knet {
     /// on every link.
     fn route_to(&self, now: Instant, host: &PeerHost, neighbour: NodeId) -> Route {
         let node = wire_id(host.id);
-        // A link on which the node still drops messages must not attract those of other members.
+        // The node may still drop what arrives on a link that has just returned. A route over such
+        // a link would make other members send their messages through here, only to lose them.
         let near = host
             .links
             .iter()
