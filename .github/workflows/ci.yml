@@ -37,7 +37,6 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo +1.95 run --locked
       - run: cargo +1.95 test --locked --no-fail-fast
-      - run: cargo +1.95 run --locked -p ringwright-demo -- --fast
       - run: cargo +1.95 build --locked -p ringwright-lab -p ringwright-benches
 
   lints:

@@ -110,8 +110,6 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
             "benches",
             "totem knet stack placement sims term trace testbed",
         ),
-        ("board", "ringwright"),
-        ("demo", "totem config"),
         ("testbed", "faults"),
         ("xtask", ""),
         ("listing", ""),

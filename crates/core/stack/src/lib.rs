@@ -3,7 +3,7 @@
 //! The whole protocol stack of a node, with all inputs and outputs that the daemon, the journal and the simulator need.
 //!
 //! [`Node`] has no clock, socket or thread. The caller feeds it timed [`Input`]s and carries out its [`Output`]s in order. The
-//! crate `ringwright-runtime` does that over UDP with tokio; `examples/three_in_memory.rs` does it without either. Two nodes
+//! crate `ringwright-runtime` does that over UDP with tokio. Two nodes
 //! given the same inputs at the same times produce the same outputs.
 //!
 //! The node also runs the replicas, leaders and shards of the crate `ringwright`. That part is the module `coordination`.

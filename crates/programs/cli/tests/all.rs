@@ -2,7 +2,6 @@
 
 mod check;
 mod crm;
-mod demo;
 mod keygen;
 mod options;
 mod pcs;

@@ -14,7 +14,6 @@ mod config;
 mod constraint;
 mod cpg;
 mod defaults;
-mod demo;
 mod destination;
 mod disable;
 pub(crate) mod equivalents;
@@ -58,7 +57,7 @@ const GROUPS: [(&str, &str); 6] = [
     ),
     ("Operate a program that embeds ringwright", "admin"),
     ("Find out why", "explain collect check place decode replay"),
-    ("Try and measure", "demo sim bench"),
+    ("Try and measure", "sim bench"),
     ("Install", "completions manual"),
 ];
 
@@ -99,7 +98,6 @@ fn help_template() -> String {
     help_template = help_template(),
     after_help = "\
 Examples:
-  ringwright demo
   ringwright node -c /etc/corosync/corosync.conf
   ringwright resource create ClusterIP IPaddr2 ip=192.168.56.56 cidr_netmask=24
   ringwright status
@@ -121,7 +119,6 @@ pub(crate) struct Cli {
 // The variants without a doc comment take their help text from the doc comment of the type that they contain.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    Demo(demo::Demo),
     Admin(admin::Admin),
     Node(node::Node),
     Status(status::Status),
@@ -168,7 +165,6 @@ pub(crate) enum Command {
 impl Command {
     pub(crate) fn run(self) -> Outcome {
         match self {
-            Self::Demo(command) => command.run(),
             Self::Admin(command) => command.run(),
             Self::Node(command) => command.run(),
             Self::Status(command) => command.run(),
