@@ -1,15 +1,13 @@
 #!/usr/bin/env python3
-"""Compares a replicated map of ringwright with etcd and hiqlite: writes and reads of many clients and of one, the loss of a node, and memory.
+"""Compares a replicated map of ringwright with etcd: writes and reads of many clients and of one, the loss of a node, and memory.
 
   python3 benches/scripts/replicas [--clients N] [--seconds N] [--repeats N] [--docs]
-  python3 benches/scripts/replicas --build
   python3 benches/scripts/replicas --faults MINUTES [--seed N] [--sabotage lose|twice]
 
 Three nodes each, on loopback addresses of this machine and on the disk of the temporary directory; every write is stored by a majority
-before it is acknowledged. Ringwright is `crates/ringwright/examples/map.rs`, etcd is Debian's `etcd-server` with its defaults. hiqlite has
-its defaults too, except that it syncs each write (`load/hiqlite`). All have the same clients (`load`), in turn.
-Beside them: a server that answers without storing anything, and ringwright and openraft with their callers
-in one process. --docs updates docs/measurements/tables/replicas.txt. --build only builds the programs, into target/load/release.
+before it is acknowledged. Ringwright is `crates/ringwright/examples/map.rs`, etcd is Debian's `etcd-server` with its defaults. Both have the same
+clients (`load`), in turn. Beside them: a server that answers without storing anything, and ringwright with its callers in one process.
+--docs updates docs/measurements/tables/replicas.txt.
 
 --faults runs the map on three hosts of the testbed under random kills, pauses, cuts and power-offs, and checks that every acknowledged
 command is there, once. It needs root. --sabotage loses or repeats commands on purpose, so the run must fail.
@@ -71,7 +69,7 @@ class Store:
 
     def leader(self):
         if self.name == "map":
-            # The first sequencer, and hiqlite's first leader, is the node with the lowest id.
+            # The first sequencer is the node with the lowest id.
             return 1
         for node in NODES:
             output = subprocess.run(["etcdctl", "--endpoints", f"{address(node)}:{self.port}", "endpoint", "status", "-w", "fields"],
@@ -105,11 +103,6 @@ def ringwright(directory):
     program = PROGRAMS / "map"
     peers = ",".join(map(address, NODES))
     return Store(directory, "map", 7000, {node: [program, str(node), peers, directory / f"map{node}"] for node in NODES})
-
-
-def hiqlite(directory):
-    peers = ",".join(map(address, NODES))
-    return Store(directory, "map", 7000, {node: [PROGRAMS / "hiqlite-map", str(node), peers, directory / f"hiqlite{node}"] for node in NODES})
 
 
 def etcd(directory):
@@ -156,11 +149,9 @@ def inside(program, options, *more):
 COLUMNS = {
     ("over TCP", "ringwright"): lambda directory, options: over_tcp(ringwright, directory, options),
     ("", "etcd"): lambda directory, options: over_tcp(etcd, directory, options),
-    ("", "hiqlite"): lambda directory, options: over_tcp(hiqlite, directory, options),
     ("", "no store"): lambda directory, options: over_tcp(bare, directory, options),
     ("in-process", "ringwright"): lambda directory, options: inside("inside", options, directory),
     ("no disk", "ringwright"): lambda _, options: inside("inside", options),
-    ("no disk", "openraft"): lambda _, options: inside("inside-openraft", options),
 }
 
 
@@ -180,7 +171,7 @@ def sync_time():
 
 def table(results, options):
     def line(name, cells):
-        return (f"{name:31}" + "".join(f"{cell:>{width}}" for cell, width in zip(cells, (11, 7, 6, 8, 9, 11, 11, 9)))).rstrip()
+        return (f"{name:31}" + "".join(f"{cell:>{width}}" for cell, width in zip(cells, (11, 7, 6, 9, 11, 11)))).rstrip()
 
     def number(value):
         return "" if value is None else f"{value:.{0 if value >= 10 else 2 if value >= 0.1 else 3}f}"
@@ -222,7 +213,6 @@ def main():
     parser.add_argument("--faults", type=float, metavar="MINUTES")
     parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
     parser.add_argument("--sabotage", choices=("lose", "twice"))
-    parser.add_argument("--build", action="store_true", help="only build the programs")
     parser.add_argument("--no-build", action="store_true", help="use the programs of the last build")
     options = parser.parse_args()
     if options.faults is not None:
@@ -233,10 +223,6 @@ def main():
         sys.exit(faults.run(PROGRAMS / "map", options.faults, options.seed, options.sabotage))
     if not options.no_build:
         build()
-        build("--package", "inside-openraft")
-        build("--package", "hiqlite-map")
-    if options.build:
-        return
     if not shutil.which("etcd") or not shutil.which("etcdctl"):
         sys.exit("needs Debian's etcd-server and etcd-client")
     compare(options)

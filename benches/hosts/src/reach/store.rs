@@ -1,7 +1,7 @@
 //! A minimal replicated store on ringwright, and an HTTP client for it.
 //!
-//! `measure distance` and `measure sick` compare writes to it with writes to etcd and hiqlite. It answers the same two requests as etcd's
-//! JSON gateway, so one client serves for all three.
+//! `measure distance` and `measure sick` compare writes to it with writes to etcd. It answers the same two requests as etcd's
+//! JSON gateway, so one client serves for both.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -101,17 +101,6 @@ pub(super) fn replica_command(own: &Path, node: u32, all: &[u32]) -> Vec<String>
         .collect()
 }
 
-/// Returns the command that runs a node's server around hiqlite, which answers the same requests.
-pub(super) fn hiqlite_command(server: &Path, node: u32, all: &[u32]) -> Vec<String> {
-    let addresses: Vec<_> = all.iter().map(|it| address(*it).to_string()).collect();
-    vec![
-        server.display().to_string(),
-        node.to_string(),
-        addresses.join(","),
-        DIRECTORY.into(),
-    ]
-}
-
 /// Returns the command that runs a node's etcd.
 pub(super) fn etcd_command(node: u32, all: &[u32]) -> Vec<String> {
     let peer = |node| format!("http://{}:2380", address(node));
@@ -179,7 +168,7 @@ impl Client {
         self.post("/v3/kv/put", PUT).map(|_| ())
     }
 
-    /// Returns true if this node is etcd's or hiqlite's leader, or ringwright's sequencer.
+    /// Returns true if this node is etcd's leader, or ringwright's sequencer.
     pub(super) fn is_leader(&mut self) -> io::Result<bool> {
         let status = self.post("/v3/maintenance/status", "{}")?;
         Ok(status["leader"] == status["header"]["member_id"])

@@ -1,11 +1,10 @@
 //! `measure sick`: measures how much one slow, paused or flaky ("sick") host delays the writes on the healthy hosts.
 //!
-//! It compares ringwright's replica with etcd and hiqlite. The module `sickness` applies the faults, and `show` presents the results.
+//! It compares ringwright's replica with etcd. The module `sickness` applies the faults, and `show` presents the results.
 
 mod show;
 mod sickness;
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::thread;
@@ -16,7 +15,7 @@ use serde::Serialize;
 
 use super::figures::Files;
 use super::site::{Bench, Process, Site, now};
-use super::store::{Client, etcd_command, hiqlite_command, replica_command};
+use super::store::{Client, etcd_command, replica_command};
 use sickness::Sickness;
 
 /// Seconds for which the hosts are sick.
@@ -40,7 +39,7 @@ enum Role {
     Leader,
 }
 
-/// Measure what writers on healthy hosts notice of a sick host, with ringwright and, if installed, etcd and hiqlite in turn
+/// Measure what writers on healthy hosts notice of a sick host, with ringwright and, if installed, etcd in turn
 ///
 /// Requires root, iptables, a C compiler and the headers of libcpg and libquorum. Creates hosts in network namespaces. Two healthy hosts
 /// each begin a write every 10 ms, over HTTP to the store on their own host. A write is answered when a majority has synced it to disk.
@@ -65,9 +64,6 @@ pub(crate) struct Sick {
         default_value = "follower,leader"
     )]
     roles: Vec<Role>,
-    /// Also measure hiqlite, with the server that `python3 benches/scripts/replicas --build` makes
-    #[arg(long, value_name = "PROGRAM")]
-    hiqlite: Option<PathBuf>,
     #[command(flatten)]
     files: Files,
 }
@@ -125,14 +121,6 @@ impl Sick {
         )];
         if ringwright_testbed::is_installed("etcd") {
             stores.push(("etcd", Box::new(|node| etcd_command(node, all))));
-        }
-        if let Some(path) = &self.hiqlite {
-            let with_path = |error| Failure::new(format!("{}: {error}", path.display()));
-            let server = path.canonicalize().map_err(with_path)?;
-            stores.push((
-                "hiqlite",
-                Box::new(move |node| hiqlite_command(&server, node, all)),
-            ));
         }
         let cases = self
             .roles

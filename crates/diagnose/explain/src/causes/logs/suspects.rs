@@ -1,7 +1,7 @@
 //! The candidate causes of problems in a running ring, each with weights for the clues that speak for and against it.
 //!
 //! The module `weigh` adds up the weights, and reports the best candidates. The weights were tuned on the recordings of
-//! `python3 benches/scripts/unseen`: 1 is a hint, 3 is a clear sign, and 6 or more is almost decisive.
+//! `python3 benches/scripts/unseen` of commit 7d43e271: 1 is a hint, 3 is a clear sign, and 6 or more is almost decisive.
 
 use super::clues::{
     ALL_ALONE, ALL_LINKS, ALL_PAUSED, ANOTHER_ASKS, ASKS, CAME_BACK, Clue, DELAYED, FLAPS, GAVE_UP,
