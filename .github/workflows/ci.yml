@@ -37,7 +37,7 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo +1.95 run --locked
       - run: cargo +1.95 test --locked --no-fail-fast
-      - run: cargo +1.95 build --locked -p ringwright-lab -p ringwright-benches
+      - run: cargo +1.95 build --locked -p ringwright-explain -p ringwright-benches
 
   lints:
     runs-on: ubuntu-latest

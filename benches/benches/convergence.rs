@@ -9,8 +9,8 @@ use std::time::Duration;
 use criterion::measurement::{Measurement, ValueFormatter};
 use criterion::{Criterion, SamplingMode, Throughput};
 use ringwright_benches::compare::{Protocol, protocols};
+use ringwright_run::bench::sample::float;
 use ringwright_sims::convergence::{self, Profile, Scenario, Trial};
-use ringwright_trace::bench::sample::float;
 
 /// The number of seeds, and of criterion's samples.
 const SEEDS: usize = 20;

@@ -1,4 +1,4 @@
-//! Criterion benchmarks of `ringwright-placement`: parsing a cluster's XML, placing its resources, and writing the XML.
+//! Criterion benchmarks of `ringwright-scheduler`: parsing a cluster's XML, placing its resources, and writing the XML.
 //!
 //! The clusters come from `ringwright_benches::cluster`.
 
@@ -6,7 +6,7 @@ use std::hint::black_box;
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use ringwright_benches::cluster::{State, cluster};
-use ringwright_placement::{Cib, Options, place};
+use ringwright_scheduler::{Cib, Options, place};
 
 const NODES: usize = 32;
 

@@ -1,1 +1,1 @@
-../../xtask/hosts.py
+../../crates/xtask/hosts.py

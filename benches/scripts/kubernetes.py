@@ -18,7 +18,7 @@ openssl req -x509 $key -subj /CN=ca -keyout ca.key -out ca.crt
 openssl req -x509 $key $leaf -subj /CN=server -addext subjectAltName=IP:{VIP},IP:127.0.0.1 -keyout server.key -out server.crt
 openssl req -x509 $key $leaf -subj /O=system:masters/CN=admin -keyout admin.key -out admin.crt
 mkdir -p ocf/resource.d/ringwright
-cp {ROOT}/crates/pacemaker/linux/agents/http ocf/resource.d/ringwright
+cp {ROOT}/crates/daemon/agents/http ocf/resource.d/ringwright
 """
 
 

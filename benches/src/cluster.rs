@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use ringwright_placement::cib::{
+use ringwright_scheduler::cib::{
     Cib, Colocation, HistoryEntry, HistoryResource, Location, Order, Primitive, Text,
 };
 

@@ -2,7 +2,7 @@
 
 #![no_main]
 
-#[path = "../../crates/corosync/config/tests/fuzz/subject.rs"]
+#[path = "../../crates/conf/tests/fuzz/subject.rs"]
 mod subject;
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| subject::run(data));

@@ -2,7 +2,7 @@
 
 #![no_main]
 
-#[path = "../../crates/pacemaker/cib/tests/fuzz/subject.rs"]
+#[path = "../../crates/scheduler/tests/crm/subject.rs"]
 mod subject;
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| subject::run(data));

@@ -1,6 +1,6 @@
 #![no_main]
 
-use ringwright_ipc::message::{cfg, cmap, cpg, quorum, votequorum};
+use ringwright_daemon::libqb::message::{cfg, cmap, cpg, quorum, votequorum};
 
 // Requests from programs may contain any bytes. Responses to valid ones must be encodable.
 libfuzzer_sys::fuzz_target!(|data: &[u8]| {

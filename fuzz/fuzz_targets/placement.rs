@@ -1,6 +1,6 @@
 #![no_main]
 
-#[path = "../../crates/pacemaker/placement/tests/fuzz/subject.rs"]
+#[path = "../../crates/scheduler/tests/fuzz/subject.rs"]
 mod subject;
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| subject::run(data));

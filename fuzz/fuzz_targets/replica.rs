@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ringwright_cluster::{Command, Datagram, Registry};
+use ringwright_replica::cluster::{Command, Datagram, Registry};
 use ringwright_replica::format::backup::Manifest;
 use ringwright_replica::format::{FileKind, log_file};
 use ringwright_replica::{Config, Failure, Log, Output, Peers, Replica, SnapshotFile, State};

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs examples/kubestore under real Kubernetes, and compares it with etcd. As root.
+"""Runs crates/ringwright/examples/kubestore under real Kubernetes, and compares it with etcd. As root.
 
   python3 benches/scripts/kubestore stack [--sabotage lose|skip]
   python3 benches/scripts/kubestore compare [puts] [memory] [failover] [--repeats N] [--docs]

@@ -19,7 +19,7 @@ NETWORK_ERRORS = (OSError, http.client.HTTPException)
 @functools.cache
 def kubestore():
     """Returns the path of a release build, or the path in KUBESTORE."""
-    options = "--release", "--manifest-path=examples/kubestore/Cargo.toml", f"--target-dir={TARGET / 'kubestore'}"
+    options = "--release", "--manifest-path=crates/ringwright/examples/kubestore/Cargo.toml", f"--target-dir={TARGET / 'kubestore'}"
     return built("KUBESTORE", "kubestore/release/kubestore", *options)
 
 

@@ -7,8 +7,8 @@ use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
 use clap::Args;
+use ringwright_conf::term::{Failure, Outcome};
 use ringwright_stack::NodeId;
-use ringwright_term::{Failure, Outcome};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, sleep_until};
 

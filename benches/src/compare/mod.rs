@@ -21,18 +21,18 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use ringwright_conf::term::{Failure, Outcome, unusable};
+use ringwright_run::bench::parallel;
+use ringwright_run::bench::shard::{Part, Shard};
+use ringwright_run::pages::html;
 use ringwright_sims::Digest;
-use ringwright_term::{Failure, Outcome, unusable};
-use ringwright_trace::bench::parallel;
-use ringwright_trace::bench::shard::{Part, Shard};
-use ringwright_trace::html;
+
+use checkpoint::Checkpoint;
+use plan::{Job, PlanOptions, Results, Study};
 
 pub use member::{Input, Member, Outbox, StartParameters};
 pub use protocol::Protocol;
 pub use ringwright_stack::NodeId;
-
-use checkpoint::Checkpoint;
-use plan::{Job, PlanOptions, Results, Study};
 
 /// Compare how fast membership protocols converge: ringwright, a model of corosync, foca (SWIM) and chitchat
 ///
@@ -102,7 +102,7 @@ pub fn protocols() -> Vec<Protocol> {
 pub fn main(more: Vec<Protocol>) -> ExitCode {
     let mut all = protocols();
     all.extend(more);
-    ringwright_term::run(|line: CommandLine| match &line.command {
+    ringwright_conf::term::run(|line: CommandLine| match &line.command {
         Some(Command::Agent(agent)) => agent.run(&all),
         Some(Command::Merge { files }) => publish(&merge(files)?, &line.out),
         None => measure(&line, &all),

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use ringwright_conf::term::Failure;
+use ringwright_run::bench::convergence::{NetworkOptions, parse_hours, trade_off_trials};
+use ringwright_run::bench::shard::Part;
 use ringwright_sims::convergence::{Measurement, Profile, Scenario, Trial, Waits};
-use ringwright_term::Failure;
-use ringwright_trace::bench::convergence::{NetworkOptions, parse_hours, trade_off_trials};
-use ringwright_trace::bench::shard::Part;
 use serde::{Deserialize, Serialize};
 
 use super::protocol::{Kind, Protocol};

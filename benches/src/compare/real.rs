@@ -16,11 +16,11 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use ringwright_conf::term::Failure;
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::{Change, Driver, Measurement, Report};
 use ringwright_sims::script::ScriptCommand;
 use ringwright_stack::NodeId;
-use ringwright_term::Failure;
 use ringwright_testbed::{HUB, NamespaceHosts, is_installed};
 
 use super::agent::VIEW;

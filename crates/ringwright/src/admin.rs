@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use ringwright_cluster::Role;
+use ringwright_replica::cluster::Role;
 use ringwright_runtime::control::admin::{Member, Overview, Peer, Replica, Request, Step};
 use ringwright_runtime::control::{self, Answer, Client, Listener};
 use ringwright_runtime::{files, host, private_files};

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::Profile;
 use ringwright_knet::NODES_MAX;
 use ringwright_map::VecMap;
+use ringwright_replica::cluster::Profile;
 use ringwright_runtime::{
     BoundKnet, BoxFuture, Driver, FileStore, MemoryStore, NodeThread, StartError, Store, host,
     observer,

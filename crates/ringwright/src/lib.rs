@@ -156,7 +156,7 @@ pub mod internal {
         let voters = listed.iter().map(|id| (*id, String::new())).collect();
         let directory = node.runtime.directory().map(Into::into);
         let prepared = crate::cluster::prepare(voters, directory).await?;
-        let profile = ringwright_cluster::Profile {
+        let profile = ringwright_replica::cluster::Profile {
             listed,
             founds_by_itself: true,
             ..Default::default()

@@ -1,6 +1,6 @@
 //! Nodes from a corosync.conf.
 
-use ringwright_config::Config;
+use ringwright_conf::Config;
 use ringwright_runtime::Network;
 use ringwright_runtime::from_conf::{ConfError, Settings, resolve, settings, unsupported};
 use ringwright_stack::NodeId;
@@ -22,7 +22,7 @@ const NODES: &str = "nodelist {
 /// A configuration with these keys in the section `totem`, followed by `rest`.
 fn config(totem: &str, rest: &str) -> Config {
     let text = format!("totem {{\nversion: 2\n{totem}\n}}\n{rest}");
-    ringwright_config::parse("corosync.conf", text)
+    ringwright_conf::parse("corosync.conf", text)
         .accepted()
         .unwrap()
 }

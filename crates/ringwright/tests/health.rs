@@ -174,10 +174,7 @@ impl Prometheus {
             bind().await.local_addr().unwrap().to_string(),
         );
         tokio::spawn(serve_metrics(listener, node.clone()));
-        let rules = concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/../../examples/monitoring/replica-alerts.yml"
-        );
+        let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/replica-alerts.yml");
         let config = format!(
             "global: {{scrape_interval: 3s, evaluation_interval: 1s}}\nrule_files: [{rules:?}]\n\
              scrape_configs: [{{job_name: app, static_configs: [{{targets: ['{target}']}}]}}]"

@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use ringwright_config::{Config, InvalidConfig, Transport};
-use ringwright_settings::{UdpAddresses, udp_addresses};
+use ringwright_conf::settings::{UdpAddresses, udp_addresses};
+use ringwright_conf::{Config, InvalidConfig, Transport};
 use ringwright_stack::NodeId;
 use tokio::net::lookup_host;
 
-pub use ringwright_config::parse;
-#[doc(inline)]
-pub use ringwright_settings::{ConfError, links_of, node, unsupported};
-
 use crate::{MulticastGroup, Network, Udp};
+
+pub use ringwright_conf::parse;
+#[doc(inline)]
+pub use ringwright_conf::settings::{ConfError, links_of, node, unsupported};
 
 /// Settings for starting a node from a corosync.conf.
 #[derive(Clone, Debug)]

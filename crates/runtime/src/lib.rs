@@ -36,6 +36,8 @@ pub mod host;
 #[cfg(feature = "journal")]
 pub mod journal;
 mod knet;
+#[cfg(all(feature = "netlink", target_os = "linux"))]
+pub mod linux;
 mod log;
 #[cfg(feature = "corosync-conf")]
 mod network;

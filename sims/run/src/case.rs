@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use ringwright_pages::story;
+use ringwright_conf::term::Failure;
 use ringwright_stack::{Instant, NodeId};
 use ringwright_step::scenario::master1::{MASTER1, remedies};
 use ringwright_step::scenario::{Case, Options, REPORT, REPORT_NAMES, Run, Scenario};
 use ringwright_step::schedule::Plan;
 use ringwright_step::script::{Script, ScriptCommand, text};
 use ringwright_step::{Implementation, Settings, Setup, Timeline, World, run};
-use ringwright_term::Failure;
 
 use crate::UNUSABLE;
 use crate::name::{self, SubjectKind};
+use crate::pages::story;
 use crate::roles::Roles;
 use crate::subject::{SCRIPT, Subject};
 

@@ -7,12 +7,12 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::Parser;
+use ringwright_conf::term::{Failure, Outcome, unusable};
 use ringwright_run::options::RunOptions;
 use ringwright_run::{Subject, SubjectKind, run};
 use ringwright_step::Step;
 use ringwright_step::scenario::Engine;
 use ringwright_step::scenario::master1::MASTER1;
-use ringwright_term::{Failure, Outcome, unusable};
 
 /// How users start this program.
 const PROGRAM: &str = "cargo run --";
@@ -42,7 +42,7 @@ fn examples_and_scenarios() -> String {
     for kind in SubjectKind::all() {
         let _ = write!(text, "\n  {:<14}{}", kind.name(), kind.sentence());
     }
-    text + "\n\nWhere a message names the program `ringwright`, use `cargo run -p ringwright-lab --`."
+    text + "\n\nWhere a message names the program `ringwright`, use `cargo run -p ringwright-explain --`."
 }
 
 /// Returns true if an argument names a file and not a scenario. A mistyped path counts too, so that its error speaks of a file.
@@ -60,7 +60,7 @@ fn simulate(CommandLine { mut options }: CommandLine) -> Outcome {
     }
     if given.engine == Some(Engine::Turmoil) {
         return Err(Failure::new(
-            "this program lacks the engine turmoil: use `cargo run -p ringwright-lab -- sim run`",
+            "this program lacks the engine turmoil: use `cargo run -p ringwright-explain -- sim run`",
         ));
     }
     let subject = Subject::from_args(given, PROGRAM)?;
@@ -76,5 +76,5 @@ fn simulate(CommandLine { mut options }: CommandLine) -> Outcome {
 }
 
 fn main() -> ExitCode {
-    ringwright_term::run(simulate)
+    ringwright_conf::term::run(simulate)
 }

@@ -2,11 +2,11 @@
 //!
 //! A unique prefix is enough, and a misspelt name gets a suggestion.
 
-use ringwright_cib::near;
+use ringwright_conf::term::Failure;
+use ringwright_scheduler::cib::near;
 use ringwright_step::Implementation;
 use ringwright_step::scenario::{self, Scenario};
 use ringwright_step::schedule::Schedule;
-use ringwright_term::Failure;
 
 /// The former numbers of scenarios, which are still accepted, each with the current name.
 const NUMBERS: [(&str, &str); 17] = [

@@ -7,15 +7,15 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use anstyle::{AnsiColor, Style};
-use ringwright_pages::html::{self, Page};
-use ringwright_pages::{figure, story};
+use ringwright_conf::term::{Failure, Outcome};
 use ringwright_step::scenario::Run;
 use ringwright_step::scenario::master1::SPLIT_BRAIN_DAY;
 use ringwright_step::timeline::View;
 use ringwright_step::{Implementation, World};
-use ringwright_term::{Failure, Outcome};
 
 use crate::options::RunOptions;
+use crate::pages::html::{self, Page};
+use crate::pages::{figure, story};
 use crate::subject::{SCRIPT, Subject};
 use crate::{SIM_RUN, UNEXPECTED, text};
 
@@ -157,7 +157,7 @@ impl Report {
         let program = if self.subject.command.starts_with(SIM_RUN) {
             "ringwright"
         } else {
-            "cargo run -p ringwright-lab --"
+            "cargo run -p ringwright-explain --"
         };
         writeln!(
             out,

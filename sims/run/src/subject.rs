@@ -8,18 +8,18 @@ use std::fmt::Write;
 use std::io::Read;
 use std::path::Path;
 
-use ringwright_pages::story;
+use ringwright_conf::term::Failure;
 use ringwright_step::scenario::Engine;
 use ringwright_step::scenario::master1::{MASTER1, REPORTED, reported_day};
 use ringwright_step::schedule::Schedule;
 use ringwright_step::script::text;
 use ringwright_step::{Implementation, Setup};
-use ringwright_term::Failure;
 use serde::{Deserialize, Serialize};
 
 use crate::UNUSABLE;
 use crate::name::{self, SubjectKind};
 use crate::options::SubjectOptions;
+use crate::pages::story;
 
 /// Name of a subject defined by a script.
 pub(crate) const SCRIPT: &str = "script";
@@ -98,7 +98,7 @@ impl Subject {
         };
         let read = &|path: &str| {
             let text = read(path)?;
-            let config = ringwright_config::parse(path, text.as_str()).config;
+            let config = ringwright_conf::parse(path, text.as_str()).config;
             for notice in config.simulation_notices() {
                 anstream::eprintln!("{notice}");
             }
@@ -139,7 +139,7 @@ impl Subject {
     /// Checks that the file for all machines defines them. If it doesn't, reports the first error in it, which may be the cause.
     fn check_conf(&self, path: &str) -> Result<(), Failure> {
         let text = self.conf.as_deref().unwrap_or_default();
-        let parsed = ringwright_config::parse(path, text);
+        let parsed = ringwright_conf::parse(path, text);
         let cause = parsed.diagnostics.iter().find(|found| found.is_error());
         let Err(error) = Setup::from_conf(text, self.implementation, &BTreeMap::new()) else {
             // The run goes on, because it shows what each daemon does with such a file.

@@ -1,13 +1,14 @@
 //! Prints the timeline of one simulation on the terminal: events, final states and lost datagrams.
 //!
-//! The wording comes from `ringwright_pages::story`; this module does the layout and colours for `ringwright sim run`.
+//! The wording comes from `crate::pages::story`; this module does the layout and colours for `ringwright sim run`.
 
 use std::io::{self, Write};
 
 use anstyle::{AnsiColor, Style};
-use ringwright_pages::story::{self, Kind, StoryEvent};
 use ringwright_step::Timeline;
 use ringwright_step::timeline::View;
+
+use crate::pages::story::{self, Kind, StoryEvent};
 
 const BOLD: Style = Style::new().bold();
 const DIM: Style = Style::new().dimmed();

@@ -47,7 +47,7 @@ fn pair(totem: &str, a: u32, seed: u64, parameters: &str, text: &str) -> Scripte
     let lines: Vec<_> = text.lines().map(|line| named(line.trim())).collect();
     let mut cib = c.manager(1).shared().config.cib();
     cib.rsc_defaults.clear();
-    ringwright_cib::crm::load(&lines.join("\n"), &mut cib).unwrap();
+    ringwright_scheduler::cib::crm::load(&lines.join("\n"), &mut cib).unwrap();
     c.configure(&cib.to_xml());
     for (node, score) in [(a, 10), (3 - a, 5)] {
         let change = Change::Attribute {

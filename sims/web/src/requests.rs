@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright_config::lint::{ClusterConfigs, Finding, lint};
-use ringwright_pages::html::{self, Page};
-use ringwright_pages::{figure, story};
+use ringwright_conf::lint::{ClusterConfigs, Finding, lint};
+use ringwright_conf::term::Failure;
 use ringwright_run::options::{SubjectOptions, number};
+use ringwright_run::pages::html::{self, Page};
+use ringwright_run::pages::{figure, story};
 use ringwright_run::{SIM_RUN, Subject};
 use ringwright_step::convergence::TotemCluster;
 use ringwright_step::scenario::master1::{MASTER1, REPORTED, reported_day};
 use ringwright_step::scenario::{Engine, Options, REPORT, REPORT_NAMES};
 use ringwright_step::script::text;
 use ringwright_step::{Implementation, Settings, Setup, Step};
-use ringwright_term::Failure;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -74,8 +74,8 @@ fn start() -> Value {
 
 fn check(conf: Option<&str>, program: Implementation) -> Value {
     let text = conf.unwrap_or(REPORT);
-    let parsed = ringwright_config::parse(CONF, text);
-    let unsupported: Vec<_> = ringwright_settings::unsupported(&parsed.config)
+    let parsed = ringwright_conf::parse(CONF, text);
+    let unsupported: Vec<_> = ringwright_conf::settings::unsupported(&parsed.config)
         .iter()
         .map(ToString::to_string)
         .collect();

@@ -2,9 +2,9 @@
 //!
 //! The sentences are generated from the measurements, so they also name the scenarios in which ringwright loses.
 
+use ringwright_run::bench::convergence::Summary;
+use ringwright_run::bench::table;
 use ringwright_sims::convergence::{Profile, Scenario};
-use ringwright_trace::bench::convergence::Summary;
-use ringwright_trace::bench::table;
 
 use super::document::Document;
 use super::runs::Runs;

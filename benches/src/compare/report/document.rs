@@ -5,10 +5,10 @@
 use std::io::{self, Write};
 use std::path::Path;
 
-use ringwright_term::{Failure, width};
-use ringwright_trace::bench::chart::{self, Chart};
-use ringwright_trace::bench::table::{Table, wrapped};
-use ringwright_trace::html::{self, Page};
+use ringwright_conf::term::{Failure, width};
+use ringwright_run::bench::chart::{self, Chart};
+use ringwright_run::bench::table::{Table, wrapped};
+use ringwright_run::pages::html::{self, Page};
 
 /// The most columns of any line of text.
 const WIDTH: usize = 100;

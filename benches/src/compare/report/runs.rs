@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_trace::bench::convergence::Summary;
+use ringwright_run::bench::convergence::Summary;
 
 use crate::compare::plan::{Job, ProtocolInfo, Results, Run};
 

@@ -1,13 +1,13 @@
 //! The sections of the comparison's report: the tables, charts and captions of each study.
 
-use ringwright_sims::convergence::{LASTING, Profile, Scenario};
-use ringwright_term::counted;
-use ringwright_trace::bench::chart::{self, Chart, Measure, Panel, Point, Spacing};
-use ringwright_trace::bench::convergence::{
+use ringwright_conf::term::counted;
+use ringwright_run::bench::chart::{self, Chart, Measure, Panel, Point, Spacing};
+use ringwright_run::bench::convergence::{
     Summary, TRADE_OFF_HEAD, TRADE_OFF_LEGEND, time_axis, trade_off_chart,
 };
-use ringwright_trace::bench::sample::Sample;
-use ringwright_trace::bench::table::{self, Table};
+use ringwright_run::bench::sample::Sample;
+use ringwright_run::bench::table::{self, Table};
+use ringwright_sims::convergence::{LASTING, Profile, Scenario};
 
 use super::document::{Block, Document};
 use super::runs::Runs;

@@ -9,7 +9,7 @@ use ringwright_knet::{Cipher, Credentials, Hash, Inbox, Key, Opener, Received, S
 
 /// Returns the UDP payloads of a little-endian Ethernet pcap file.
 pub(crate) fn datagrams(file: &str) -> Vec<Vec<u8>> {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../totem/tests/data/captures");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../totem/tests/data/captures");
     let pcap = std::fs::read(directory.join(file)).expect("a recording");
     let (mut rest, mut datagrams) = (&pcap[24..], Vec::new());
     while !rest.is_empty() {

@@ -1,5 +1,5 @@
 //! The configuration of a [`Node`](crate::Node): the nodelist, the ring's timers, the quorum options and the settings of the resource
-//! manager. A program builds it in code, or `ringwright-config` builds it from corosync.conf.
+//! manager. A program builds it in code, or `ringwright-conf` builds it from corosync.conf.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{ITEMS_MAX, Owner};
+use ringwright_replica::cluster::{ITEMS_MAX, Owner};
 use serde::Serialize;
 
 use super::candidacy::CandidacyHandle;

@@ -4,8 +4,8 @@
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use ringwright_cluster::Candidacy;
 use ringwright_map::VecMap;
+use ringwright_replica::cluster::Candidacy;
 use ringwright_stack::coordination::ClusterInput;
 
 use crate::Node;

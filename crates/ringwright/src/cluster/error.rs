@@ -1,6 +1,6 @@
 //! [`ClusterError`], the error of all calls about peers, leaders and shards, and its conversions from the errors of the layers below.
 
-use ringwright_cluster as registry;
+use ringwright_replica::cluster as registry;
 use ringwright_runtime::RequestError;
 use ringwright_stack::Rejected;
 use ringwright_stack::group::JoinError;

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Command, Owner, Registry};
+use ringwright_replica::cluster::{Command, Owner, Registry};
 use ringwright_runtime::watch;
 
 use super::candidacy::CandidacyHandle;

@@ -17,11 +17,16 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Candidacy, Command, Profile, Registry};
 use ringwright_map::VecMap;
+use ringwright_replica::cluster::{Candidacy, Command, Profile, Registry};
 use ringwright_runtime::{BoxFuture, host, watch};
 use ringwright_stack::coordination::{ReplicaId, Start};
 use tokio::sync::{mpsc, oneshot};
+
+use crate::directory::{KeyChange, PeerDirectory};
+use crate::replica::{self, OpenError, Parts, PreparedReplica, RegistryState};
+use crate::{CoordinationRequest, Node, Refusal};
+use candidacy::{Candidacies, CandidacyHandle};
 
 pub use assignment::{Assigning, Assignment};
 pub use error::ClusterError;
@@ -31,13 +36,8 @@ pub(crate) use publisher::{PublishedChannels, Publisher};
 pub use recovery::Recovered;
 #[cfg(feature = "admin")]
 pub(crate) use recovery::needed_disks;
-pub use ringwright_cluster::Owner;
+pub use ringwright_replica::cluster::Owner;
 pub use view::Members;
-
-use crate::directory::{KeyChange, PeerDirectory};
-use crate::replica::{self, OpenError, Parts, PreparedReplica, RegistryState};
-use crate::{CoordinationRequest, Node, Refusal};
-use candidacy::{Candidacies, CandidacyHandle};
 
 /// The maximum length of a node's own data, in bytes.
 pub(crate) const DATA_MAX: usize = 1024;

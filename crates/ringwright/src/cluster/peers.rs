@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ringwright_cluster::{Command, PeerChange};
 use ringwright_replica::Voters;
+use ringwright_replica::cluster::{Command, PeerChange};
 use ringwright_runtime::watch;
 use ringwright_stack::NodeId;
 use ringwright_stack::coordination::{ClusterInput, Coordinator, ReplicaId, View};

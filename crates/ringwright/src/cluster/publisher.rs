@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Loss, Registry};
+use ringwright_replica::cluster::{Loss, Registry};
 use ringwright_runtime::clock::Clock;
 use ringwright_runtime::{NodeHandle, host, observer, watch};
 use ringwright_stack::coordination::{ClusterInput, Output, View};

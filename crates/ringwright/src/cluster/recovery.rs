@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_cluster::PeerChange;
+use ringwright_replica::cluster::PeerChange;
 use ringwright_stack::coordination::{ClusterInput, View};
 use tokio::time::timeout;
 

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use ringwright_cluster::Registry;
+use ringwright_replica::cluster::Registry;
 use ringwright_replica::{COMMAND_BYTES_MAX, Condition, Identity};
 use ringwright_runtime::files::Lock;
 use ringwright_runtime::{BoxFuture, RequestError, watch};
@@ -25,7 +25,6 @@ use super::message::{Mailbox, Message};
 use super::open;
 use super::remote::Remote;
 use super::state::{Applier, DynMachine, RegistryState};
-
 use super::worker::Worker;
 use crate::{ClusterError, CoordinationRequest, Node, Refusal};
 

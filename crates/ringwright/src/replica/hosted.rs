@@ -9,8 +9,8 @@ use std::ops::ControlFlow::{self, Break, Continue};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use ringwright_cluster::Registry;
 use ringwright_map::VecMap;
+use ringwright_replica::cluster::Registry;
 use ringwright_replica::format::backup::Manifest;
 use ringwright_replica::{Backup, Condition, Failure, Output, Replica, Voters};
 use ringwright_runtime::files::Lock;

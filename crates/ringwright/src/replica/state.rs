@@ -11,7 +11,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Command, Refusal, Registry};
+use ringwright_replica::cluster::{Command, Refusal, Registry};
 use ringwright_replica::{Compaction, Context, Failure, Timer};
 use ringwright_runtime::observer;
 use serde::de::DeserializeOwned;

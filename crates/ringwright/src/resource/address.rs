@@ -11,8 +11,8 @@ pub(super) use system::Addresses;
 
 #[cfg(all(target_os = "linux", feature = "floating-address"))]
 mod system {
-    use ringwright_linux::Privileges;
-    use ringwright_linux::address::{AddressExecutor, Expiry};
+    use ringwright_runtime::linux::Privileges;
+    use ringwright_runtime::linux::address::{AddressExecutor, Expiry};
     use ringwright_stack::NodeId;
     use ringwright_stack::resource::Renewal;
 

@@ -5,9 +5,8 @@ use std::io::{self, Read};
 use std::net::IpAddr;
 use std::path::Path;
 
-use ringwright_config::{Config, Crypto, KeySource};
-use ringwright_knet as knet;
-use ringwright_knet::{Credentials, Key, Suite};
+use ringwright_conf::{Config, Crypto, KeySource};
+use ringwright_knet::{self as knet, Credentials, Key, Suite};
 use ringwright_stack::NodeId;
 use zeroize::Zeroizing;
 

@@ -1,7 +1,7 @@
 //! The framing of a journal's records. Each record's checksum is seeded with the checksum of the record before it, so that a missing or
 //! misplaced record is detected.
 //!
-//! `PartWriter` writes records through a [`Chain`], and `ringwright-trace` reads them through one.
+//! `PartWriter` writes records through a [`Chain`], and `ringwright-explain` reads them through one.
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 

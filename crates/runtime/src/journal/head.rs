@@ -1,4 +1,4 @@
-//! The types that a journal's records contain. The recorder writes them as CBOR, and `ringwright-trace` reads them.
+//! The types that a journal's records contain. The recorder writes them as CBOR, and `ringwright-explain` reads them.
 
 use ringwright_stack::{Config, Input, Instant, Stable};
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! A journal of a node's timed inputs, kept in files, so that its past can be replayed.
 //!
-//! A node depends only on its timed inputs: [`Journal`] records them while the node runs, and `ringwright-trace` feeds them to the same
+//! A node depends only on its timed inputs: [`Journal`] records them while the node runs, and `ringwright-explain` feeds them to the same
 //! core, which then behaves the same. Outputs are not stored; instead, an occasional [`Checkpoint`] holds a digest of them, which shows
 //! whether and where a replay diverges.
 //!

@@ -1,6 +1,6 @@
 //! Writes the timeline of a failed run as an HTML page: lanes for faults, members and owners, above a table of all events.
 //!
-//! The pages of `ringwright-pages` show the step engine's runs, and would add that engine to every user's build.
+//! The pages of `ringwright-run` show the step engine's runs, and would add that engine to every user's build.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};

@@ -9,8 +9,8 @@ use alloc::vec::Vec;
 use core::mem::{replace, take};
 use core::time::Duration;
 
-use ringwright_cluster::{self as cluster, Command, Member, Registry, ReplicaChange};
 use ringwright_map::VecMap;
+use ringwright_replica::cluster::{self, Command, Member, Registry, ReplicaChange};
 use ringwright_replica::{Consent, Creation, Failure, Fence, State, Voters};
 
 use super::calls::{ForceCall, TIMEOUT_MAX};

@@ -6,8 +6,8 @@ use alloc::string::String;
 use core::mem::replace;
 use core::time::Duration;
 
-use ringwright_cluster::{Fitness, Registry};
 use ringwright_map::VecMap;
+use ringwright_replica::cluster::{Fitness, Registry};
 use ringwright_replica::{
     self as replica, Condition, Fence, NotReady, Owners, Packet, Peers, Replica,
     UnavailabilityReason,
@@ -15,7 +15,6 @@ use ringwright_replica::{
 
 use super::calls::{Calls, ForceCall};
 use super::io::{Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report, RingRequest};
-
 use crate::GroupName;
 
 /// How long a replica must be unable to begin a term before the [reason](UnavailabilityReason) is reported. After each change of the

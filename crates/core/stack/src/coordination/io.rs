@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
-use ringwright_cluster::{Candidacy, Loss, Profile, Registry, Role};
+use ringwright_replica::cluster::{Candidacy, Loss, Profile, Registry, Role};
 use ringwright_replica::{self as replica, Applied, Fence, Identity, Log, Part, SnapshotFile};
 
 use crate::GroupName;

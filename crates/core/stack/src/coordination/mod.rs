@@ -26,10 +26,10 @@ use alloc::sync::Arc;
 use core::mem::take;
 use core::time::Duration;
 
-pub use ringwright_cluster as registry;
-use ringwright_cluster::Fitness;
 use ringwright_map::VecMap;
 pub use ringwright_replica as replica;
+pub use ringwright_replica::cluster as registry;
+use ringwright_replica::cluster::Fitness;
 use ringwright_replica::{Peers, Replica, Status, Stop, UnavailabilityReason};
 use ringwright_totem::Rejected;
 use ringwright_totem::group::JoinError;

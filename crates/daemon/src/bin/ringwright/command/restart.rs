@@ -1,0 +1,365 @@
+//! `ringwright resource restart`, `failcount`, `cleanup` and `refresh`: the commands for recovering a resource by hand.
+//!
+//! The daemon has no restart operation. As in pcs, a restart disables the resource, waits until it has stopped, and enables it again.
+
+use std::io::Write;
+use std::time::Duration;
+
+use clap::Args;
+use ringwright_conf::term::Failure;
+use ringwright_daemon::control::Request;
+use ringwright_daemon::control::resources::{Change, Resources};
+use ringwright_scheduler::cib::edit::EditResult;
+use ringwright_scheduler::cib::edit::resource::{self, Relocation};
+use ringwright_scheduler::cib::primitive::{base_id, primitives};
+use ringwright_scheduler::cib::{Cib, Resource};
+use ringwright_scheduler::{Options, ResourceOverview, overview};
+use tokio::runtime::{Builder, Runtime};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::sleep;
+
+use crate::configuration::Configuration;
+
+/// Number of status queries per second.
+const POLLS_PER_SECOND: u32 = 5;
+
+/// A resource to restart.
+#[derive(Debug, Args)]
+pub(super) struct Restart {
+    /// Id of the resource
+    resource: String,
+    /// Restart only the instances of a clone on this node
+    node: Option<String>,
+    /// How long to wait for the stop, and again for the start, in seconds
+    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
+    wait: u64,
+    // Where the configuration is: in the running cluster, or in a file.
+    #[command(flatten)]
+    configuration: Configuration,
+}
+
+impl Restart {
+    /// Stops a resource and everything that depends on it, then lets it start again.
+    pub(super) fn run(&self) -> Result<(), Failure> {
+        let id = &self.resource;
+        let cib = self.configuration.read()?;
+        resource::check_exists(&cib, id)?;
+        let inside: Vec<String> = resource::inside(&cib, id)
+            .into_iter()
+            .map(str::to_owned)
+            .collect();
+        if self.node.is_some() && !is_cloned(&cib, id) {
+            return Err(Failure::new(format!(
+                "{id} is not a clone: restart it without a node"
+            )));
+        }
+        let there = self.node.as_ref().map(|node| format!(" on {node}"));
+        let there = there.unwrap_or_default();
+        let runs = self.running_count(&inside)?;
+        if runs == 0 {
+            return Err(Failure::new(format!(
+                "{id} is not running{there}: see `ringwright status`"
+            )));
+        }
+        if overview(&cib, &Options::default())
+            .is_ok_and(|shown| is_unmanaged(&shown.resources, &inside))
+        {
+            return Err(Failure::new(format!(
+                "{id} is unmanaged or in maintenance, so the cluster won't stop it"
+            )));
+        }
+        let mut poller = Poller::new()?;
+        let before = self.configuration.change(|cib| {
+            let before = cib.clone();
+            self.stop(cib).map(|()| before)
+        })?;
+        let stopped = self.poll_until(&mut poller, |now| now == 0, &inside);
+        // Enable it again even after an error.
+        self.configuration.change(|cib| self.resume(cib, &before))?;
+        stopped?;
+        self.poll_until(&mut poller, |now| now >= runs, &inside)?;
+        Ok(writeln!(anstream::stdout(), "{id} was restarted{there}")?)
+    }
+
+    /// Disables the resource, or bans it from the node.
+    fn stop(&self, cib: &mut Cib) -> EditResult {
+        if self.node.is_none() {
+            return resource::set_disabled(cib, &self.resource, true);
+        }
+        let relocation = Relocation::new(&self.resource, self.node.as_deref());
+        resource::ban(cib, &relocation).map(drop)
+    }
+
+    /// Undoes [`Restart::stop`].
+    fn resume(&self, cib: &mut Cib, before: &Cib) -> EditResult {
+        let id = &self.resource;
+        if self.node.is_some() {
+            return resource::restore_relocations(cib, id, before);
+        }
+        let role = resource::target_role(&mut before.clone(), id)?;
+        resource::set_meta(cib, id, &[("target-role".to_owned(), role)])
+    }
+
+    /// Returns the number of running instances of the resources `inside`, only on the node if one is named.
+    fn running_count(&self, inside: &[String]) -> Result<usize, Failure> {
+        let mut state = self.configuration.require_cluster()?.resources()?;
+        if let Some(node) = &self.node {
+            for resource in &mut state.resources {
+                resource.nodes.retain(|it| it == node);
+                resource.maybe.retain(|it| it == node);
+            }
+        }
+        Ok(possibly_running_count(&state, inside))
+    }
+
+    /// Polls until `is_done` accepts the number of running instances. Fails after `--wait` seconds, or on a signal.
+    fn poll_until(
+        &self,
+        poller: &mut Poller,
+        is_done: impl Fn(usize) -> bool,
+        inside: &[String],
+    ) -> Result<(), Failure> {
+        let mut polls = 0_u64;
+        while !is_done(self.running_count(inside)?) {
+            polls += 1;
+            if polls > self.wait * u64::from(POLLS_PER_SECOND) {
+                return Err(Failure::new(format!(
+                    "{} has not stopped or started within {} s: see `ringwright status`",
+                    self.resource, self.wait
+                )));
+            }
+            poller.wait_for_next_query()?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the number of instances of these resources that run or may run.
+pub(super) fn possibly_running_count(state: &Resources, ids: &[impl AsRef<str>]) -> usize {
+    let is_member = |id: &str| ids.iter().any(|it| it.as_ref() == base_id(id));
+    let members = state.resources.iter().filter(|it| is_member(&it.id));
+    members.map(|it| it.nodes.len() + it.maybe.len()).sum()
+}
+
+/// Returns true for a clone and for the resources inside it.
+fn is_cloned(cib: &Cib, id: &str) -> bool {
+    let mut all = cib.resources.iter();
+    all.any(|it| matches!(it, Resource::Clone(_)) && it.ids().contains(&id))
+}
+
+/// Returns true if the cluster doesn't manage one of the resources with these ids.
+fn is_unmanaged(shown: &[ResourceOverview], ids: &[String]) -> bool {
+    shown.iter().any(|it| {
+        let id = base_id(&it.id);
+        (it.unmanaged || it.maintenance) && ids.iter().any(|one| one == id)
+            || is_unmanaged(&it.children, ids)
+    })
+}
+
+/// Sleeps between status queries. It turns a signal into an error, so that the caller can enable the resource again before it exits.
+struct Poller {
+    /// Runs the timer and the signal handlers.
+    runtime: Runtime,
+    /// SIGINT.
+    interrupt: Signal,
+    /// SIGTERM.
+    terminate: Signal,
+    /// SIGHUP.
+    hangup: Signal,
+}
+
+impl Poller {
+    fn new() -> Result<Self, Failure> {
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        // Signal handlers need a runtime context.
+        let guard = runtime.enter();
+        let interrupt = signal(SignalKind::interrupt())?;
+        let terminate = signal(SignalKind::terminate())?;
+        let hangup = signal(SignalKind::hangup())?;
+        drop(guard);
+        Ok(Self {
+            runtime,
+            interrupt,
+            terminate,
+            hangup,
+        })
+    }
+
+    /// Sleeps until the next query. Fails if a signal arrives.
+    fn wait_for_next_query(&mut self) -> Result<(), Failure> {
+        let pause = Duration::from_secs(1) / POLLS_PER_SECOND;
+        let has_elapsed = self.runtime.block_on(async {
+            tokio::select! {
+                () = sleep(pause) => true,
+                _ = self.interrupt.recv() => false,
+                _ = self.terminate.recv() => false,
+                _ = self.hangup.recv() => false,
+            }
+        });
+        if has_elapsed {
+            Ok(())
+        } else {
+            Err(Failure::new("interrupted"))
+        }
+    }
+}
+
+/// Failures to show.
+#[derive(Debug, Args)]
+pub(super) struct FailCount {
+    /// The id of a resource, optionally after the word `show` as in pcs; by default all resources
+    #[arg(value_name = "RESOURCE")]
+    words: Vec<String>,
+    // Where the configuration is: in the running cluster, or in a file.
+    #[command(flatten)]
+    configuration: Configuration,
+}
+
+impl FailCount {
+    /// Prints how often each resource has failed on each node, since the last clean-up.
+    pub(super) fn run(&self) -> Result<(), Failure> {
+        let words = self.words.strip_prefix(&["show".to_owned()]);
+        let wanted = match words.unwrap_or(&self.words) {
+            [] => None,
+            [id] => Some(id.as_str()),
+            _ => return Err(Failure::new("expected one resource")),
+        };
+        let resources = self.configuration.require_cluster()?.resources()?;
+        let mut out = anstream::stdout().lock();
+        let mut is_empty = true;
+        for node in &resources.nodes {
+            for (name, value) in &node.attributes {
+                // The attribute's name has the form `fail-count-ClusterIP#monitor_30000`.
+                let counted = name.strip_prefix("fail-count-");
+                let Some((id, operation)) = counted.and_then(|rest| rest.split_once('#')) else {
+                    continue;
+                };
+                if wanted.is_none_or(|wanted| wanted == id) {
+                    writeln!(out, "{id} on {}: {operation} {value}", node.name)?;
+                    is_empty = false;
+                }
+            }
+        }
+        if is_empty {
+            writeln!(out, "no failures")?;
+        }
+        Ok(())
+    }
+}
+
+/// Histories to clear.
+#[derive(Debug, Args)]
+pub(super) struct Cleanup {
+    /// Id of the resource, and `node=NODE`, as with pcs
+    #[arg(value_name = "WORD")]
+    words: Vec<String>,
+    /// Name of the node
+    #[arg(long)]
+    node: Option<String>,
+    /// Only this resource, not the rest of its group or clone
+    #[arg(long)]
+    strict: bool,
+    // Where the configuration is: in the running cluster, or in a file.
+    #[command(flatten)]
+    configuration: Configuration,
+}
+
+/// Which members of a group or clone are cleaned up without being named.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Members {
+    /// The resources with a failed operation or a fail count.
+    Failed,
+    /// All of them.
+    All,
+}
+
+impl Cleanup {
+    /// Asks the daemon to forget the history and the failures of the named resource and of related `members`, or of all resources.
+    pub(super) fn run(mut self, members: Members) -> Result<(), Failure> {
+        let words = &mut self.words;
+        let place = words.iter().position(|word| word.starts_with("node="));
+        let place = place.map(|place| words.remove(place)["node=".len()..].to_owned());
+        let node = self.node.or(place);
+        if words.len() > 1 || words.iter().any(|word| word.contains('=')) {
+            return Err(Failure::new(
+                "expected [RESOURCE] [node=NODE]: all operations of a resource are cleaned up",
+            ));
+        }
+        let cib = self.configuration.read()?;
+        let mut resources = vec![words.pop()];
+        if let [Some(id)] = &resources[..] {
+            // A deleted resource may have left failures behind, so an id that has a history needn't be configured.
+            let mut left = cib.status.nodes.iter().flat_map(|node| &node.history);
+            if !left.any(|history| history.id == **id) {
+                resource::check_exists(&cib, id)?;
+            }
+            let mut others = related_primitives(&cib, id, self.strict);
+            others.retain(|other| members == Members::All || has_failed(&cib, other));
+            resources.extend(others.into_iter().map(|other| Some(other.to_owned())));
+        }
+        for resource in resources {
+            let node = node.clone();
+            let request = Request::Change(Change::Cleanup { resource, node });
+            let _: String = self.configuration.require_cluster()?.ask(&request)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the other primitives in the outermost group or clone around a resource; with `strict`, only those inside the resource itself.
+fn related_primitives<'a>(cib: &'a Cib, id: &str, strict: bool) -> Vec<&'a str> {
+    let mut all = cib.resources.iter();
+    let outermost = all.find(|it| it.ids().contains(&base_id(id)));
+    let mut ids = outermost.map(Resource::ids).unwrap_or_default();
+    let all = primitives(cib);
+    let is_primitive = |id: &str| all.iter().any(|(it, _)| it.attrs.id() == id);
+    // With `strict`, a primitive stands for itself alone. Any other resource is a clone, a group or the group in a clone, and so contains
+    // all of these primitives.
+    let is_alone = strict && is_primitive(base_id(id));
+    ids.retain(|other| !is_alone && *other != id && is_primitive(other));
+    ids
+}
+
+/// Returns true if any node has a failed operation or a fail count of a primitive.
+fn has_failed(cib: &Cib, id: &str) -> bool {
+    cib.status.nodes.iter().any(|node| {
+        let own = node.history.iter().filter(|it| base_id(&it.id) == id);
+        let mut entries = own.flat_map(|history| &history.ops);
+        let pairs = node.transient.iter().flat_map(|set| &set.pairs);
+        let mut counted = pairs.filter_map(|pair| {
+            let name = pair.get("name")?.strip_prefix("fail-count-")?;
+            name.split(['#', ':']).next()
+        });
+        entries.any(|it| it.id.ends_with("_last_failure_0")) || counted.any(|it| it == id)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use ringwright_scheduler::cib::{Clone, Group, Primitive};
+
+    use super::*;
+
+    #[test]
+    fn a_cleanup_reaches_the_whole_group_unless_it_is_strict() {
+        let dummy = |id| Primitive::new(id, "ocf:pacemaker:Dummy");
+        let group = Group::new("site", [dummy("ip"), dummy("web")]);
+        let cib = Cib::builder()
+            .resource(Clone::new("sites", group))
+            .resource(dummy("mail"));
+        let cib = cib.build().unwrap();
+        for (id, strict, others) in [
+            ("web", false, &["ip"][..]),
+            ("web", true, &[]),
+            ("site", true, &["ip", "web"]),
+            ("sites", false, &["ip", "web"]),
+            ("mail", false, &[]),
+        ] {
+            assert_eq!(
+                related_primitives(&cib, id, strict),
+                others,
+                "{id} {strict}"
+            );
+        }
+    }
+}

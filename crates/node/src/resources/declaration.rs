@@ -1,0 +1,425 @@
+//! Resources and constraints as Rust values, their checks, and their translation into Pacemaker's configuration (the CIB).
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::fmt;
+use core::net::IpAddr;
+use core::ops::RangeInclusive;
+use core::time::Duration;
+
+use ringwright_scheduler::cib::options::{ACCEPT_TWO_HOLDERS, LEASE};
+use ringwright_scheduler::cib::{self, Cib, Colocation, Location, Operation, Order, Primitive};
+use ringwright_stack::api::quorum::Rule;
+use ringwright_stack::manager::{CIB_MAX, StoredCib, configuration_errors};
+
+/// The score of a mandatory constraint. `INFINITY` means "must", and `-INFINITY` means "must not", which wins over "must".
+pub const INFINITY: i32 = cib::INFINITY;
+
+/// The cluster option, and its value, that mark a configuration as declared by a program, and not written by an operator.
+pub(super) const MARK: (&str, &str) = ("cluster-infrastructure", "ringwright-embedded");
+/// The id of the fence device that stands for the program's fencing.
+pub(super) const FENCE_DEVICE: &str = "ringwright-fencing";
+/// The valid monitor intervals and timeouts.
+const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_hours(24);
+
+/// Something that the cluster keeps running on exactly one node, such as a worker. Source: Pacemaker's primitive.
+///
+/// Declare the same resources on every node, at each start. If declarations differ, as during an upgrade, the declaration of the node that
+/// has joined a quorum last since its start is in force, and a resource only runs on nodes that declare it. So add a new resource on all
+/// nodes before a constraint makes an old resource depend on it.
+///
+/// A resource whose monitor fails is restarted. It moves to another node after [several failures](Resource::migration_threshold), or after
+/// one failed start. A node's failures are forgotten a minute after the last of them. If a leased resource has failed on every node that
+/// may run it, it is tried again earlier, after pauses that grow.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use]
+pub struct Resource {
+    /// The resource's name, which is its id in the CIB.
+    pub(super) name: String,
+    /// True if the resource obeys a lease.
+    pub(super) is_leased: bool,
+    /// For a floating address, the address as the program has written it.
+    pub(super) address: Option<String>,
+    /// See [`Resource::monitor_interval`].
+    monitor_interval: Duration,
+    /// See [`Resource::timeout`].
+    pub(super) timeout: Duration,
+    /// See [`Resource::stickiness`].
+    stickiness: i32,
+    /// See [`Resource::migration_threshold`].
+    migration_threshold: u32,
+}
+
+impl Resource {
+    /// Declares a resource that **obeys a lease**: it never acts after its lease has ended, and it ends with its process. It needs no
+    /// fencing, because another node only starts it once that lease has expired.
+    ///
+    /// A name has up to 64 ASCII letters, digits, `-`, `_` and `.`, and begins with a letter.
+    pub fn leased(name: &str) -> Self {
+        Self {
+            name: name.into(),
+            is_leased: true,
+            address: None,
+            monitor_interval: Duration::from_secs(1),
+            timeout: Duration::from_secs(20),
+            stickiness: 1,
+            migration_threshold: 3,
+        }
+    }
+
+    /// Declares a resource that runs until it is stopped, such as another program or a mounted disk. If its node is lost, or can't stop
+    /// it, it only starts elsewhere once that node has been fenced. So it is refused without fencing, except under
+    /// [`Quorum::two_node_accepting_two_holders`](crate::Quorum::two_node_accepting_two_holders).
+    ///
+    /// With such a resource, the whole ring waits for a silent node as long as corosync does, and all leases are as long.
+    pub fn unleased(name: &str) -> Self {
+        Self {
+            is_leased: false,
+            ..Self::leased(name)
+        }
+    }
+
+    /// Sets how often the running resource is monitored, from 10 ms to a day. Default: 1 s.
+    pub fn monitor_interval(mut self, interval: Duration) -> Self {
+        self.monitor_interval = interval;
+        self
+    }
+
+    /// Sets how long a start, a stop or a monitor may take before it counts as failed, from 10 ms to a day. Default: 20 s.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    /// Sets the score that the resource's present node gets, from 0 to [`INFINITY`]. If it exceeds a [preference](Constraint::location),
+    /// the resource doesn't move back when the preferred node returns. Default: 1. Source: `resource-stickiness`.
+    pub fn stickiness(mut self, score: i32) -> Self {
+        self.stickiness = score;
+        self
+    }
+
+    /// Sets after how many failed monitors the resource leaves a node, from 1 to 1,000,000. Default: 3. Source: `migration-threshold`.
+    pub fn migration_threshold(mut self, failures: u32) -> Self {
+        self.migration_threshold = failures;
+        self
+    }
+
+    /// Returns the resource's name.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the name of the resource's agent in the CIB. A resource whose kind changes so gets another agent, and is restarted.
+    pub(super) fn agent(&self) -> &'static str {
+        match (&self.address, self.is_leased) {
+            (Some(_), _) => "ocf:heartbeat:IPaddr2",
+            (None, true) => "ocf:embedded:leased",
+            (None, false) => "ocf:embedded:unleased",
+        }
+    }
+
+    fn check(&self) -> Result<(), &'static str> {
+        let is_plain = self
+            .name
+            .bytes()
+            .all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it));
+        if !is_plain || self.name.len() > 64 || !self.name.starts_with(char::is_alphabetic) {
+            Err(
+                "a name has up to 64 ASCII letters, digits, `-`, `_` and `.`, and begins with a letter",
+            )
+        } else if self.name == FENCE_DEVICE {
+            Err("this name is reserved")
+        } else if !TIMES.contains(&self.monitor_interval) || !TIMES.contains(&self.timeout) {
+            Err("its `monitor_interval` and `timeout` must be from 10 ms to a day")
+        } else if !(0..=INFINITY).contains(&self.stickiness) {
+            Err("its `stickiness` must be from 0 to INFINITY")
+        } else if !(1..=INFINITY.unsigned_abs()).contains(&self.migration_threshold) {
+            Err("its `migration_threshold` must be from 1 to 1000000")
+        } else {
+            Ok(())
+        }
+    }
+
+    fn primitive(&self, rule: Rule) -> Primitive {
+        let [interval, timeout] =
+            [self.monitor_interval, self.timeout].map(|it| format!("{}ms", it.as_millis()));
+        let mut primitive = Primitive::new(&self.name, self.agent())
+            .meta(LEASE, &self.is_leased.to_string())
+            .meta("resource-stickiness", &self.stickiness.to_string())
+            .meta("migration-threshold", &self.migration_threshold.to_string());
+        for (name, interval) in [("start", "0"), ("stop", "0"), ("monitor", &interval)] {
+            primitive =
+                primitive.operation(Operation::new(name, interval).set("timeout", &timeout));
+        }
+        // Both halves of a split renew their leases, so a lease alone protects nothing.
+        if rule == Rule::TwoNodeWithFencing {
+            primitive = primitive.meta("requires", "fencing");
+        }
+        let parts = self
+            .address
+            .iter()
+            .flat_map(|address| address.splitn(2, '/'));
+        for (name, value) in ["ip", "cidr_netmask"].into_iter().zip(parts) {
+            primitive = primitive.param(name, value);
+        }
+        primitive
+    }
+}
+
+/// Returns the resource for a floating address such as `192.0.2.7/24`.
+pub fn floating_address(name: &str, address: &str) -> Resource {
+    // Each monitor asks the network for a second owner. A removed address is noticed without a monitor.
+    Resource {
+        address: Some(address.into()),
+        ..Resource::leased(name).monitor_interval(Duration::from_secs(10))
+    }
+}
+
+/// A rule for where resources run, or in which order they start. Source: Pacemaker's constraints.
+///
+/// A resource runs on the node with the highest sum of scores, and never on a node with a negative sum. Among equal nodes, the node with
+/// the fewest resources wins. Scores range from `-INFINITY` to [`INFINITY`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use]
+pub struct Constraint(Kind);
+
+/// The arguments of each constructor of [`Constraint`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Kind {
+    /// A resource, a node and a score.
+    Location(String, u32, i32),
+    /// The dependent resource, the primary resource and a score.
+    Colocation(String, String, i32),
+    /// The resource that starts first, and the resource that starts then.
+    Order(String, String),
+}
+
+impl Constraint {
+    /// Adds `score` to a resource's score on a node. With a positive score, even `INFINITY`, the resource prefers that node, but runs
+    /// elsewhere while that node is away. With `-INFINITY`, it never runs there.
+    pub fn location(resource: &str, node: u32, score: i32) -> Self {
+        Self(Kind::Location(resource.into(), node, score))
+    }
+
+    /// Adds `score` to a resource's score on the node that `with` is placed on. With `INFINITY`, `resource` runs only there, and with
+    /// `-INFINITY` never there. The preferences and failures of `resource` also count for `with`. This implies no order.
+    pub fn colocation(resource: &str, with: &str, score: i32) -> Self {
+        Self(Kind::Colocation(resource.into(), with.into(), score))
+    }
+
+    /// Starts `then` only after `first` has started, on any node, and stops them in the opposite order. If `first` restarts, so does
+    /// `then`. A leased resource that fails or loses its lease stops at once, whatever the order.
+    pub fn order(first: &str, then: &str) -> Self {
+        Self(Kind::Order(first.into(), then.into()))
+    }
+
+    /// Checks this constraint against the resources, the nodes and the `earlier` constraints.
+    fn check(
+        &self,
+        resources: &BTreeSet<&str>,
+        nodes: &[u32],
+        earlier: &[Self],
+    ) -> Result<(), String> {
+        let (resource, other, score) = match &self.0 {
+            Kind::Location(_, node, _) if !nodes.contains(node) => {
+                return Err(format!("node {node} isn't among the peers"));
+            }
+            Kind::Location(resource, _, score) => (resource, None, *score),
+            Kind::Colocation(resource, with, score) => (resource, Some(with), *score),
+            Kind::Order(first, then) => (first, Some(then), 0),
+        };
+        if let Some(unknown) = [resource]
+            .into_iter()
+            .chain(other)
+            .find(|it| !resources.contains(it.as_str()))
+        {
+            Err(format!("there is no resource {unknown:?}"))
+        } else if other == Some(resource) {
+            Err("it names the same resource twice".into())
+        } else if !(-INFINITY..=INFINITY).contains(&score) {
+            Err("a score must be from -INFINITY to INFINITY, which is 1000000".into())
+        } else if let Some(rival) = earlier.iter().find(|it| it.has_same_subject(self)) {
+            Err(format!("there already is {rival}"))
+        } else if self.closes_cycle(earlier) {
+            Err("it forms a cycle with earlier constraints".into())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns true if both constraints differ at most in their scores.
+    fn has_same_subject(&self, other: &Self) -> bool {
+        match (&self.0, &other.0) {
+            (Kind::Location(a, x, _), Kind::Location(b, y, _)) => (a, x) == (b, y),
+            (Kind::Colocation(a, x, _), Kind::Colocation(b, y, _)) => (a, x) == (b, y),
+            _ => self == other,
+        }
+    }
+
+    /// Returns the two resources of a colocation or an order.
+    fn edge(&self) -> Option<(&str, &str)> {
+        match &self.0 {
+            Kind::Location(..) => None,
+            Kind::Colocation(from, to, _) | Kind::Order(from, to) => Some((from, to)),
+        }
+    }
+
+    /// Returns true if earlier constraints of the same kind lead from this constraint's second resource back to its first.
+    fn closes_cycle(&self, earlier: &[Self]) -> bool {
+        let Some((start, next)) = self.edge() else {
+            return false;
+        };
+        let alike = earlier
+            .iter()
+            .filter(|it| core::mem::discriminant(&it.0) == core::mem::discriminant(&self.0));
+        let (mut reached, mut pending) = (BTreeSet::new(), alloc::vec![next]);
+        while let Some(resource) = pending.pop() {
+            let edges = alike.clone().filter_map(Self::edge);
+            pending.extend(
+                edges
+                    .filter(|(from, to)| *from == resource && reached.insert(*to))
+                    .map(|(_, to)| to),
+            );
+        }
+        reached.contains(start)
+    }
+
+    fn element(&self) -> cib::Constraint {
+        match &self.0 {
+            Kind::Location(resource, node, score) => {
+                Location::new(resource, &node.to_string(), *score).into()
+            }
+            Kind::Colocation(resource, with, score) => {
+                Colocation::new(resource, with, *score).into()
+            }
+            Kind::Order(first, then) => Order::new(first, then).into(),
+        }
+    }
+}
+
+/// Shows the constraint as the call that makes it, such as `order("ip", "worker")`.
+impl fmt::Display for Constraint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let shown = |score: &i32| match score.saturating_abs() {
+            INFINITY => cib::score::text(*score),
+            _ => score.to_string(),
+        };
+        match &self.0 {
+            Kind::Location(resource, node, score) => {
+                write!(f, "location({resource:?}, {node}, {})", shown(score))
+            }
+            Kind::Colocation(resource, with, score) => {
+                write!(f, "colocation({resource:?}, {with:?}, {})", shown(score))
+            }
+            Kind::Order(first, then) => write!(f, "order({first:?}, {then:?})"),
+        }
+    }
+}
+
+/// Everything that a program has said about resources.
+#[derive(Clone, Debug, Default)]
+pub struct Declaration {
+    /// The resources, in the program's order.
+    pub resources: Vec<Resource>,
+    /// The constraints, in the program's order.
+    pub constraints: Vec<Constraint>,
+    /// True if the program can fence nodes.
+    pub can_fence: bool,
+}
+
+impl Declaration {
+    /// Returns true if the node needs no resource manager.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.resources.is_empty() && self.constraints.is_empty() && !self.can_fence
+    }
+
+    fn check(&self, nodes: &[u32], rule: Rule) -> Result<(), String> {
+        match (rule, self.can_fence) {
+            (Rule::TwoNodeWithFencing, false) => {
+                return Err("`Quorum::two_node_with_fencing` needs `fencing`".into());
+            }
+            (Rule::TwoNodeAcceptingTwoHolders, true) => {
+                return Err("with `fencing`, use `Quorum::two_node_with_fencing`".into());
+            }
+            _ => {}
+        }
+        let mut names = BTreeSet::new();
+        for resource in &self.resources {
+            let checked = if !names.insert(resource.name()) {
+                Err("it is declared twice")
+            } else if !resource.is_leased
+                && !self.can_fence
+                && rule != Rule::TwoNodeAcceptingTwoHolders
+            {
+                Err(
+                    "it could run twice after its node is lost: add `fencing`, or make it obey a lease with `Resource::leased`",
+                )
+            } else {
+                resource.check()
+            };
+            checked.map_err(|why| format!("resource {:?}: {why}", resource.name))?;
+        }
+        for (index, constraint) in self.constraints.iter().enumerate() {
+            constraint
+                .check(&names, nodes, &self.constraints[..index])
+                .map_err(|why| format!("constraint {constraint}: {why}"))?;
+        }
+        Ok(())
+    }
+
+    /// Checks the declaration, and returns it as the resource manager's configuration. `peers` has each node's id, and its IP address if
+    /// that is known. `nodes` has the same ids, ascending.
+    pub(super) fn to_cib(
+        &self,
+        peers: &[(u32, Option<IpAddr>)],
+        nodes: &[u32],
+        rule: Rule,
+    ) -> Result<StoredCib, String> {
+        self.check(nodes, rule)?;
+        // A program has no operator who would clean failures up, so they expire.
+        let mut builder = Cib::builder()
+            .option(MARK.0, MARK.1)
+            .option("stonith-enabled", &self.can_fence.to_string())
+            .rsc_default("failure-timeout", "60s");
+        if rule == Rule::TwoNodeAcceptingTwoHolders {
+            builder = builder.option(ACCEPT_TWO_HOLDERS, "true");
+        }
+        for id in nodes.iter().map(u32::to_string) {
+            builder = builder.unseen(cib::Node::new(&id).set("id", &id));
+        }
+        for resource in &self.resources {
+            builder = builder.resource(resource.primitive(rule));
+        }
+        for constraint in &self.constraints {
+            builder = builder.constraint(constraint.element());
+        }
+        if self.can_fence {
+            let mut device =
+                Primitive::new(FENCE_DEVICE, "stonith:embedded").param("pcmk_host_check", "none");
+            if rule == Rule::TwoNodeWithFencing {
+                device = device.param("pcmk_delay_base", &format!("{}:5s", nodes[0]));
+            }
+            builder = builder.resource(device);
+        }
+        let text = builder.build().map_err(|why| why.to_string())?.to_xml();
+        if text.len() > CIB_MAX {
+            return Err(format!(
+                "there are too many resources and constraints: they take {} bytes of {CIB_MAX}",
+                text.len()
+            ));
+        }
+        let config = StoredCib::parse("the resources", &text).map_err(|why| why.to_string())?;
+        let hosts: BTreeMap<_, _> = peers
+            .iter()
+            .filter_map(|(id, ip)| Some(((*ip)?, id.to_string())))
+            .collect();
+        match configuration_errors(&config, &hosts).first() {
+            Some(why) => Err(format!("resource {why}")),
+            None => Ok(config),
+        }
+    }
+}

@@ -1,6 +1,0 @@
-//! Converts the node's internal state to the types of `ringwright-control`. The module `server` sends the results to its clients.
-
-pub(crate) mod links;
-pub(crate) mod resources;
-pub(crate) mod ring;
-pub(crate) mod stats;

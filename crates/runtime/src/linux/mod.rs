@@ -1,0 +1,20 @@
+//! The adapter to Linux's netlink and nftables (feature `netlink`). The daemon uses it, and so do
+//! the floating addresses of `ringwright`.
+//!
+//! - [`follow()`] keeps a table of the host's [`Interfaces`] up to date. [`watch`] tells a node whether its own address can be bound.
+//! - [`address`] adds floating IP addresses and announces them on the network. The kernel silences an address when its lease expires.
+//! - [`Privileges`] tells whether this process may manage addresses.
+
+pub mod address;
+mod bpf;
+mod follow;
+mod interfaces;
+mod netlink;
+mod nftables;
+mod privileges;
+mod worker;
+
+pub use follow::{follow, watch};
+pub use interfaces::{Address, AddressState, Carrier, Interfaces, Link};
+pub use privileges::Privileges;
+pub use worker::{FILTER, Worker, lease_threads};

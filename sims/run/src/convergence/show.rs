@@ -1,0 +1,440 @@
+//! Prints the results of `bench convergence`: first the answer in sentences, then the tables, and last what was simulated.
+//!
+//! It also builds the chart for `--svg`.
+
+use std::io::{self, Write};
+
+use ringwright_conf::term::counted;
+use ringwright_stack::ring::Cause;
+use ringwright_step::convergence::{LASTING, Scenario};
+
+use super::Results;
+use crate::bench::chart::Chart;
+use crate::bench::convergence::{Summary, TRADE_OFF_HEAD, TRADE_OFF_LEGEND, trade_off_chart};
+use crate::bench::file::{Program, Variant};
+use crate::bench::table::{self, Table};
+use crate::bench::text::{list_item, paragraph};
+
+pub(super) fn print(results: &Results<'_>) -> io::Result<()> {
+    let out = &mut anstream::stdout().lock();
+    paragraph(out, &introduction(results))?;
+    writeln!(out)?;
+    let scenarios = results.options.scenarios.iter();
+    for sentence in scenarios
+        .map(|&it| fault_sentence(results, it))
+        .chain([exclusion_sentence(results)])
+    {
+        list_item(out, &sentence)?;
+    }
+    if let Some((caption, table)) = fault_table(results) {
+        writeln!(out)?;
+        paragraph(out, &caption)?;
+        writeln!(out)?;
+        table.print(out)?;
+    }
+    if !results.options.tokens.is_empty() {
+        writeln!(out)?;
+        paragraph(out, &trade_off_caption(results))?;
+        writeln!(out)?;
+        trade_off_table(results).print(out)?;
+    }
+    writeln!(out)?;
+    paragraph(out, &method(results))?;
+    out.flush()
+}
+
+/// Says which cluster was measured, and in which mode.
+fn introduction(results: &Results<'_>) -> String {
+    let file = results.file;
+    let has_device = file.config.quorum_options().device.is_some();
+    let name = file.name.as_deref().unwrap_or("corosync's defaults");
+    let programs: Vec<_> = file.as_written().map(|it| it.program).collect();
+    let model = format!("a model of corosync {}", file.corosync);
+    let mode = match (&programs[..], file.config.patient_cause()) {
+        ([Program::Corosync], _) => format!("only {model} is measured."),
+        ([Program::Fast, Program::Patient, ..], _) => format!(
+            "ringwright detects failures fast. Under Pacemaker, or with services, it is \
+            patient and waits as long as corosync. In brackets are the patient mode and {model}."
+        ),
+        (_, Some(Cause::Quorum)) if has_device => format!(
+            "ringwright is patient and waits as long as corosync, because the file has a quorum device. In brackets is {model}."
+        ),
+        (_, Some(cause)) => format!(
+            "ringwright is patient and waits as long as corosync, because the file {cause}. In brackets is {model}."
+        ),
+        (_, None) => format!(
+            "ringwright detects failures fast, as the file demands. In brackets is {model}."
+        ),
+    };
+    let mut sentences = vec![format!("With {name} and {} nodes, {mode}", file.nodes())];
+    sentences.extend(file.refusals.iter().cloned());
+    sentences.extend(warnings(results, has_device));
+    sentences.push("These are medians of a simulation:".into());
+    sentences.join(" ")
+}
+
+/// Returns a sentence for each circumstance without which the figures would mislead.
+fn warnings(results: &Results<'_>, has_device: bool) -> Vec<String> {
+    let (config, mut warnings) = (&results.file.config, Vec::new());
+    if has_device {
+        warnings.push(
+            "Both sides of a cut still reach the device's server, and its heuristics pass.".into(),
+        );
+    } else if config.quorum.provider.is_none() {
+        warnings.push("The file has no quorum provider, so both sides of a cut go on.".into());
+    } else if !results.measures_quorum() {
+        warnings.push(
+            "The cluster never had quorum, even with all nodes running; check its votes.".into(),
+        );
+    } else if !config.quorum_options().exclusivity().is_plain() {
+        warnings.push("With these quorum options, both sides of a cut may keep quorum.".into());
+    }
+    for variant in results.file.as_written() {
+        let scenarios = results.options.scenarios.iter();
+        let summaries: Vec<_> = scenarios
+            .filter_map(|it| results.runs_of_fault(variant, *it))
+            .collect();
+        let [broken, all] = [Summary::runs_without_fault, Summary::runs]
+            .map(|count| summaries.iter().map(count).sum::<usize>());
+        if broken > 0 {
+            warnings.push(format!(
+                "With `{}`, this network broke the ring even before the fault in {broken} of {all} runs, which the table counts as `never`.",
+                variant.program
+            ));
+        }
+    }
+    warnings
+}
+
+/// Returns the text that `say` gives for the first program, followed in brackets by its texts for the other programs. Returns `None` if
+/// nothing was measured.
+fn with_others(results: &Results<'_>, say: impl Fn(&Variant) -> Option<String>) -> Option<String> {
+    let mut variants = results.file.as_written();
+    let first = say(variants.next()?)?;
+    let others = variants.filter_map(|it| Some((it.program, say(it)?)));
+    let others: Vec<_> = others.collect();
+    // Repeating the same words for each program would hide the differences elsewhere.
+    if others.iter().all(|(_, said)| *said == first) {
+        return Some(first);
+    }
+    let others = others
+        .iter()
+        .map(|(program, said)| format!("{program}: {said}"));
+    Some(format!(
+        "{first} ({})",
+        others.collect::<Vec<_>>().join(", ")
+    ))
+}
+
+/// Returns the time without a ring after a fault.
+fn without_ring(summary: &Summary) -> String {
+    match summary.outages(|it| it.without_ring).map(|it| it.median()) {
+        None => "unknown".into(),
+        // The runs were given up, so the outage has no measured end.
+        Some(seconds) if seconds > 0.0 && summary.times().median().is_infinite() => {
+            format!("over {}", table::seconds(seconds))
+        }
+        Some(seconds) => table::seconds(seconds),
+    }
+}
+
+/// Returns the time without quorum after a fault. A median would hide runs in which quorum never returns, as when one node has most of the
+/// votes. If there are such runs, this returns `lost(their number, all runs)` instead.
+fn without_quorum(
+    summary: &Summary,
+    scenario: Scenario,
+    lost: fn(usize, usize) -> String,
+) -> String {
+    match (
+        summary
+            .outages(|it| it.without_quorum)
+            .map(|it| it.median()),
+        summary.count_outages(|it| it.ends_without_quorum),
+    ) {
+        (None, _) => "unknown".into(),
+        // Under a lasting fault quorum comes and goes, so the state at the end means nothing.
+        (Some(_), runs @ 1..) if !scenario.is_lasting() => lost(runs, summary.runs()),
+        (Some(seconds), _) => table::seconds(seconds),
+    }
+}
+
+/// Says what becomes of quorum after a fault, as a clause that begins with a semicolon.
+fn quorum_clause(results: &Results<'_>, scenario: Scenario) -> String {
+    let say = |variant: &Variant| {
+        let summary = results.runs_of_fault(variant, scenario)?;
+        let count = |is_lost| {
+            summary.count_outages(|it| it.victim_has_quorum && it.ends_without_quorum == is_lost)
+        };
+        let (all, lost) = (
+            summary.runs(),
+            summary.count_outages(|it| it.ends_without_quorum),
+        );
+        Some(match (count(false), count(true)) {
+            (both @ 1.., _) => format!("both sides have quorum in {both} of {all} runs"),
+            (_, moved @ 1..) if moved == lost => {
+                format!("one side has quorum, which is the cut-off node in {moved} of {all} runs")
+            }
+            _ => match without_quorum(&summary, scenario, |runs, all| {
+                format!("unlimited in {runs} of {all} runs")
+            })
+            .as_str()
+            {
+                "0" => "quorum is kept".into(),
+                time => format!("the time without quorum is {time}"),
+            },
+        })
+    };
+    let text = with_others(results, say).filter(|_| results.measures_quorum());
+    match text {
+        // The brackets needn't repeat the words before them.
+        Some(text) if text.starts_with("the time") => {
+            format!("; {}", text.replace(": the time without quorum is ", ": "))
+        }
+        Some(text) => format!("; {text}"),
+        None => String::new(),
+    }
+}
+
+fn fault_sentence(results: &Results<'_>, scenario: Scenario) -> String {
+    let say = |say: &dyn Fn(&Summary) -> String| {
+        with_others(results, |variant| {
+            Some(say(&results.runs_of_fault(variant, scenario)?))
+        })
+    };
+    let Some(ring) = say(&without_ring) else {
+        let obstacle = results
+            .file
+            .obstacle(scenario)
+            .unwrap_or_else(|| "the benchmark was interrupted".into());
+        return format!("`{scenario}` is left out, because {obstacle}.");
+    };
+    let ring = match ring.as_str() {
+        "0" => "the ring keeps running".into(),
+        _ => format!("the time without a ring is {ring}"),
+    };
+    let quorum = quorum_clause(results, scenario);
+    let during = if scenario.is_lasting() {
+        format!(", then in the next {} s", LASTING.as_secs())
+    } else {
+        ",".into()
+    };
+    // The others hardly notice a node that returns, but the node itself may wait long.
+    let back = match (scenario, say(&|it| table::seconds(it.times().median()))) {
+        (Scenario::Join | Scenario::Heal, Some(time)) => {
+            format!(" The node is a member after {time}.")
+        }
+        (Scenario::LinkFailure, _) if results.file.links() < 2 => {
+            " The node is lost, because it has no second link.".into()
+        }
+        (Scenario::Kill | Scenario::PowerFailure | Scenario::Cut, _)
+            if results.file.config.quorum_options().device.is_some() =>
+        {
+            let range = |it: &Summary| {
+                it.outages(|it| it.until_synchronised)
+                    .map_or("unknown".into(), |it| {
+                        [it.min(), it.max()].map(table::seconds).join(" to ")
+                    })
+            };
+            format!(
+                " Clients also wait for the device, and are served after {}.",
+                say(&range).unwrap_or_default()
+            )
+        }
+        (Scenario::RollingRestart, Some(time)) => format!(" Each node is back after {time}."),
+        _ => String::new(),
+    };
+    format!(
+        "When {}{during} {ring}{quorum}.{back}",
+        scenario.description()
+    )
+}
+
+fn exclusion_sentence(results: &Results<'_>) -> String {
+    let idle = |variant: &Variant| results.idle_runs(variant, results.options.profile);
+    let rate = with_others(results, |variant| {
+        Some(
+            idle(variant)?
+                .exclusions_per_hour()
+                .map_or("unknown".into(), table::format_rate),
+        )
+    });
+    let hours = results
+        .file
+        .as_written()
+        .filter_map(idle)
+        .map(|it| it.idle_hours());
+    let hours = table::three_digits(hours.fold(0.0, f64::max));
+    match rate.as_deref() {
+        Some("0") => format!(
+            "Without these faults, and on the chosen network, no healthy node was excluded in {hours} simulated hours."
+        ),
+        None | Some("unknown") => {
+            "No ring of all nodes formed, so exclusions could not be counted.".into()
+        }
+        Some(rate) => format!(
+            "Without these faults, healthy nodes are excluded at a rate of {rate} per hour, over {hours} simulated hours."
+        ),
+    }
+}
+
+/// Returns the table of the faults with its caption; `None` if no fault was measured.
+fn fault_table(results: &Results<'_>) -> Option<(String, Table)> {
+    let head = [
+        "fault",
+        "program",
+        "median",
+        "99 %",
+        "max",
+        "no ring",
+        "no quorum",
+        "views",
+        "excluded",
+    ];
+    let (mut table, mut runs) = (Table::new(2, head.map(String::from).into()), None);
+    for &scenario in &results.options.scenarios {
+        for (index, variant) in results.file.as_written().enumerate() {
+            let Some(summary) = results.runs_of_fault(variant, scenario) else {
+                continue;
+            };
+            runs = Some(summary.runs());
+            let fault = if index == 0 { scenario.as_str() } else { "" };
+            let mut row = vec![fault.to_owned(), variant.program.to_string()];
+            row.extend(summary.time_cells());
+            row.push(without_ring(&summary));
+            row.push(if results.measures_quorum() {
+                without_quorum(&summary, scenario, |runs, all| format!("lost {runs}/{all}"))
+            } else {
+                "-".into()
+            });
+            row.extend([
+                table::format_count(summary.view_counts().median()),
+                table::format_rate(summary.exclusions()),
+            ]);
+            table.row(row);
+        }
+    }
+    let runs = runs?;
+    let mut caption = format!(
+        "Time until all healthy nodes have the same view, over {}. `views` is the median number of different rings on the way, and \
+         `excluded` the mean number of healthy nodes that lost their place. `lost 1/2` means that they stayed without quorum in one of two runs.",
+        counted(runs, "run")
+    );
+    if results
+        .options
+        .scenarios
+        .contains(&Scenario::RollingRestart)
+    {
+        caption.push_str(" A rolling restart has 16 nodes at most; its time is the mean for one node, and its other figures are totals.");
+    }
+    if runs < 100 {
+        caption.push_str(" With fewer than 100 runs, the 99th percentile is the maximum.");
+    }
+    if let Some(first) = results.options.scenarios.iter().find(|it| it.is_lasting()) {
+        let seconds = LASTING.as_secs();
+        caption = format!(
+            "{caption} From `{first}` on, faults last {seconds} s, and the time is the total without a common view."
+        );
+    }
+    Some((caption, table))
+}
+
+fn trade_off_caption(results: &Results<'_>) -> String {
+    let profile = results.options.trade_off_profile();
+    let hours = results
+        .file
+        .variants
+        .iter()
+        .filter_map(|it| results.idle_runs(it, profile));
+    let hours = table::three_digits(hours.map(|it| it.idle_hours()).fold(0.0, f64::max));
+    let network = if profile == results.options.profile {
+        String::new()
+    } else {
+        format!(" Nothing disturbs the chosen network, so this table assumes {profile}.")
+    };
+    let consensus = match results.file.config.totem.timing_keys.consensus {
+        Some(_) => " The file's `consensus` changes in proportion.",
+        None => "",
+    };
+    format!(
+        "A shorter `token` notices a cut-off node sooner, but excludes healthy nodes more often. Each row covers {hours} hours. \
+         {TRADE_OFF_LEGEND}{consensus}{network} `ringwright bench timers` recommends a `token` for your hosts' real stalls."
+    )
+}
+
+fn trade_off_table(results: &Results<'_>) -> Table {
+    let head = ["token", "program"].into_iter().chain(TRADE_OFF_HEAD);
+    let (mut table, mut last) = (Table::new(2, head.map(String::from).collect()), None);
+    for variant in &results.file.variants {
+        let Some(summary) = results.idle_runs(variant, results.options.trade_off_profile()) else {
+            continue;
+        };
+        let token = match variant.token {
+            _ if last.replace(variant.token) == Some(variant.token) => String::new(),
+            Some(token) => token.to_string(),
+            None => "unchanged".into(),
+        };
+        let mut row = vec![token, variant.program.to_string()];
+        row.extend(summary.trade_off_cells(results.file.nodes()));
+        table.row(row);
+    }
+    table
+}
+
+/// Says what was simulated, and what was not.
+fn method(results: &Results<'_>) -> String {
+    let config = &results.file.config;
+    let timing = &results.file.variants[0].totem.settings().timing;
+    let [token, consensus] =
+        [timing.token(), timing.consensus()].map(|it| table::seconds(it.as_secs_f64()));
+    let code = if results.file.variants[0].program == Program::Corosync {
+        ""
+    } else {
+        "ringwright's real protocol code and "
+    };
+    let transport = match config.totem.transport {
+        ringwright_conf::Transport::Knet => {
+            format!("knet with {}", counted(results.file.links(), "link"))
+        }
+        other => other.to_string(),
+    };
+    format!(
+        "Simulated: {code}a model of corosync, over {transport}, with a token timeout of {token} and a \
+         consensus timeout of {consensus}. The network has {}. A cut affects all links of a node, and the ring carries no messages. Both \
+         daemons take as long to start and stop as real ones. Sending or receiving a datagram takes {} µs of processor time, and \
+         disks take no time.",
+        results.options.profile, results.options.profile.processor.datagram_us
+    )
+}
+
+/// Returns the chart of the trade-off, with a line for each program.
+pub(super) fn chart(results: &Results<'_>) -> Chart {
+    let profile = results.options.trade_off_profile();
+    let line = |first: &Variant| {
+        let mut variants: Vec<_> = results
+            .file
+            .variants
+            .iter()
+            .filter(|it| it.program == first.program)
+            .collect();
+        variants.sort_by_key(|it| it.totem.settings().timing.token());
+        let points = variants
+            .into_iter()
+            .filter_map(|it| results.idle_runs(it, profile)?.trade_off_point());
+        points.collect()
+    };
+    let name = |variant: &Variant| match variant.program {
+        Program::Corosync => "model of corosync".into(),
+        ours => format!("ringwright, {ours}"),
+    };
+    let file = results.file;
+    trade_off_chart(
+        format!(
+            "Simulated, with {profile}. Each point is a value of `token`; bars are 95 % confidence intervals."
+        ),
+        file.as_written().map(name).collect(),
+        vec![(
+            format!("{} nodes", file.nodes()),
+            file.as_written().map(line).collect(),
+        )],
+    )
+}
